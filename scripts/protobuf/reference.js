@@ -3,7 +3,7 @@
 //   node scripts/protobuf/reference.js [--check]
 //
 // --check writes nothing, and exits with 1 if the page is out of date.
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OPTIONS_FILE, readSchema, SOURCE } from './schema.js'
 
@@ -14,9 +14,10 @@ All calls and messages of the [wire protocols](../protocol.md), which also expla
 \`npm run docs\` writes this page from the \`.proto\` files.`
 
 const limits = new Map(readSchema(OPTIONS_FILE).limits.map(({ name, value }) => [name, value]))
+const files = readdirSync(SOURCE, { recursive: true }).map(file => file.replaceAll('\\', '/'))
+  .filter(file => /^(protocols|features\/\w+\/protocol)\//.test(file)).sort()
 const schemas = [
-  ...readdirSync(join(SOURCE, 'protocols'), { recursive: true }).filter(file => file.endsWith('.proto'))
-    .map(file => `protocols/${file.replaceAll('\\', '/')}`).sort(),
+  ...files.filter(file => file.endsWith('.proto')),
   'chain/pb/descriptor.proto'
 ].map(readSchema)
 
@@ -36,9 +37,8 @@ if (!process.argv.includes('--check')) {
 }
 
 async function callRows () {
-  const modules = readdirSync(join(SOURCE, 'protocols')).sort()
-    .map(folder => new URL(`../../dist/src/protocols/${folder}/calls.js`, import.meta.url))
-    .filter(existsSync)
+  const modules = files.filter(file => file.endsWith('/calls.ts') && !file.includes('/wire/'))
+    .map(file => new URL(`../../dist/src/${file.replace(/ts$/, 'js')}`, import.meta.url))
   const exported = (await Promise.all(modules.map(async url => Object.values(await import(url.href))))).flat()
   const typeOf = (envelope, call) =>
     schemas.flatMap(({ messages }) => messages).find(({ name }) => name === envelope.name)

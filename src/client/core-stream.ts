@@ -9,7 +9,7 @@ import { StreamWriter } from './partitions/partitioned-writer.js'
 import { partitionOfKey, partitionOfRecord } from './partitions/partitioner.js'
 import { isHeights, needsPartition, position } from './partitions/position.js'
 import { StreamErasures } from './partitions/stream-erasures.js'
-import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
+import { checkedRange, FETCH_BLOCK_OPTIONS, VERIFY_OPTIONS } from './read/read-options.js'
 import { sumOfResults } from './read/verify.js'
 import { createTimeoutMs } from './routing/router.js'
 import { blockToErase, recordKey } from './validators.js'
@@ -361,11 +361,11 @@ export class CoreStream {
    * @throws {BrokenChainError} naming height and node; {@link InvalidCertificateError} naming the segment
    */
   async verify (options?: VerifyOptions): Promise<VerifyResult> {
+    const { from, to, signal } = checkedRange(VERIFY_OPTIONS.of(options), 'to')
     const { parts } = this
 
-    return sumOfResults(
-      await parts.eachCurrent(signalOf(options), async stream => {
-        if (options?.to != null || (options?.from ?? 'start') !== 'start') {
+    return sumOfResults(await parts.eachCurrent(signal, async stream => {
+      if (to != null || from !== 'start') {
           parts.only('verify: a range')
         }
         return await stream.verify(options)

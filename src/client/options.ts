@@ -443,7 +443,7 @@ export const CALL_OPTIONS = {
     'createStream',
     { ...CALL_TABLE, ifExists: oneOf('fail', 'open').or('fail') } satisfies OptionTable<CreateStreamOptions>
   ),
-  openStream: new Options('openPartition', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
+  openStream: new Options('openStream', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
   listStreams: new Options('listStreams', CALL_TABLE),
   copies: new Options('copies', CALL_TABLE),
   listRemoved: new Options('listRemoved', CALL_TABLE),

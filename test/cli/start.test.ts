@@ -20,6 +20,9 @@ import { READ } from '../../src/protocols/read/calls.js'
 import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
 import { FIND } from '../../src/protocols/find/calls.js'
+import { ARCHIVE } from '../../src/features/archive/protocol/calls.js'
+import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
+import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 
 const run = promisify(execFile)
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
@@ -44,8 +47,11 @@ describe('what is quick to start', () => {
     expect(PROTOCOLS).to.deep.equal([
       ADMIN.protocol,
       APPEND_PROTOCOL,
+      ARCHIVE.protocol,
       SUBSCRIBE.protocol,
       BOOTSTRAP.protocol,
+      COMPACTION.protocol,
+      COPIES.protocol,
       COPY.protocol,
       DIRECTORY.protocol,
       FIND.protocol,

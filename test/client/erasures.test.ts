@@ -99,7 +99,7 @@ describe('a request to erase blocks', () => {
     expect(await rejection(all.stream.erase([`${all.stream.id}.${all.stream.id}`]))).to.be.instanceOf(
       BlockNotFoundError
     )
-    all.stream.fetch = async () => {
+    all.stream.parts.first.fetch = async () => {
       throw new TrimmedError(all.stream.id, 5, all.stream.id)
     }
     expect(await rejection(all.stream.erase([tokens[0]!]))).to.be.instanceOf(TrimmedError)

@@ -81,12 +81,13 @@ export const EVERY_CALL: readonly SomeCall[] = [
       await writer.drained({ signal })
     }
   },
-  { name: 'trim', writes: true, call: async ({ stream }, _, signal) => stream.trim({ before: 0, signal }) },
+  // a whole stream would first wait for a lookup of its partitions, which changes nothing
+  { name: 'trim', writes: true, call: async ({ stream }, _, signal) => stream.partitions[0]!.trim({ before: 0, signal }) },
   {
     name: 'alter',
     writes: true,
-    call: async ({ stream }, _, signal) => stream.alter({ durability: 'interval' }, { signal })
+    call: async ({ stream }, _, signal) => stream.partitions[0]!.alter({ durability: 'interval' }, { signal })
   },
   // the last one: nothing can be appended after it
-  { name: 'lock', writes: true, call: async ({ stream }, _, signal) => stream.lock({ signal }) }
+  { name: 'lock', writes: true, call: async ({ stream }, _, signal) => stream.partitions[0]!.lock({ signal }) }
 ]

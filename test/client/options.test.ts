@@ -237,7 +237,7 @@ describe('every call of a client', () => {
       /^Client: peers\[0\] .*"localhost"/
     )
     expect(await message(() => all.stream.stream({ from: 'begin' }))).to.equal(
-      "stream: from is \"begin\", not 'start', 'end', a token, a height, or a time since 1970: a Date, or text such as 2030-01-31T12:00 or 24h"
+      "stream: from is \"begin\", not 'start', 'end', a token, a height, heights by partition such as 0:120,1:77, or a time since 1970: a Date, or text such as 2030-01-31T12:00 or 24h"
     )
   })
 

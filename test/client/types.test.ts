@@ -19,8 +19,8 @@ async function optionTypes (declarations: string): Promise<string[]> {
 describe('the types of options', () => {
   it('accept undefined for an omitted option, even if the compiler distinguishes the two', async () => {
     const types = {
-      'catenary': [...await optionTypes('client/index.d.ts'), 'ConnectOptions'],
-      'catenary/node': await optionTypes('node/index.d.ts')
+      'catenary': [...await optionTypes('api/surface.d.ts'), 'ConnectOptions'],
+      'catenary/node': await optionTypes('api/node/index.d.ts')
     }
     const folder = await mkdtemp(join(DIST, 'types-'))
     const lines = Object.entries(types).flatMap(([from, names], at) => [

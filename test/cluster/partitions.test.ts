@@ -167,7 +167,7 @@ describe('partitions on nodes', () => {
 
   it('deliver nothing after a fence to an ordered group until it is done with what is before the others', async () => {
     const [first, second] = await create('ordered', 2, { content: 'records' })
-    const open = async (id: StreamId): Promise<Stream> => await client.openStream(id)
+    const open = async (id: StreamId): Promise<Stream> => (await client.openStream(id)).partitions[0]!
     await calls.createGroup(node, {
       source: first!,
       name: 'g',

@@ -16,6 +16,9 @@ import { OPEN } from '../../src/protocols/open/calls.js'
 import { HASHES, READ } from '../../src/protocols/read/calls.js'
 import { RESERVE } from '../../src/protocols/reserve/calls.js'
 import { FIND } from '../../src/protocols/find/calls.js'
+import { ARCHIVE } from '../../src/features/archive/protocol/calls.js'
+import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
+import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const PAGE = readFileSync(join(ROOT, 'docs/protocol.md'), 'utf8')
@@ -27,9 +30,9 @@ describe('docs/protocol.md and its reference', () => {
   })
 
   it('has every field of every message', () => {
-    const folder = join(ROOT, 'src/protocols')
-    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => file.endsWith('.proto'))
-    expect(files).to.have.length(16)
+    const folder = join(ROOT, 'src')
+    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => /^(protocols|features.\w+.protocol)\b.*\.proto$/.test(file))
+    expect(files).to.have.length(19)
 
     for (const file of files) {
       const proto = readFileSync(join(folder, file), 'utf8')
@@ -61,6 +64,9 @@ describe('docs/protocol.md and its reference', () => {
       FIND,
       RECOVER,
       TRANSACTION,
+      ARCHIVE,
+      COMPACTION,
+      COPIES,
       READ,
       HASHES,
       COPY,
@@ -76,7 +82,7 @@ describe('docs/protocol.md and its reference', () => {
     const rows = [...REFERENCE.matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
       [, call, protocol, right]
     ) => `${call} ${protocol} ${right}`)
-    const calls = [ADMIN, DIRECTORY, OPEN, RESERVE, GROUP, BOOTSTRAP, OBSERVE, RECOVER, FIND, TRANSACTION].flatMap((
+    const calls = [ADMIN, DIRECTORY, OPEN, RESERVE, GROUP, BOOTSTRAP, OBSERVE, RECOVER, FIND, TRANSACTION, ARCHIVE, COMPACTION, COPIES].flatMap((
       { protocol, calls }
     ) => Object.entries(calls).map(([name, { right }]) => `${name} ${protocol} ${right}`))
 

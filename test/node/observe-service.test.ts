@@ -33,6 +33,7 @@ describe("a node's service for observers", () => {
       },
       catalog: { byStream: () => undefined, state: { end: 1, parts: new Map([['members', { members: new Map() }]]) } },
       members: { all: () => [] },
+      listeners: [],
       host: { addresses: () => [] },
       sealedSegments: { records: [] },
       shardReplacer: { shortage: () => undefined },

@@ -311,7 +311,7 @@ describe('the group service', () => {
   const serviceFor = (group: object, role: () => string): NodeGroupService => new NodeGroupService({
     access: openAccess(),
     shards: { tail: () => ({ role: role(), epoch: 1, isServed: true }) } as unknown as ShardManager,
-    client: { openStream: async () => group } as unknown as Client,
+    client: { openPartition: async () => group } as unknown as Client,
     services: {
       read: {
         async *read () {

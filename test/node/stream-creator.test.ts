@@ -71,7 +71,7 @@ describe('a node that creates partitions', () => {
       } as unknown as PlacementOptions),
       shards: { open: async () => {} },
       client: {
-        openStream: async (id: StreamId) => {
+        openPartition: async (id: StreamId) => {
           const { settings } = catalog.byStream(id)!.genesis.descriptor
           const own = id === catalog.partitionsOf(id).at(-1)!.stream ? trouble : undefined
           return {

@@ -78,7 +78,7 @@ describe('the generated codecs', () => {
   }
 
   it('limit every list of a protocol, except those that only the size of a response limits', () => {
-    const unlimited = MESSAGES.filter(({ path }) => path.startsWith('protocols/')).flatMap(({ type }) =>
+    const unlimited = MESSAGES.filter(({ path }) => /^(protocols|features\/\w+\/protocol)\//.test(path)).flatMap(({ type }) =>
       type.fieldsArray
     ).filter(field => field.repeated && maxOf(field) == null)
 

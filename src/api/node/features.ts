@@ -16,7 +16,7 @@ export function nodeFeatures (archiveStore: ObjectStore | undefined): Feature[] 
     pipelines,
     groups,
     transactions,
-    tables,
-    archive(archiveStore)
+    archive(archiveStore),
+    tables
   ]
 }

@@ -118,6 +118,8 @@ export class StreamWriter {
   #closing: Promise<void> | undefined
   /** a caller has received the failure */
   #isReported = false
+  /** the last error that a caller of `append` has received */
+  #appendError: unknown
   #failure: Error | undefined
 
   /** @internal */
@@ -207,8 +209,10 @@ export class StreamWriter {
     this.#take(data, { ...options, result })
     try {
       return await result.promise
-    } finally {
+    } catch (err) {
       this.#isReported ||= this.#failure != null
+      this.#appendError = err
+      throw err
     }
   }
 
@@ -269,7 +273,11 @@ export class StreamWriter {
     this.#closing ??= this.#close()
     this.#notify()
     const stop = onAbort(limit.signal, () => {
-      if (this.ackedSequence < this.#sequence) {
+      const [lane] = this.#lanes
+      if (this.#lanes.size === 1 && this.#held.length === 0) {
+        // it knows how many blocks it gives up, and whether they were sent
+        lane!.writer.close({ signal: limit.signal }).catch(() => {/* it reports that as its failure */})
+      } else if (this.ackedSequence < this.#sequence) {
         this.#stop(
           new ClosedError('closed before all blocks were acknowledged: they may have been written', {
             cause: limit.signal.reason
@@ -289,7 +297,7 @@ export class StreamWriter {
   async end (options?: CloseOptions): Promise<void> {
     const wasReported = this.#isReported
     await this.close(options).catch((err: unknown) => {
-      if (!wasReported) {
+      if (!wasReported && err !== this.#appendError) {
         throw err
       }
     })

@@ -44,7 +44,7 @@ export interface NodeAppendServiceOptions extends RepeatedAppendsOptions {
   readonly features: Pick<FeatureList, 'appendIf'>
   readonly members: { has(peer: string): boolean }
   readonly shards: Pick<ShardManager, 'readable' | 'tail' | 'isLocked'>
-  readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'partitionCount'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'nameOf' | 'partitionCount'>
   readonly catalogStream: Pick<CatalogStream, 'recheck'>
   readonly addressesOf: (peer: string) => readonly string[]
   readonly generations: {

@@ -9,6 +9,7 @@ import { viewOnly } from '../../../src/features/console/page/worker/view-only.js
 import { WriteRates } from '../../../src/features/console/page/worker/write-rates.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
+import { GROUP } from '../../../src/features/groups/protocol/calls.js'
 import type { NodeConnector } from '../../../src/api/surface.js'
 import type { Overview } from '../../../src/features/console/page/worker/overview.js'
 import type { NodeStatus, ShardStatus } from '../../../src/protocols/admin/service.js'
@@ -92,8 +93,9 @@ describe("the console's worker", () => {
       ...['scrub', 'introduce', 'createGroup', 'controlGroup', 'settleLeases']
     ]
     const calls = Object.fromEntries([...viewing, ...changing].map(name => [name, async () => name]))
-    const connector = viewOnly(calls as unknown as NodeConnector) as unknown as typeof calls
-    const call = async (name: string): Promise<string> => await connector[name]!()
+    const connector = viewOnly({ ...calls, dialer: () => calls } as unknown as NodeConnector)
+    const call = async (name: string): Promise<string> =>
+      await ((name in GROUP.calls ? connector.dialer(GROUP) : connector) as unknown as typeof calls)[name]!()
 
     expect(await Promise.all(viewing.map(call))).to.deep.equal(viewing)
     for (const name of changing) {

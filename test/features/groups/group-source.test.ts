@@ -25,7 +25,7 @@ describe('the source of a group', () => {
       }
     }
     const options = {
-      client: { peerId: 'me', openStream: async () => stream },
+      client: { peerId: 'me', openPartition: async () => stream },
       services: {
         read: {
           async *read () {

@@ -81,7 +81,7 @@ describe('groups of the consumer protocol', () => {
         byStream,
         partitionCount: (id: string) => topics.get(wholeOf(id))?.length ?? 0
       },
-      client: { openStream: async () => stream },
+      client: { openPartition: async () => stream },
       clock,
       logger: () => () => {},
       shards: {

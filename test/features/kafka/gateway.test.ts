@@ -18,7 +18,7 @@ import { memoryLog } from '../../actors/fixtures.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
 import { askHandler } from './ask.js'
-import { BlockKind, fillFrame, FrameBuilder } from '../../src/chain/index.js'
+import { BlockKind, fillFrame, FrameBuilder } from '../../../src/chain/index.js'
 import { parseListener } from '../../../src/node/listener.js'
 import type { Socket } from 'node:net'
 import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
@@ -264,7 +264,7 @@ describe('the Kafka gateway', () => {
     })
     Object.assign(runtime, {
       segments: { firstKept: () => undefined, newest: () => undefined },
-      client: { openStream: async () => ({ tail: async () => ({}) }) }
+      client: { openPartition: async () => ({ tail: async () => ({}) }) }
     })
     const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset: 0 }] }]
     const answer = ask('Fetch', { minBytes: 1, maxWaitMs: 500, sessionEpoch: -1, topics })

@@ -60,7 +60,7 @@ describe('groups of Kafka clients', () => {
         partitionCount: () => 1
       },
       catalogStream: { catchUp: async () => await Promise.reject(new Error('no majority')) },
-      client: { openStream: async () => stream },
+      client: { openPartition: async () => stream },
       clock,
       logger: () => () => {},
       shards: { tail: () => ({ role: 'master', isServed: true, epoch: 2, confirm: async () => await confirmation() }) }

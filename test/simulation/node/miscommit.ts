@@ -1,7 +1,6 @@
 /** Mistakes in transactions. Each leaves out one rule, and has a race in which that must be noticed. */
 import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
 import { isCoordinatorProducer, kindOf } from '../../../src/chain/index.js'
-import { Stream } from '../../../src/api/surface.js'
 import { Coordinators } from '../../../src/cluster/coordinators.js'
 import { Coordinator } from '../../../src/features/kafka/groups/coordinator.js'
 import { SEPARATOR } from '../../../src/features/kafka/groups/offset-codec.js'
@@ -14,6 +13,7 @@ import { TransactionCoordinator } from '../../../src/features/transactions/node/
 import { NodeTransactionService } from '../../../src/features/transactions/node/transaction-service.js'
 import { ProducersTable } from '../../../src/replication/producers-table.js'
 import { idOfKey, kafkaKey, TransactionState } from '../../../src/features/transactions/rules/transaction-state.js'
+import { Partition } from '../../../src/client/partition.js'
 import type { Inquiry } from '../../../src/features/transactions/protocol/transaction.pb.js'
 import type { Unfinished } from '../../../src/features/transactions/rules/unfinished.js'
 import type { World } from './world.js'
@@ -62,7 +62,7 @@ const MISTAKES = {
   ],
   'unfenced-coordinator': ['a write of a replaced coordinator', () =>
     replace(
-      Stream,
+      Partition,
       'append',
       async ({ name }, append, data, options) => await append(data, kindOf(name).name === 'coordinator' ? {} : options)
     )],

@@ -61,7 +61,7 @@ export function misrecover (mistakes: readonly BrokenNode[]): () => void {
   const { take } = Object.getOwnPropertyDescriptors(PipelineLock)
   if (mistakes.includes('trusted-checkpoint')) {
     PipelineLock.take = async (log, instance, ...rest) =>
-      await take.value!(log, { ...instance, resumedAt: async () => 0 }, ...rest)
+      await take.value!(log, { ...instance, isOvertaken: async () => false }, ...rest)
   }
   const { happen } = Object.getOwnPropertyDescriptors(GroupCoordinator.prototype)
   if (mistakes.includes('old-fences')) {

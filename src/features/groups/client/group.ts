@@ -286,7 +286,7 @@ export function sumOfReports (
     paused: reason('paused'),
     resumesItself: partitions.find(({ paused }) => paused !== '')?.resumesItself ?? false,
     full: reason('full'),
-    barrier: reason('barrier') || undefined,
+    ...reason('barrier') === '' ? {} : { barrier: reason('barrier') },
     floor: positionOf(partitions.map(({ floor }) => floor)),
     next: positionOf(partitions.map(({ next }) => next)),
     end: positionOf(partitions.map(({ end }) => end)),
@@ -296,7 +296,7 @@ export function sumOfReports (
     deadLetters: sum('deadLetters'),
     lagBlocks: sum('lagBlocks'),
     lagBytes: sum('lagBytes'),
-    oldestMs: ages.length === 0 ? undefined : Math.max(...ages),
+    ...ages.length === 0 ? {} : { oldestMs: Math.max(...ages) },
     isEstimate: partitions.some(({ isEstimate }) => isEstimate),
     partitions
   }

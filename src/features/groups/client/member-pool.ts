@@ -231,7 +231,8 @@ export class MemberPool implements Supply {
     let listedMs = this.#clock.nowMs()
     for (let sessions: readonly string[] | undefined;; await pause(this.#clock, ASSIGN_EVERY_MS, signal)) {
       const [listed] = await Promise.all([
-        this.#tried(signal, this.#options.members),
+        // a single partition isn't shared out
+        partitions.count === 1 ? [] : this.#tried(signal, this.#options.members),
         this.#tried(signal, async signal => partitions.refresh(signal))
       ])
       if (listed != null) {

@@ -11,7 +11,6 @@ import { routeInto } from './copied-data.js'
 import { PartitionPipeline } from './partition-pipeline.js'
 import { PartHandle } from './pipeline-handle.js'
 import { retry } from '../../../base/retry.js'
-import type { OptionTable } from '../../../base/options.js'
 import type { Height } from '../../../chain/index.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { ExactPosition, Place, Position } from '../../../client/partitions/position.js'
@@ -39,13 +38,13 @@ export interface PipeOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-const PIPE_OPTIONS = new Options('pipe', {
+export const PIPE_OPTIONS = new Options('pipe', {
   name: text(95).needed,
   map: callback<MapBlock>(),
   from: position.or('start'),
   onProgress: callback<(position: ExactPosition) => void>(),
   signal: abortSignal
-} satisfies OptionTable<PipeOptions>)
+})
 
 export class Pipeline {
   readonly #source: Partitions

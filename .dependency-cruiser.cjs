@@ -153,7 +153,8 @@ module.exports = {
     },
     {
       name: 'pure',
-      comment: 'replication, chain and the rules of features run everywhere: a browser build replaces sha256.ts and native.ts',
+      comment:
+        'replication, chain and the rules of features run everywhere: a browser build replaces sha256.ts and native.ts',
       severity: 'error',
       from: { path: '^src/(replication|chain|features/[^/]+/rules)/', pathNot: '^src/chain/(sha256|native)\\.ts$' },
       to: { dependencyTypes: ['core'] }

@@ -364,8 +364,9 @@ export class CoreStream {
     const { from, to, signal } = checkedRange(VERIFY_OPTIONS.of(options), 'to')
     const { parts } = this
 
-    return sumOfResults(await parts.eachCurrent(signal, async stream => {
-      if (to != null || from !== 'start') {
+    return sumOfResults(
+      await parts.eachCurrent(signal, async stream => {
+        if (to != null || from !== 'start') {
           parts.only('verify: a range')
         }
         return await stream.verify(options)

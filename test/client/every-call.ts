@@ -82,7 +82,11 @@ export const EVERY_CALL: readonly SomeCall[] = [
     }
   },
   // a whole stream would first wait for a lookup of its partitions, which changes nothing
-  { name: 'trim', writes: true, call: async ({ stream }, _, signal) => stream.partitions[0]!.trim({ before: 0, signal }) },
+  {
+    name: 'trim',
+    writes: true,
+    call: async ({ stream }, _, signal) => stream.partitions[0]!.trim({ before: 0, signal })
+  },
   {
     name: 'alter',
     writes: true,

@@ -31,7 +31,9 @@ describe('docs/protocol.md and its reference', () => {
 
   it('has every field of every message', () => {
     const folder = join(ROOT, 'src')
-    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file => /^(protocols|features.\w+.protocol)\b.*\.proto$/.test(file))
+    const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file =>
+      /^(protocols|features.\w+.protocol)\b.*\.proto$/.test(file)
+    )
     expect(files).to.have.length(19)
 
     for (const file of files) {
@@ -82,7 +84,21 @@ describe('docs/protocol.md and its reference', () => {
     const rows = [...REFERENCE.matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
       [, call, protocol, right]
     ) => `${call} ${protocol} ${right}`)
-    const calls = [ADMIN, DIRECTORY, OPEN, RESERVE, GROUP, BOOTSTRAP, OBSERVE, RECOVER, FIND, TRANSACTION, ARCHIVE, COMPACTION, COPIES].flatMap((
+    const calls = [
+      ADMIN,
+      DIRECTORY,
+      OPEN,
+      RESERVE,
+      GROUP,
+      BOOTSTRAP,
+      OBSERVE,
+      RECOVER,
+      FIND,
+      TRANSACTION,
+      ARCHIVE,
+      COMPACTION,
+      COPIES
+    ].flatMap((
       { protocol, calls }
     ) => Object.entries(calls).map(([name, { right }]) => `${name} ${protocol} ${right}`))
 

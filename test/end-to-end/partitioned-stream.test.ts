@@ -453,7 +453,11 @@ describe('a stream with partitions', () => {
 
       expect(await placed(target)).to.have.members(await placed(source))
       expect(await target.pipelines()).to.deep.equal(['copy'])
-      expect((await target.pipeline('copy').info()).partitions.map(({ partition }) => partition)).to.deep.equal([0, 1, 2])
+      expect((await target.pipeline('copy').info()).partitions.map(({ partition }) => partition)).to.deep.equal([
+        0,
+        1,
+        2
+      ])
     })
 
     it('routes the results by key, once each and in order, while its source grows', async () => {
@@ -535,7 +539,9 @@ describe('a stream with partitions', () => {
       await source.pipe(target, { name: 'copy' })
       await target.erasures.gone()
 
-      expect((await source.copies()).pipelines.map(({ target }) => target)).to.have.members(target.partitions.map(({ id }) => id))
+      expect((await source.copies()).pipelines.map(({ target }) => target)).to.have.members(
+        target.partitions.map(({ id }) => id)
+      )
       expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(10, 30)))
     })
   })

@@ -78,9 +78,9 @@ describe('the generated codecs', () => {
   }
 
   it('limit every list of a protocol, except those that only the size of a response limits', () => {
-    const unlimited = MESSAGES.filter(({ path }) => /^(protocols|features\/\w+\/protocol)\//.test(path)).flatMap(({ type }) =>
-      type.fieldsArray
-    ).filter(field => field.repeated && maxOf(field) == null)
+    const unlimited = MESSAGES.filter(({ path }) => /^(protocols|features\/\w+\/protocol)\//.test(path)).flatMap((
+      { type }
+    ) => type.fieldsArray).filter(field => field.repeated && maxOf(field) == null)
 
     expect(unlimited.map(({ fullName }) => fullName)).to.have.members([
       '.DeadLetterList.deadLetters',

@@ -166,7 +166,11 @@ export async function lastSequenceOf (
   producer: Producer,
   signal?: AbortSignal
 ): Promise<Sequence> {
-  const builder = new FrameBuilder({ producer: producer.producer, sequences: true, clock: target.context.options.clock })
+  const builder = new FrameBuilder({
+    producer: producer.producer,
+    sequences: true,
+    clock: target.context.options.clock
+  })
   builder.add(NOTHING, NEVER)
   try {
     await appendFrame(target, producer, builder.finish(), NEVER - 1, signal)
@@ -205,7 +209,12 @@ function queueOf (
 ): AppendQueue {
   const { clock, backoff } = context.options
 
-  return new AppendQueue(context, producerName, { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff }, onSettled)
+  return new AppendQueue(
+    context,
+    producerName,
+    { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff },
+    onSettled
+  )
 }
 
 async function push (queue: AppendQueue, frame: Frame, follows: Sequence): Promise<readonly AckedFrame[]> {

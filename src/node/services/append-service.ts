@@ -173,7 +173,9 @@ export class NodeAppendService implements AppendService {
     const { catalog } = this.#options
     // a pipeline into a whole stream has one own stream for all partitions
     const stream = [target, catalog.byStream(target)?.genesis.partitionOf]
-      .flatMap(id => id == null ? [] : catalog.byName(pipelineStreamName(catalog.nameOf(id) ?? '', pipeline))?.stream ?? [])[0]
+      .flatMap(id =>
+        id == null ? [] : catalog.byName(pipelineStreamName(catalog.nameOf(id) ?? '', pipeline))?.stream ?? []
+      )[0]
     if (stream == null) {
       throw new BusyError(`Pipeline ${pipeline} to ${target} is not known here yet`)
     }

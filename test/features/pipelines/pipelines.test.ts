@@ -292,10 +292,11 @@ describe('a pipeline that is stopped, or can not write', () => {
       ending.abort(new Error('stopped'))
       return await append(request)
     }
-    expect(await rejection(hold.write({ upTo: 1, targets: [{ last: 1, end: 1 }] }, { signal: ending.signal }))).to.have.property(
-      'message',
-      'stopped'
-    )
+    expect(await rejection(hold.write({ upTo: 1, targets: [{ last: 1, end: 1 }] }, { signal: ending.signal }))).to.have
+      .property(
+        'message',
+        'stopped'
+      )
     await hold.write({ upTo: 2, targets: [{ last: 2, end: 2 }] }, { released: true, signal: never })
 
     const { token } = await log.tail()

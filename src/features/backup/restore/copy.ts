@@ -72,7 +72,11 @@ export async function copyStreams (
   const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
     // the copy grows where the original did, so that readers find the records of each key in their order
     const counts = [...new Set(partitions.map(({ backedUp }) => firstCountOf(backedUp)))]
-    const whole = await targetOf(client, partitions[0]!, { prefix, partitions: counts[0]!, exists: targets.has(partitions[0]!.backedUp.id) }, signal)
+    const whole = await targetOf(client, partitions[0]!, {
+      prefix,
+      partitions: counts[0]!,
+      exists: targets.has(partitions[0]!.backedUp.id)
+    }, signal)
     for (const count of counts.filter(count => count >= whole.parts.count)) {
       // also with the same count, because an interrupted restore may have left partitions unsealed
       await (counts.length > 1 && count > counts[0]! ? grow(whole, count, partitions, signal) : undefined)
@@ -144,7 +148,12 @@ function firstCountOf ({ genesis }: BackedUpStream): number {
 }
 
 /** Adds partitions to a copy. Its checkpoints, which would prevent that, are written again by `copyBlocks`. */
-async function grow (whole: CoreStream, count: number, originals: readonly Found[], signal: AbortSignal): Promise<void> {
+async function grow (
+  whole: CoreStream,
+  count: number,
+  originals: readonly Found[],
+  signal: AbortSignal
+): Promise<void> {
   for (const [index, target] of whole.parts.count < count ? whole.parts.all.entries() : []) {
     await deleteCheckpoint(target, copierOf(originals[index]!.manifest), signal)
   }
@@ -152,11 +161,13 @@ async function grow (whole: CoreStream, count: number, originals: readonly Found
 }
 
 async function deleteCheckpoint (target: Partition, copier: string, signal: AbortSignal): Promise<void> {
-  await new PipelineHandle(new Partitions(target.context, [target]), copier).delete({ signal }).catch((err: unknown) => {
-    if (!isGone(err)) {
-      throw err
+  await new PipelineHandle(new Partitions(target.context, [target]), copier).delete({ signal }).catch(
+    (err: unknown) => {
+      if (!isGone(err)) {
+        throw err
+      }
     }
-  })
+  )
 }
 
 /** Returns the copy. @param exists - an interrupted restore has created it */
@@ -197,7 +208,13 @@ async function copyBlocks (
   // the copies look like those of a pipeline, so that erasures of the original find them
   const { streams, connector: { signer } } = target.context
   const name = copierOf(manifest)
-  await recordOrigin(await openPipelineStream({ target, name, streams }, signal), backedUp.id, target.id, signer, signal)
+  await recordOrigin(
+    await openPipelineStream({ target, name, streams }, signal),
+    backedUp.id,
+    target.id,
+    signer,
+    signal
+  )
   const writer = await SequenceWriter.open(target, producerOf(name, backedUp.id), signal)
   const next = writer.last
   try {
@@ -219,7 +236,9 @@ async function copyBlocks (
     const from = Math.max(next, generation?.horizon ?? 0)
     const files = await folder.files(backedUp.id)
     for (
-      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost, descriptor }) => !isLost && end > from && partitionCountOf(descriptor.settings) <= count)
+      const segment of (await segmentsOf(folder, backedUp)).filter(({ end, isLost, descriptor }) =>
+        !isLost && end > from && partitionCountOf(descriptor.settings) <= count
+      )
     ) {
       for await (const frame of framesOfSegment(folder, files, segment, backedUp)) {
         if (frame.kind === BlockKind.data && frame.end > next) {

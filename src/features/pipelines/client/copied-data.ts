@@ -34,7 +34,8 @@ export function routeInto (source: Described, target: Described, count: number, 
     // decided by the block's own count, so that a later growth of the source doesn't change where it belongs
     const partition = count === 1 ? 0 : map == null && block.partitions === count
       ? block.partition
-      : (content === 'records' ? partitionOfRecord(data, count) : undefined) ?? partitionOfSequence(block.height, block.partition, count)
+      : (content === 'records' ? partitionOfRecord(data, count) : undefined) ??
+        partitionOfSequence(block.height, block.partition, count)
 
     return { data, partition }
   }

@@ -111,12 +111,21 @@ export class ErasureForwarder {
       return
     }
 
-    const found = await inParallel(targets, SEARCHED_AT_ONCE, async target => await this.#copiesIn(target, ready, signal))
+    const found = await inParallel(
+      targets,
+      SEARCHED_AT_ONCE,
+      async target => await this.#copiesIn(target, ready, signal)
+    )
     let failure: { readonly err: unknown } | undefined
     for (const [index, erasure] of ready.entries()) {
       try {
         for (const { target, left } of found.filter(({ canceled }) => !canceled.has(this.#referenceOf(erasure)))) {
-          await this.#request(target, left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)), erasure, signal)
+          await this.#request(
+            target,
+            left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)),
+            erasure,
+            signal
+          )
         }
         this.#openErasures--
         // several erasures can become due at the same height
@@ -140,7 +149,11 @@ export class ErasureForwarder {
     signal: AbortSignal
   ): Promise<{ readonly target: Target, readonly left: DerivedBlock[], readonly canceled: ReadonlySet<string> }> {
     const { source, name } = this.#options
-    const copies = await derivedFrom({ source: source.id, ranges: rangesOfErasures(erasures), pipelines: [name] }, target, signal)
+    const copies = await derivedFrom(
+      { source: source.id, ranges: rangesOfErasures(erasures), pipelines: [name] },
+      target,
+      signal
+    )
     const requests = await target.erasures.list({ signal })
     const requested = rangesOfErasures(requests)
 
@@ -170,7 +183,12 @@ export class ErasureForwarder {
   }
 
   /** Requests an erasure with the delay of the source's, or with the usual one if a shorter one isn't permitted. */
-  async #request (target: Target, copies: readonly DerivedBlock[], erasure: Erasure, signal: AbortSignal): Promise<void> {
+  async #request (
+    target: Target,
+    copies: readonly DerivedBlock[],
+    erasure: Erasure,
+    signal: AbortSignal
+  ): Promise<void> {
     const reference = this.#referenceOf(erasure)
     let delayMs = Math.min(DELAY_MS, (erasure.dueAt - erasure.requestedAt) / 1000)
     for (let at = 0; at < copies.length;) {

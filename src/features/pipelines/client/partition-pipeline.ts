@@ -6,7 +6,14 @@
  */
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
-import { DeadlineError, LostBlocksError, PipelineStoppedError, ProducerForgottenError, SequenceGapError, SequenceTakenError } from '../../../base/errors.js'
+import {
+  DeadlineError,
+  LostBlocksError,
+  PipelineStoppedError,
+  ProducerForgottenError,
+  SequenceGapError,
+  SequenceTakenError
+} from '../../../base/errors.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { retry } from '../../../base/retry.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
@@ -91,7 +98,9 @@ export class PartitionPipeline {
     let begun: Height | undefined
     // blocks that were trimmed before it began don't matter
     const begin = async (): Promise<Height> =>
-      from === 'start' ? await firstKept(source, signal) : begun ??= await source.heightOf(from, { signal }).catch(afterGap)
+      from === 'start'
+        ? await firstKept(source, signal)
+        : begun ??= await source.heightOf(from, { signal }).catch(afterGap)
     const instance = {
       run: this.#clock.randomHex(16),
       signer,
@@ -105,13 +114,20 @@ export class PartitionPipeline {
 
     await retry(async () => {
       const isStart = attempts++ === 0
-      const lock = await PipelineLock.take(await openPipelineStream({ target, name, streams }, signal), instance, isStart, signal)
+      const lock = await PipelineLock.take(
+        await openPipelineStream({ target, name, streams }, signal),
+        instance,
+        isStart,
+        signal
+      )
       await new Run(this.#options, lock, signal).work(begin, closing)
-    }, { firstMs: 50, maxMs: 2_000, clock: this.#clock, signal, isFinal: err => !isPassing(err) }).catch((err: unknown) => {
-      if (!signal.aborted) {
-        throw err
+    }, { firstMs: 50, maxMs: 2_000, clock: this.#clock, signal, isFinal: err => !isPassing(err) }).catch(
+      (err: unknown) => {
+        if (!signal.aborted) {
+          throw err
+        }
       }
-    })
+    )
   }
 
   async #isOvertaken ({ targets: places }: PipelinePlace, signal: AbortSignal): Promise<boolean> {
@@ -120,8 +136,11 @@ export class PartitionPipeline {
       return last > 0 ? { target, end } : []
     })
 
-    return (await inParallel(written, ASKED_AT_ONCE, async ({ target, end }) =>
-      end < ((await target.recoveries({ signal })).at(-1)?.resumeAt ?? 0))).includes(true)
+    return (await inParallel(
+      written,
+      ASKED_AT_ONCE,
+      async ({ target, end }) => end < ((await target.recoveries({ signal })).at(-1)?.resumeAt ?? 0)
+    )).includes(true)
   }
 }
 
@@ -210,7 +229,12 @@ class Run {
       this.#fail(err)
     }
     const options = { name, producer: producerOf(name, source.id), target: targets[index]!, onFailure }
-    const lane = await TargetLane.open(options, this.#noted.targets[index] ?? UNWRITTEN, this.#noted, this.#ending.signal)
+    const lane = await TargetLane.open(
+      options,
+      this.#noted.targets[index] ?? UNWRITTEN,
+      this.#noted,
+      this.#ending.signal
+    )
     this.#ending.signal.throwIfAborted()
     this.#lanes.set(index, lane)
 
@@ -255,9 +279,14 @@ class Run {
       ended = this.#stopping.aborted ? undefined : { by: this.#failure ?? err }
       this.#ending.abort(err as Error)
       // the blocks that were already mapped may be written, whatever the reason of the end
-      await withDeadline(clock, DRAIN_MS, { signal: closing, late: () => new DeadlineError('not written in time') }, async signal => {
-        await this.#drained(signal)
-      }).catch(() => {/* the next one finds out */})
+      await withDeadline(
+        clock,
+        DRAIN_MS,
+        { signal: closing, late: () => new DeadlineError('not written in time') },
+        async signal => {
+          await this.#drained(signal)
+        }
+      ).catch(() => {/* the next one finds out */})
     } finally {
       this.#ending.abort(new Error('the pipeline has stopped'))
       await Promise.all([checkpointing, forwarding])
@@ -281,7 +310,9 @@ class Run {
 
   /** Waits for all lanes, also if one fails. */
   async #drained (signal: AbortSignal): Promise<void> {
-    const results = await Promise.allSettled([...this.#lanes.values()].map(async ({ writer }) => await writer.drained(0, signal)))
+    const results = await Promise.allSettled(
+      [...this.#lanes.values()].map(async ({ writer }) => await writer.drained(0, signal))
+    )
     const failed = results.find(result => result.status === 'rejected')
     if (failed != null) {
       throw failed.reason

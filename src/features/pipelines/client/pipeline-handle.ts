@@ -88,7 +88,11 @@ export class PipelineHandle {
   /** Returns the state at its last checkpoints. @throws {StreamNotFoundError} if it doesn't exist */
   async info (options?: CallOptions): Promise<PipelineInfo> {
     const { signal } = CALL_OPTIONS.info.of(options)
-    const partitions = await this.#each(signal, async (part, partition) => ({ ...await part.info({ signal }), name: this.name, partition }))
+    const partitions = await this.#each(signal, async (part, partition) => ({
+      ...await part.info({ signal }),
+      name: this.name,
+      partition
+    }))
     const heights: Height[] = []
     for (const { partition, upTo } of partitions) {
       heights[partition] = upTo
@@ -126,14 +130,21 @@ export class PipelineHandle {
     await this.#each(signal, async part => await part.delete({ signal }))
   }
 
-  async #each<T> (signal: AbortSignal | undefined, work: (part: PartHandle, partition: number) => Promise<T>): Promise<T[]> {
+  async #each<T> (
+    signal: AbortSignal | undefined,
+    work: (part: PartHandle, partition: number) => Promise<T>
+  ): Promise<T[]> {
     const target = this.#target
     const parts = (await partsOfPipelines(target, signal))
       .filter(({ name }) => name === this.name || wholePipelineName(name) === this.name)
       .map(part => ({ ...part, partition: Number(part.name.slice(this.name.length + 1)) }))
     const results: T[] = []
     // one that isn't listed reports why it can't be found
-    for (const { name, target: written, partition } of parts.length === 0 ? [{ name: this.name, target, partition: 0 }] : parts.sort((a, b) => a.partition - b.partition)) {
+    for (
+      const { name, target: written, partition } of parts.length === 0
+        ? [{ name: this.name, target, partition: 0 }]
+        : parts.sort((a, b) => a.partition - b.partition)
+    ) {
       results.push(await work(new PartHandle(written, name), partition))
     }
 
@@ -157,19 +168,21 @@ async function partsOfPipelines (
   return all.flatMap((partition, index) => {
     const prefix = pipelineStreamName(partition.name, '')
     const written = index === 0 ? target : new Partitions(target.context, [partition])
-    return listed.flatMap(({ name }) => name.startsWith(prefix) ? { name: name.slice(prefix.length), target: written } : [])
+    return listed.flatMap(({ name }) =>
+      name.startsWith(prefix) ? { name: name.slice(prefix.length), target: written } : []
+    )
   })
 }
 
 function sumOf (reports: readonly LineageReport[]): LineageReport {
-    return reports.reduce((sum, report) => ({
-      blocks: sum.blocks + report.blocks,
-      leftOut: sum.leftOut + report.leftOut,
-      notCheckable: sum.notCheckable + report.notCheckable,
-      ofLostBlocks: sum.ofLostBlocks + report.ofLostBlocks,
-      erased: sum.erased + report.erased,
-      isMapChecked: sum.isMapChecked && report.isMapChecked
-    }))
+  return reports.reduce((sum, report) => ({
+    blocks: sum.blocks + report.blocks,
+    leftOut: sum.leftOut + report.leftOut,
+    notCheckable: sum.notCheckable + report.notCheckable,
+    ofLostBlocks: sum.ofLostBlocks + report.ofLostBlocks,
+    erased: sum.erased + report.erased,
+    isMapChecked: sum.isMapChecked && report.isMapChecked
+  }))
 }
 
 /** The part of a pipeline that reads one partition. @internal */
@@ -219,7 +232,8 @@ export class PartHandle {
     const { checkpoint } = await this.#last(signal)
     const { begun, upTo } = checkpoint
     const { all, first, count } = this.#target
-    const source = given?.parts.all.find(({ id }) => id === checkpoint.source) ?? given?.parts.first ?? await this.#source(checkpoint, signal)
+    const source = given?.parts.all.find(({ id }) => id === checkpoint.source) ?? given?.parts.first ??
+      await this.#source(checkpoint, signal)
     const route = map == null ? undefined : routeInto(source, first, count, map)
     const reports: LineageReport[] = []
     for (const [index, target] of all.entries()) {

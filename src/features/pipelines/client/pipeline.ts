@@ -106,11 +106,13 @@ export class Pipeline {
       })
       do {
         while (this.#places.length < this.#source.count) {
-          const part = this.#runPartition(this.#places.push(undefined) - 1, from, signal, closing).catch(fail).finally(() => {
-            if (running.delete(part) && running.size === 0) {
-              idle?.abort(new Error('all partitions have ended'))
+          const part = this.#runPartition(this.#places.push(undefined) - 1, from, signal, closing).catch(fail).finally(
+            () => {
+              if (running.delete(part) && running.size === 0) {
+                idle?.abort(new Error('all partitions have ended'))
+              }
             }
-          })
+          )
           running.add(part)
         }
         idle = new AnySignal(signal)
@@ -181,9 +183,10 @@ export class Pipeline {
 
   /** The partitions of the source share the answer: earlier heights only make a search longer. */
   async #endsOfTarget (signal: AbortSignal): Promise<Height[]> {
-    return await (this.#targetEnds ??= this.#target.each(async partition => (await partition.tail({ signal })).end).finally(() => {
-      this.#targetEnds = undefined
-    }))
+    return await (this.#targetEnds ??= this.#target.each(async partition => (await partition.tail({ signal })).end)
+      .finally(() => {
+        this.#targetEnds = undefined
+      }))
   }
 
   /** Resolves when the target has everything that the source got before it had this many partitions. */

@@ -274,7 +274,10 @@ async function checkLineage (target: string, name: string): Promise<void> {
   tell('running', 'Verifying both streams …')
   try {
     const { client } = await connected
-    const { blocks, notCheckable, erased } = await new PartHandle((await client.openStream(target, { signal })).parts, name)
+    const { blocks, notCheckable, erased } = await new PartHandle(
+      (await client.openStream(target, { signal })).parts,
+      name
+    )
       .verify({
         signal
       })

@@ -96,5 +96,5 @@ jobs:
           echo '{}' > package.json
           npm install --ignore-scripts ./catenary-*.tgz
       - name: Try the package with its prebuilt addon
-        run: node scripts/try-package.js "$RUNNER_TEMP/project"
+        run: node scripts/checks/try-package.js "$RUNNER_TEMP/project"
       - run: npm run ${{ matrix.tests }}

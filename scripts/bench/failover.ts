@@ -5,14 +5,14 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { startTestnet } from '../../src/cli/testnet.js'
 import { connect } from '../../src/api/connect.js'
-import { decodeLine } from '../nemesis/line.js'
-import { LineChecker } from '../nemesis/line-checker.js'
+import { decodeLine } from '../stress/nemesis/line.js'
+import { LineChecker } from '../stress/nemesis/line-checker.js'
 import { LateAppend } from './late-append.js'
 import { median } from './harness/statistics.js'
 import { SteadyWriter } from './steady-writer.js'
 import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { LineFindings } from '../nemesis/line-checker.js'
+import type { LineFindings } from '../stress/nemesis/line-checker.js'
 
 export interface FailoverBench {
   readonly kills: number

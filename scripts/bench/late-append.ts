@@ -3,12 +3,12 @@ import { AckedFrame } from '../../src/api/surface.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { Libp2pNetwork } from '../../src/protocols/wire/network.js'
-import { encodeLine } from '../nemesis/line.js'
+import { encodeLine } from '../stress/nemesis/line.js'
 import type { TestnetNode } from '../../src/cli/testnet.js'
 import type { Stream } from '../../src/api/surface.js'
 import type { Host } from '../../src/transport/host.js'
 import type { AppendSession } from '../../src/protocols/append/service.js'
-import type { PlacedLine } from '../nemesis/line-checker.js'
+import type { PlacedLine } from '../stress/nemesis/line-checker.js'
 
 const DIAL_TIMEOUT_MS = 5_000
 let count = 0

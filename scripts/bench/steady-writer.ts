@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
-import { encodeLine } from '../nemesis/line.js'
+import { encodeLine } from '../stress/nemesis/line.js'
 import type { Stream } from '../../src/api/surface.js'
-import type { PlacedLine } from '../nemesis/line-checker.js'
+import type { PlacedLine } from '../stress/nemesis/line-checker.js'
 
 /** between one acknowledgement and the next append */
 const PAUSE_MS = 5

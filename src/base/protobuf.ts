@@ -1,4 +1,4 @@
-/** Supports the codecs that the build generates from `.proto` files (`scripts/protobuf/`). */
+/** Supports the codecs that the build generates from `.proto` files (`scripts/build/protobuf/`). */
 import { reader, writer } from 'protons-runtime'
 import { CatenaryError, InvalidArgumentError, ProtocolError } from './errors.js'
 import type { Reader, Writer } from 'protons-runtime'

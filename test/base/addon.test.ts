@@ -27,12 +27,12 @@ describe('the native addon', () => {
   /** Returns the output of the build in a checkout with this compiler. */
   async function build (compiler: string, ...options: string[]): Promise<string> {
     cpSync(join(root, 'native'), join(folder, 'native'), { recursive: true })
-    for (const script of ['scripts/build-addon.js', 'scripts/prebuilds.js']) {
+    for (const script of ['scripts/build/build-addon.js', 'scripts/build/prebuilds.js']) {
       cpSync(join(root, script), join(folder, script))
     }
     await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
-    const { stdout, stderr } = await run(process.execPath, [join(folder, 'scripts/build-addon.js'), ...options], {
+    const { stdout, stderr } = await run(process.execPath, [join(folder, 'scripts/build/build-addon.js'), ...options], {
       env: { ...process.env, CC: compiler, ZIG: 'no-such-zig' }
     })
     expect(stdout).to.equal('')
@@ -106,7 +106,7 @@ describe('the native addon', () => {
       const built = loadAddon([join(folder, 'build/Release/catenary.node')])
       expect(built.problem).to.equal(undefined)
 
-      const again = [join(folder, 'scripts/build-addon.js'), '--if-changed']
+      const again = [join(folder, 'scripts/build/build-addon.js'), '--if-changed']
       expect((await run(process.execPath, again, { env: { ...process.env, CC: 'false' } })).stderr).to.equal('')
     })
   }

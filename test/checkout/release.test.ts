@@ -8,7 +8,7 @@ import { promisify } from 'node:util'
 import { expect } from 'chai'
 import type { AddressInfo } from 'node:net'
 
-const SCRIPT = join(import.meta.dirname, '../../../scripts/release.js')
+const SCRIPT = join(import.meta.dirname, '../../../scripts/build/release.js')
 const CHANGELOG = '# Changelog\n\n## [Unreleased]\n\n- A new thing.\n\n## [0.1.0] - 2026-01-01\n\n- The first.\n'
 
 /** Development dependencies, of which only the first is bundled. */

@@ -42,7 +42,7 @@ async function complaints (command: string, ...args: string[]): Promise<string> 
 
 describe('the code', () => {
   it('is formatted', async () => {
-    expect(await complaints('scripts/format.js', '--check')).to.equal('')
+    expect(await complaints('scripts/build/format.js', '--check')).to.equal('')
   })
 
   it('keeps its rules', async () => {

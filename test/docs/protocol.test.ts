@@ -26,7 +26,7 @@ const REFERENCE = readFileSync(join(ROOT, 'docs/api/messages.md'), 'utf8')
 
 describe('docs/protocol.md and its reference', () => {
   it('is generated from the .proto files as they are', () => {
-    expect(execFileSync(process.execPath, [join(ROOT, 'scripts/protobuf/reference.js'), '--check'])).to.have.length(0)
+    expect(execFileSync(process.execPath, [join(ROOT, 'scripts/build/protobuf/reference.js'), '--check'])).to.have.length(0)
   })
 
   it('has every field of every message', () => {

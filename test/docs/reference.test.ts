@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
-import { KAFKA_FILE, kafkaPage, reference, REFERENCE_FILE } from '../../scripts/reference.js'
+import { KAFKA_FILE, kafkaPage, reference, REFERENCE_FILE } from '../../scripts/build/reference.js'
 
 describe('docs/reference.md', () => {
   it('describes the commands and node options as they are; npm run reference updates it', async () => {

@@ -2,8 +2,8 @@ import { appendFile, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { Alarms } from '../../scripts/nemesis/alarms.js'
-import { AlertRules } from '../../scripts/nemesis/alert-rules.js'
+import { Alarms } from '../../scripts/stress/nemesis/alarms.js'
+import { AlertRules } from '../../scripts/stress/nemesis/alert-rules.js'
 
 const MINUTE_MS = 60_000
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { examplesOf, LineChecker } from '../../scripts/nemesis/line-checker.js'
-import type { FoundLine } from '../../scripts/nemesis/line-checker.js'
+import { examplesOf, LineChecker } from '../../scripts/stress/nemesis/line-checker.js'
+import type { FoundLine } from '../../scripts/stress/nemesis/line-checker.js'
 
 const LINES: readonly FoundLine[] = [
   { writer: 'a', sequence: 1, height: 0, token: 't0' },

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { RecordChecker } from '../../scripts/nemesis/record-checker.js'
+import { RecordChecker } from '../../scripts/stress/nemesis/record-checker.js'
 
 describe('the checker of records', () => {
   let checker: RecordChecker

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { undoable } from '../../scripts/powercut/names.js'
-import { pathsOf } from '../../scripts/powercut/notes.js'
-import type { Note, NoteKind } from '../../scripts/powercut/notes.js'
+import { undoable } from '../../scripts/stress/powercut/names.js'
+import { pathsOf } from '../../scripts/stress/powercut/notes.js'
+import type { Note, NoteKind } from '../../scripts/stress/powercut/notes.js'
 
 /** Notes in their order, one place apart. */
 function notes (

@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { Dice } from '../../scripts/nemesis/dice.js'
-import { buildLibrary, UnsyncedFolder, whyNoPowercut } from '../../scripts/powercut/unsynced.js'
+import { Dice } from '../../scripts/stress/nemesis/dice.js'
+import { buildLibrary, UnsyncedFolder, whyNoPowercut } from '../../scripts/stress/powercut/unsynced.js'
 
 const WRITES = fileURLToPath(new URL('writes.js', import.meta.url))
-const COMMAND = fileURLToPath(new URL('../../scripts/powercut.js', import.meta.url))
+const COMMAND = fileURLToPath(new URL('../../scripts/stress/powercut.js', import.meta.url))
 const PAGE_BYTES = 4096
 const ROUNDS = 12
 

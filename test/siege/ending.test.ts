@@ -10,7 +10,7 @@ import { isRunning } from '../../src/base/process-mark.js'
 import { readLockHolder } from '../../src/node/lock-holder.js'
 import type { LockHolder } from '../../src/node/lock-holder.js'
 
-const SIEGE = fileURLToPath(new URL('../../scripts/siege.js', import.meta.url))
+const SIEGE = fileURLToPath(new URL('../../scripts/stress/siege.js', import.meta.url))
 const LOOK_EVERY_MS = 50
 
 describe('a siege that is ended', () => {

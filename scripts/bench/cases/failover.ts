@@ -1,4 +1,4 @@
-import { examplesOf } from '../../nemesis/line-checker.js'
+import { examplesOf } from '../../stress/nemesis/line-checker.js'
 import { killLeaders } from '../peers/leader-kills.js'
 import { benchFailover, distributionOf } from '../failover.js'
 import { SELF } from '../harness/figure.js'

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 
 const execute = promisify(execFile)
 
-const RUN_SCRIPT = fileURLToPath(new URL('../../../../scripts/kafka-java/run.sh', import.meta.url))
+const RUN_SCRIPT = fileURLToPath(new URL('../../../../scripts/checks/kafka-java/run.sh', import.meta.url))
 const TOOL_TIMEOUT_MS = 300_000
 
 export class Java {

@@ -1,4 +1,4 @@
-/** What Kafka's admin clients rely on, on real nodes. `scripts/kafka-differential` compares much more with Kafka. */
+/** What Kafka's admin clients rely on, on real nodes. `npm run check -- kafka` compares much more with Kafka. */
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import { InvalidArgumentError } from '../../../src/base/errors.js'

@@ -1,4 +1,4 @@
-/** What producers and consumers rely on, on a real node. `scripts/kafka-differential` compares much more with Kafka. */
+/** What producers and consumers rely on, on a real node. `npm run check -- kafka` compares much more with Kafka. */
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
 import { ANONYMOUS } from '../../../src/features/kafka/anonymous.js'

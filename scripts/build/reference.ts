@@ -1,0 +1,125 @@
+/**
+ * `npm run reference`: writes `docs/reference.md` from the declarations of the commands and of the node options, and
+ * the table of APIs in `docs/kafka.md`.
+ */
+import '../../src/base/polyfill.js'
+import { readFile, writeFile } from 'node:fs/promises'
+import { commandTree } from '../../src/cli/parse.js'
+import { describeSpec } from '../../src/cli/syntax-command.js'
+import { APIS } from '../../src/features/kafka/apis.js'
+import { flagsOf } from '../../src/node/option-kinds.js'
+import { NODE_OPTIONS } from '../../src/node/options.js'
+import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
+
+export const REFERENCE_FILE = new URL('../../../docs/reference.md', import.meta.url)
+export const KAFKA_FILE = new URL('../../../docs/kafka.md', import.meta.url)
+
+const INTRODUCTION = `# Reference of the command line
+
+\`npm run reference\` generates this page from the source. \`catenary COMMAND --help\` prints the same descriptions.
+
+- A \`<duration>\` has a unit: \`250ms\`, \`30s\`, \`10min\`, \`1.5h\`, \`7d\` or \`2w\`. Only \`0\` needs none.
+- A \`<size>\` is a number of bytes, or has a unit: \`64KiB\`, \`1.5GiB\`, \`20MB\`.
+- An option without a value is turned off by \`--no-\` before its name, as in \`--no-erasable\`.
+- Arguments after \`--\` are never options.
+- The exit code is 0 after a success, 1 after a failure, and 2 for invalid arguments.`
+
+const VARIABLES =
+  `Each option can also be set by its environment variable, unless it is on the command line. An empty variable counts as
+unset. Options without a value take \`true\` or \`false\`, and the values of a repeated option are separated by commas or
+spaces. The third column names the option of \`createNode\`, which takes durations in ms and sizes in bytes.`
+
+/** Returns the text of the page. */
+export async function reference (): Promise<string> {
+  const program = await commandTree()
+  const common = program.createHelp().visibleOptions(program).map((
+    { flags, description }
+  ) => [code(flags), prose(description)])
+  const overview = program.subcommands.map(command => [
+    `[${command.name()}](#${command.path.replace(' ', '-')})`,
+    prose(command.description())
+  ])
+  const parts = [
+    INTRODUCTION,
+    table(['command', 'purpose'], overview),
+    '## Options of all commands',
+    table(['option', 'meaning'], common),
+    ...program.subcommands.flatMap(command => sectionsOf(command, '##'))
+  ]
+
+  return `${parts.join('\n\n')}\n`
+}
+
+/** Returns the page for Kafka users with the current table at its end. */
+export async function kafkaPage (): Promise<string> {
+  const page = await readFile(KAFKA_FILE, 'utf8')
+  const rows = [...APIS.values()].sort((a, b) => a.key - b.key).map((
+    { name, key, versions: { min, max } }
+  ) => [name, `${key}`, min === max ? `${min}` : `${min} to ${max}`])
+
+  return `${page.slice(0, page.lastIndexOf('| API |'))}${table(['API', 'key', 'versions'], rows)}\n`
+}
+
+function sectionsOf (command: SyntaxCommand, level: string): string[] {
+  const { syntax, examples } = command
+  const description = command.description().replace(/^./, letter => letter.toUpperCase())
+  const flagOf = (name: string): string => code(command.options.find(({ long }) => long === `--${name}`)!.flags)
+  const rows = [
+    ...[...syntax.positionals].map(([name, spec]) => [code(`<${name}>`), prose(describeSpec(spec))]),
+    ...[...syntax.flags].map(([name, spec]) => [flagOf(name), prose(describeSpec(spec))])
+  ]
+  const nodeRows = (): string[][] =>
+    [...syntax.flags].map(([name, spec]) => [
+      flagOf(name),
+      code(spec.variable!),
+      libraryNameOf(name),
+      prose(describeSpec({ ...spec, variable: undefined }))
+    ])
+  const usage = [
+    `${command.synopsis}${command.isGroup ? ' <command>' : ''}`,
+    ...examples.flatMap(({ line, about }) => ['', `# ${about}`, line])
+  ]
+
+  return [
+    `${level} ${command.path}`,
+    wrapped(`${prose(description)}.`),
+    ['```text', ...usage, '```'].join('\n'),
+    ...command.path === 'catenary node'
+      ? [`${level}# Node options`, VARIABLES, table(['option', 'variable', 'in a program', 'meaning'], nodeRows())]
+      : rows.length === 0
+      ? []
+      : [table(['argument or option', 'meaning'], rows)],
+    ...command.subcommands.flatMap(each => sectionsOf(each, `${level}#`))
+  ]
+}
+
+/** Returns the option of `createNode` that a flag sets; nothing if only the command has it. */
+function libraryNameOf (flag: string): string {
+  const found = flagsOf(NODE_OPTIONS).find(option => option.flag.flag === flag)
+
+  return found == null ? '' : code(found.path.join('.'))
+}
+
+function table (head: readonly string[], rows: ReadonlyArray<readonly string[]>): string {
+  const lines = [head, head.map(() => '---'), ...rows]
+
+  return lines.map(cells => `| ${cells.map(cell => cell.replaceAll('|', '\\|')).join(' | ')} |`).join('\n')
+}
+
+function code (text: string): string {
+  return `\`${text}\``
+}
+
+/** Escapes what Markdown would interpret, and marks options and variables as code. */
+function prose (text: string): string {
+  return text.replaceAll(/[*<]/g, '\\$&').replaceAll(/(?<![\w-])(--[a-z][a-z-]*|CATENARY_[A-Z_]+)/g, '`$1`')
+}
+
+function wrapped (text: string): string {
+  return text.replaceAll(/(.{1,120})(?: |$)/g, '$1\n').trimEnd()
+}
+
+if (process.argv[1] === import.meta.filename) {
+  await writeFile(REFERENCE_FILE, await reference())
+  await writeFile(KAFKA_FILE, await kafkaPage())
+}

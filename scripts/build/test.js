@@ -1,0 +1,61 @@
+// Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
+//
+//   node scripts/build/test.js [--faults | --checkout] [OPTION OF MOCHA ...]
+//
+// The folder of a test decides which command runs it: see SUITES.
+import { spawnSync } from 'node:child_process'
+import { readdirSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
+import { join, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
+
+const root = fileURLToPath(new URL('../..', import.meta.url))
+/** The folders of `test/` that each option selects. Without one, all other folders are run. */
+const SUITES = {
+  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege'],
+  '--checkout': ['checkout']
+}
+/** These folders take longest. They begin first, so that nothing is left alone at the end. */
+const LONGEST = [...SUITES['--faults'], 'docs', 'features', 'cluster', 'cli', 'actors', 'client', 'storage']
+/** tests with real nodes wait more than they work */
+const PROCESSES = availableParallelism() + 2
+
+/**
+ * Files run one after the other in a process: most of their code runs a few times, which isn't worth optimizing, and
+ * its garbage is collected best where it was made. A fifth less CPU than without these.
+ */
+const V8 = [
+  '--single-threaded-gc',
+  '--always-sparkplug',
+  // later versions of V8 reject this flag
+  ...process.versions.v8.startsWith('11.') ? ['--interrupt-budget=400000'] : [],
+  '--heap-growing-percent=300',
+  '--initial-old-space-size=512',
+  '--min-semi-space-size=32',
+  '--max-semi-space-size=32'
+]
+
+const args = process.argv.slice(2)
+const suite = SUITES[args[0]]
+const folderOf = file => file.split('/')[0]
+const isSelected = folder => suite?.includes(folder) ?? !Object.values(SUITES).flat().includes(folder)
+const rank = file => (LONGEST.indexOf(folderOf(file)) + LONGEST.length + 1) % (LONGEST.length + 1)
+// found by their sources, because the build output of a deleted test remains
+const files = readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
+  .filter(file => file.endsWith('.test.ts'))
+  .filter(file => isSelected(folderOf(file)))
+  .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
+
+const { status, error } = spawnSync(process.execPath, [
+  ...V8,
+  join(root, 'node_modules/mocha/bin/mocha.js'),
+  '--parallel',
+  '--jobs',
+  PROCESSES,
+  ...args.slice(suite == null ? 0 : 1),
+  ...files.map(file => join('dist/test', file.replace(/ts$/, 'js')))
+], { cwd: root, stdio: 'inherit' })
+if (error != null) {
+  throw error
+}
+process.exitCode = status ?? 1

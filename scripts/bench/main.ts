@@ -1,6 +1,6 @@
 /**
- * `npm run bench`: measures over real processes, real TCP and data on disk, and compares the results with the machine's
- * limits and with peers.
+ * `npm run bench`: measures over real processes, real TCP and data on disk, and compares the results with peers. It
+ * also writes them to `build/benchmark-results.md`.
  */
 import '../../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'

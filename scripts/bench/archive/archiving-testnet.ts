@@ -17,17 +17,10 @@ export const WAIT_MS = 3_600_000
 export class ArchivingTestnet implements AsyncDisposable {
   private constructor (readonly data: string, readonly testnet: Testnet, readonly client: Client) {}
 
-  /**
-   * @param options - returns the nodes' options, with `--archive`, given the temporary directory
-   * @param command - starts a node's process
-   */
-  static async start (
-    nodes: number,
-    options: (data: string) => readonly string[],
-    command: readonly string[] = []
-  ): Promise<ArchivingTestnet> {
+  /** @param options - returns the nodes' options, with `--archive`, given the temporary directory */
+  static async start (nodes: number, options: (data: string) => readonly string[]): Promise<ArchivingTestnet> {
     const data = await mkdtemp(join(tmpdir(), 'catenary-bench-'))
-    const testnet = await startTestnet({ nodes, data, settings: () => options(data), command: () => command })
+    const testnet = await startTestnet({ nodes, data, settings: () => options(data) })
     const client = await connect({ peers: testnet.peers, keyFile: join(data, OPERATOR_KEY_FILE), deadlineMs: 120_000 })
 
     return new ArchivingTestnet(data, testnet, client)

@@ -4,11 +4,9 @@
  */
 import { append } from './append.js'
 import { archive } from './archive.js'
-import { archived } from './archived.js'
 import { chain } from './chain.js'
 import { cold } from './cold.js'
 import { compaction } from './compaction.js'
-import { confirmed } from './confirmed.js'
 import { directory } from './directory.js'
 import { endToEnd } from './end-to-end.js'
 import { failover } from './failover.js'
@@ -17,30 +15,24 @@ import { groups } from './groups.js'
 import { kafka } from './kafka.js'
 import { latency } from './latency.js'
 import { librdkafka } from './librdkafka.js'
-import { limits } from './limits.js'
-import { backups, erase } from './maintenance.js'
 import { many } from './many.js'
 import { memory, memoryLarge } from './memory.js'
 import { keys } from './keys.js'
 import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
-import { publisher } from './publisher.js'
 import { read } from './read.js'
-import { revoke } from './revoke.js'
 import { roll } from './roll.js'
 import { start } from './start.js'
 import { staged, transactions } from './transactions.js'
 import type { BenchCase } from '../harness/case.js'
 
 export const CASES: readonly BenchCase[] = [
-  limits,
   chain,
   directory,
   append,
   latency,
   endToEnd,
   read,
-  confirmed,
   groups,
   pipelines,
   partitions,
@@ -49,8 +41,6 @@ export const CASES: readonly BenchCase[] = [
   transactions,
   staged,
   archive,
-  archived,
-  publisher,
   librdkafka,
   kafka,
   roll,
@@ -60,8 +50,5 @@ export const CASES: readonly BenchCase[] = [
   memoryLarge,
   start,
   cold,
-  failover,
-  revoke,
-  erase,
-  backups
+  failover
 ]

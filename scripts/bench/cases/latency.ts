@@ -1,8 +1,8 @@
 import { SELF } from '../harness/figure.js'
 import { inRounds, LATENCY_WARM_UP_SECONDS } from '../harness/rounds.js'
 import { percentile } from '../harness/statistics.js'
-import { measureStream } from '../limits/stream.js'
-import { syncTimes } from './limits.js'
+import { syncTimes } from '../limits/disk.js'
+import { measureRoundTrips } from '../limits/stream.js'
 import type { BenchCase } from '../harness/case.js'
 
 const SIZE = 100
@@ -25,7 +25,7 @@ export const latency: BenchCase = {
       warmUpSeconds: quick ? undefined : LATENCY_WARM_UP_SECONDS
     }, async ({ client, topic }, seconds) => client.run('oneInFlight', { topic, size: SIZE, ack: 'quorum', seconds }))
 
-    const { roundTrips } = await measureStream('as Catenary has it', { runs, seconds: 0 })
+    const roundTrips = await measureRoundTrips(runs)
     const limits: number[][] = []
     for (const times of roundTrips) {
       limits.push((await syncTimes(SYNC_BYTES)).map((ms, index) => ms + times[index % times.length]!))

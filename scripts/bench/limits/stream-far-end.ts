@@ -1,17 +1,9 @@
-/** The far end of `stream.ts`: a process with a libp2p that takes, or sends back, what it is sent. */
+/** The far end of `stream.ts`: a process with a libp2p that sends back what it is sent. */
 import '../../../src/base/polyfill.js'
-import { createStreamHost, ECHO, SINK } from './stream-host.js'
+import { createStreamHost, ECHO } from './stream-host.js'
 import type { Stream } from '@libp2p/interface'
-import type { StreamKind } from './stream-host.js'
 
-const host = await createStreamHost(process.argv[2] as StreamKind, ['/ip4/127.0.0.1/tcp/0'])
-await host.handle(SINK, stream => {
-  // a stream delivers data once it has a listener
-  stream.addEventListener('message', () => {})
-  stream.addEventListener('remoteCloseWrite', () => {
-    close(stream)
-  })
-})
+const host = await createStreamHost(['/ip4/127.0.0.1/tcp/0'])
 await host.handle(ECHO, stream => {
   stream.addEventListener('message', ({ data }) => {
     stream.send(data)

@@ -3,16 +3,16 @@
  * also writes them to `build/benchmark-results.md`.
  */
 import '../../src/base/polyfill.js'
-import { readFile, writeFile } from 'node:fs/promises'
+import { mkdir, writeFile } from 'node:fs/promises'
 import { numberOption } from '../../src/cli/arguments.js'
 import { CASES } from './cases/index.js'
-import { replaceFigures } from './harness/document.js'
 import { Fleet } from './harness/fleet.js'
 import { describeGuarantees, describeMachine } from './harness/machine.js'
 import { Report } from './harness/report.js'
 import { besideBuild, SUBJECTS, WATCHED } from './peers/index.js'
 import { scriptArguments } from '../script-arguments.js'
 
+const RESULTS = new URL('../../../build/benchmark-results.md', import.meta.url)
 const RUNS = 3
 const SECONDS = 2
 const QUICK_RUNS = 1
@@ -52,10 +52,6 @@ const options = scriptArguments(
         type: 'boolean',
         default: false,
         describe: 'a line of JSON for each figure, instead of tables'
-      })
-      .option('write', {
-        type: 'string',
-        describe: 'a document whose figures are replaced, such as docs/benchmark-results.md'
       })
 )
 
@@ -102,17 +98,13 @@ const howLong = `${((performance.now() - startedMs) / 60_000).toFixed(1)} minute
 } of ${seconds} s, after one that was not counted`
 report.finish()
 report.progress(`${machine}\n- ${howLong}`)
-if (options.write != null && report.failed) {
-  report.progress(`${options.write} is left as it is, because of what failed`)
-} else if (options.write != null) {
+if (!report.failed) {
   const how = `- \`npm run bench${['', ...process.argv.slice(2)].join(' ').replace(/^ (?=.)/, ' -- ')}\` on ${
     new Date().toISOString().slice(0, 10)
   }, in ${howLong}`
-  const document = await readFile(options.write, 'utf8')
-  await writeFile(
-    options.write,
-    replaceFigures(document, [`${machine}\n${how}`, describeGuarantees(subjects), report.markdown()].join('\n\n'))
-  )
+  const parts = ['# Benchmark results', `${machine}\n${how}`, describeGuarantees(subjects), report.markdown()]
+  await mkdir(new URL('.', RESULTS), { recursive: true })
+  await writeFile(RESULTS, `${parts.join('\n\n')}\n`)
 }
 process.exit(report.failed ? 1 : 0)
 

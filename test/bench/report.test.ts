@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { replaceFigures } from '../../scripts/bench/harness/document.js'
 import { toRows } from '../../scripts/bench/harness/figure.js'
 import { formatBytes, formatNumber, Report } from '../../scripts/bench/harness/report.js'
 import type { Figure } from '../../scripts/bench/harness/figure.js'
@@ -96,18 +95,5 @@ describe('bench report', () => {
       'NaN'
     ])
     expect([100, 1024, 16_384].map(formatBytes)).to.deep.equal(['100 B', '1 KiB', '16 KiB'])
-  })
-
-  it("replaces a document's figures and nothing else", () => {
-    const document = 'before\n<!-- figures: begin -->\nold\n<!-- figures: end -->\nafter\n'
-
-    expect(replaceFigures(document, 'new\n')).to.equal(
-      'before\n<!-- figures: begin -->\n\nnew\n\n<!-- figures: end -->\nafter\n'
-    )
-    const wrapped = replaceFigures(document, `- ${'word '.repeat(40).trim()}\n| ${'word '.repeat(40)}|`).split('\n')
-    expect(wrapped.map(({ length }) => length)).to.deep.equal([6, 23, 0, 116, 86, 203, 0, 21, 5, 0])
-    for (const bad of ['', document + document, document.replace('<!-- figures: end -->', '')]) {
-      expect(() => replaceFigures(bad, 'new')).to.throw('the document needs one')
-    }
   })
 })

@@ -22,11 +22,13 @@ import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const PAGE = readFileSync(join(ROOT, 'docs/protocol.md'), 'utf8')
-const REFERENCE = readFileSync(join(ROOT, 'docs/api/messages.md'), 'utf8')
 
 describe('docs/protocol.md and its reference', () => {
-  it('is generated from the .proto files as they are', () => {
-    expect(execFileSync(process.execPath, [join(ROOT, 'scripts/build/protobuf/reference.js'), '--check'])).to.have.length(0)
+  let reference: string
+
+  before(() => {
+    execFileSync(process.execPath, [join(ROOT, 'scripts/build/protobuf/reference.js')])
+    reference = readFileSync(join(ROOT, 'build/messages.md'), 'utf8')
   })
 
   it('has every field of every message', () => {
@@ -40,8 +42,8 @@ describe('docs/protocol.md and its reference', () => {
       const proto = readFileSync(join(folder, file), 'utf8')
       for (const [, name, body] of proto.matchAll(/message (\w+) \{([^}]*)\}/g)) {
         // a name may stand in several protocols: then in one of its sections
-        const sections = [...REFERENCE.matchAll(new RegExp(`### ${name}\\n`, 'g'))].map(({ index }) =>
-          REFERENCE.slice(index).split('\n##', 1)[0]!
+        const sections = [...reference.matchAll(new RegExp(`### ${name}\\n`, 'g'))].map(({ index }) =>
+          reference.slice(index).split('\n##', 1)[0]!
         )
         expect(sections, name).to.not.have.length(0)
         for (const [, field, number] of body!.matchAll(/(\w+) = (\d+)[; ]/g)) {
@@ -81,7 +83,7 @@ describe('docs/protocol.md and its reference', () => {
   })
 
   it('has a row of every call, with the right that it needs, and of no other', () => {
-    const rows = [...REFERENCE.matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
+    const rows = [...reference.matchAll(/^\| `(\w+)` \| `(\S+)` \| ([^|]+) \|/gm)].map((
       [, call, protocol, right]
     ) => `${call} ${protocol} ${right}`)
     const calls = [
@@ -109,6 +111,16 @@ describe('docs/protocol.md and its reference', () => {
       `copy ${COPY.protocol} ${COPY.right}`,
       `subscribe ${SUBSCRIBE.protocol} ${SUBSCRIBE.right}`
     ])
+  })
+
+  it('lists every call under the right that it needs', () => {
+    const needed = [...reference.matchAll(/^\| `(\w+)` \| `\S+` \| ([^|]+) \|/gm)]
+    const [, table] = /\| right \| needed by \|\n.*\n([^]*?)\n\n/.exec(PAGE)!
+    const listed = table!.split('\n').map(row => row.split('|')).flatMap(([, right, calls]) =>
+      [...calls!.matchAll(/`(\w+)`/g)].map(([, call]) => `${call} ${right!.trim()}`)
+    )
+
+    expect(listed).to.have.members(needed.map(([, call, right]) => `${call} ${right}`))
   })
 
   it('has every error as it is declared, and no other', () => {

@@ -1,17 +1,14 @@
-// Writes docs/api/messages.md from the `.proto` files and the tables of calls. It needs a build.
+// Writes build/messages.md from the `.proto` files and the tables of calls. It needs a build.
 //
-//   node scripts/build/protobuf/reference.js [--check]
-//
-// --check writes nothing, and exits with 1 if the page is out of date.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+//   node scripts/build/protobuf/reference.js
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { OPTIONS_FILE, readSchema, SOURCE } from './schema.js'
 
-const PAGE = new URL('../../../docs/api/messages.md', import.meta.url)
+const PAGE = new URL('../../../build/messages.md', import.meta.url)
 const INTRODUCTION = `# Messages
 
-All calls and messages of the [wire protocols](../protocol.md), which also explains the rights and the types of fields.
-\`npm run docs\` writes this page from the \`.proto\` files.`
+All calls and messages of the [wire protocols](../docs/protocol.md), which also explains the rights and the types of
+fields. \`npm run docs\` writes this page from the \`.proto\` files.`
 
 const limits = new Map(readSchema(OPTIONS_FILE).limits.map(({ name, value }) => [name, value]))
 const files = readdirSync(SOURCE, { recursive: true }).map(file => file.replaceAll('\\', '/'))
@@ -29,12 +26,8 @@ const page = `${
     ...schemas.flatMap(({ path, messages }) => [`## \`${path}\``, ...messages.flatMap(sectionOf)])
   ].join('\n\n')
 }\n`
-if (!process.argv.includes('--check')) {
-  writeFileSync(PAGE, page)
-} else if (readFileSync(PAGE, 'utf8') !== page) {
-  console.error('docs/api/messages.md is out of date: run node scripts/build/protobuf/reference.js')
-  process.exitCode = 1
-}
+mkdirSync(new URL('.', PAGE), { recursive: true })
+writeFileSync(PAGE, page)
 
 async function callRows () {
   const modules = files.filter(file => file.endsWith('/calls.ts') && !file.includes('/wire/'))

@@ -1,5 +1,5 @@
 /* The addon: `maps`, `fileSystem`, `checksums` and `kafka`, and `chain` and `index` where this Node lends its SHA-256. Each part keeps no state of its own. */
-#include "addon.h"
+#include "parts.h"
 #include "sha256.h"
 
 NAPI_MODULE_INIT() {

@@ -6,7 +6,8 @@
  * length is read once, and checked before it is used; no array is kept beyond the call, or the work of `linkLater`; there is
  * no state between calls.
  */
-#include "addon.h"
+#include "helpers.h"
+#include "parts.h"
 #include "frame.h"
 #include "sha256.h"
 #include "sha256_pair.h"

@@ -3,7 +3,9 @@
  *
  * Invariants: nothing is read outside of the array that a call is given; there is no state between calls.
  */
-#include "addon.h"
+#include "crc32c.h"
+#include "helpers.h"
+#include "parts.h"
 
 #if defined(__x86_64__)
 #include <cpuid.h>

@@ -8,7 +8,8 @@
 #define _FILE_OFFSET_BITS 64
 #endif
 
-#include "addon.h"
+#include "helpers.h"
+#include "parts.h"
 
 #if defined(__linux__)
 #include <errno.h>

@@ -2,7 +2,7 @@
 #ifndef CATENARY_FRAME_H
 #define CATENARY_FRAME_H
 
-#include "addon.h"
+#include "helpers.h"
 
 #define FRAME_HEADER_BYTES 128
 #define FRAME_BYTES_MAX (1024 * 1024)

@@ -4,7 +4,9 @@
  * Invariants: nothing is read or written outside of the arrays that a call is given, whatever their bytes say; no array is kept
  * beyond the call; there is no state between calls.
  */
-#include "addon.h"
+#include "crc32c.h"
+#include "helpers.h"
+#include "parts.h"
 
 #if defined(__x86_64__)
 #include "frame.h"

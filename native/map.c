@@ -10,7 +10,8 @@
 #define _DEFAULT_SOURCE
 #endif
 
-#include "addon.h"
+#include "helpers.h"
+#include "parts.h"
 
 #include <errno.h>
 #include <sys/mman.h>

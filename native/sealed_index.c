@@ -6,7 +6,8 @@
  * touched by no other code meanwhile; each prefix is read once, so that nothing outside of the three places is written,
  * whatever becomes of the prefixes; one call shares nothing with another.
  */
-#include "addon.h"
+#include "helpers.h"
+#include "parts.h"
 #include "sha256.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* What all parts need: typed arrays from JavaScript, numbers in bytes, and how a part is added to the addon. */
-#ifndef CATENARY_ADDON_H
-#define CATENARY_ADDON_H
+#ifndef CATENARY_HELPERS_H
+#define CATENARY_HELPERS_H
 
 #define NAPI_VERSION 8
 #include <node_api.h>
@@ -63,17 +63,5 @@ static inline bool add_part(napi_env env, napi_value exports, const char *name, 
   return napi_create_object(env, &part) == napi_ok && napi_define_properties(env, part, count, functions) == napi_ok &&
     napi_set_named_property(env, exports, name, part) == napi_ok;
 }
-
-/* Only call `crc32c` if this is true. Both exist on x64, and on arm64 with Linux or macOS. */
-bool has_crc32c(void);
-/* `before` is the checksum of the preceding bytes, or 0. */
-uint32_t crc32c(uint32_t before, const uint8_t *bytes, size_t length);
-
-bool add_checksums(napi_env env, napi_value exports);
-bool add_chain(napi_env env, napi_value exports);
-bool add_sealed_index(napi_env env, napi_value exports);
-bool add_maps(napi_env env, napi_value exports);
-bool add_file_system(napi_env env, napi_value exports);
-bool add_kafka_batch(napi_env env, napi_value exports);
 
 #endif

@@ -1,0 +1,14 @@
+/* Each part adds its functions to the addon. False if it can't, with an exception that waits. */
+#ifndef CATENARY_PARTS_H
+#define CATENARY_PARTS_H
+
+#include "helpers.h"
+
+bool add_checksums(napi_env env, napi_value exports);
+bool add_chain(napi_env env, napi_value exports);
+bool add_sealed_index(napi_env env, napi_value exports);
+bool add_maps(napi_env env, napi_value exports);
+bool add_file_system(napi_env env, napi_value exports);
+bool add_kafka_batch(napi_env env, napi_value exports);
+
+#endif

@@ -61,7 +61,9 @@ async function install () {
   const { tarball, files } = await pack(folder)
   if (missingPrebuilds(files).length > 0) {
     throw new Error(
-      `there is no addon for ${missingPrebuilds(files).join(', ')}. To see why: node scripts/build/build-addon.js --prebuilds`
+      `there is no addon for ${
+        missingPrebuilds(files).join(', ')
+      }. To see why: node scripts/build/build-addon.js --prebuilds`
     )
   }
   await mkdir(project)

@@ -30,7 +30,11 @@ import type { Socket } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Client, Stream } from '../../../src/api/surface.js'
 import type { PeerAddresses } from '../../../src/protocols/directory/service.js'
-import type { SubscriptionEvent, SubscriberMessage, SettledLease } from '../../../src/features/groups/protocol/service.js'
+import type {
+  SubscriptionEvent,
+  SubscriberMessage,
+  SettledLease
+} from '../../../src/features/groups/protocol/service.js'
 import { bombKafka, guessKafka, ignoreKafka, scanKafka } from './kafka-attacks.js'
 import { GROUPED, GROUPED_MAX, GUESTS, GUESTS_MAX } from './options.js'
 import type { AttackOptions, AttackOutcome } from './options.js'

@@ -4,13 +4,7 @@ import { BlockKind, erasedRanges, headersOf } from '../../chain/index.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { onAbort } from '../../base/abort.js'
 import { ArchiveSlowError } from '../archive/store/archived-store.js'
-import {
-  ArchiveDamagedError,
-  ArchiveUnavailableError,
-  ClosedError,
-  NotAllowedError,
-  QuotaError
-} from '../../base/errors.js'
+import { ArchiveDamagedError, ArchiveUnavailableError, ClosedError, QuotaError } from '../../base/errors.js'
 import { countOf } from '../../chain/heights.js'
 import { batchOfSurvivors, markAppendTime, markerBatch, timesOf, toBatches } from './batch.js'
 import { distinctPartitions } from './distinct.js'
@@ -23,6 +17,7 @@ import { policyOf } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { SurvivorBatch } from '../../client/read/survivor-batch.js'
+import { localFrames } from '../../node/local-frames.js'
 import { parseFrame } from '../../chain/index.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Counter } from '../../base/meter.js'
@@ -540,46 +535,10 @@ export class Fetch {
       readonly archiveWaitMs?: number
     }
   ): AsyncGenerator<Frame, void, undefined> {
-    const { services: { read }, client, access } = this.#runtime
-    let at = from
-    while (at < to) {
-      const before = at
-      try {
-        for await (const event of read.read(
-          { stream, from: { type: 'height', height: at }, until: to, limit: 0, waitMs: 0, fresh: false },
-          peer,
-          signal,
-          archiveWaitMs
-        )) {
-          for (const frame of event.type === 'frames' ? headersOf(event.bytes) : []) {
-            at = frame.end
-            if (frame.kind === BlockKind.data) {
-              yield frame
-            }
-          }
-        }
-      } catch (err) {
-        if (err instanceof NotAllowedError || err instanceof QuotaError || isOfArchive(err)) {
-          throw err
-        }
-      }
-      if (at > before) {
-        continue
-      }
-      const handle = await client.openPartition(stream, { signal })
-      for await (const batch of handle.batches({ from: at, until: to, horizon: ANY_HORIZON, signal })) {
-        for (const frame of batch.frames.filter(({ end }) => end > at)) {
-          at = frame.end
-          access.rates.count(peer, 'read', stream, { bytes: frame.length, blocks: frame.count })
-          if (frame.kind === BlockKind.data) {
-            yield frame
-          }
-        }
-        at = Math.max(at, batch.to)
-      }
-      if (at === before) {
-        return
-      }
+    const reader = { peer, rates: this.#runtime.access.rates }
+    const options = { from, until: to, reader, archiveWaitMs, isFinal: isOfArchive, signal }
+    for await (const { frames, survivors } of localFrames(this.#runtime, stream, options)) {
+      yield* (survivors?.frames ?? frames).filter(({ kind }) => kind === BlockKind.data)
     }
   }
 

@@ -5,9 +5,7 @@ import {
   BlockKind,
   decodeDescriptor,
   decodeSeal,
-  follows,
   hashOfKey,
-  headersOf,
   idToHash,
   keyOfRecord,
   keysOf,
@@ -15,23 +13,19 @@ import {
   recoveryThatLost,
   toHex
 } from '../../../chain/index.js'
-import { InvalidArgumentError, LostBlocksError, ProtocolError, TrimmedError } from '../../../base/errors.js'
+import { InvalidArgumentError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { isIn, runsOf } from '../../../chain/heights.js'
 import { SourceCutError } from './source-feed.js'
-import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
-import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import { heightAfter, localFrames } from '../../../node/local-frames.js'
 import type { GroupSource } from './source-feed.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
-import type { CoreClient } from '../../../client/core-client.js'
-import type { Partition } from '../../../client/partition.js'
+import type { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 import type { GroupOrder, SourceBlocks, SourcePosition } from '../rules/types.js'
-import type { ReadService } from '../../../protocols/read/service.js'
+import type { FramesPart, LocalReaders } from '../../../node/local-frames.js'
 import type { Counter, Meter } from '../../../base/meter.js'
 import type { Logger } from '../../../base/log.js'
 
-/** how long a read on this node waits at the tail, in ms */
-const FOLLOW_WAIT_MS = 60_000
 /**
  * maximum bytes that are combined while more is available: a step of a group costs the same for one frame and for many
  */
@@ -40,30 +34,15 @@ const GATHERED_BYTES = 2 * 1024 * 1024
 const FOUND_BLOCKS = 4_096
 const SEARCHED_BYTES = 64 * 1024 * 1024
 
-export interface GroupSourceOptions {
-  /** the node's own client */
-  readonly client: CoreClient
+export interface GroupSourceOptions extends LocalReaders {
   readonly catalog: Pick<CatalogActor, 'dueErasures'>
   readonly meter: Meter
   readonly logger: (name: string) => Logger
-  /** `read` reads from this node's own disk */
-  readonly services: { readonly read: ReadService }
 }
 
-interface FramesPart {
-  readonly frames: readonly Frame[]
-  /** height up to which the segment is known to be committed */
-  readonly commitEnd: Height
-  /** the number of partitions that the segment states */
-  readonly partitions: number
-  /** set below the horizon, where there are no frames */
-  readonly survivors?: SurvivorBatch
-}
+export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSource {
+  const { client, catalog, meter, logger } = node
 
-export function groupSource (
-  id: StreamId,
-  { client, catalog, meter, logger, services: { read: own } }: GroupSourceOptions
-): GroupSource {
   return {
     failedBlock: async (height, signal) => {
       const block = await failedBlockOf(await client.openPartition(id, { signal }), height, signal)
@@ -80,11 +59,7 @@ export function groupSource (
       let at = skipped(range.from)
       let bytes = 0
       try {
-        for await (
-          const { frames, survivors } of at < range.to
-            ? ownFrames(stream, at, { own, peer: client.peerId }, signal)
-            : []
-        ) {
+        for await (const { frames, survivors } of at < range.to ? localFrames(node, id, { from: at, signal }) : []) {
           for (const frame of (survivors?.frames ?? frames).filter(({ end }) => end > at)) {
             if (frame.kind === BlockKind.data) {
               keysOf(frame).forEach((key, index) => {
@@ -127,12 +102,8 @@ export function groupSource (
       /** the deletes below this height don't concern the group, or were reported */
       let accountedTo: Height | undefined
       try {
-        for await (
-          const { frames, commitEnd, partitions, survivors } of ownFrames(stream, at.height, {
-            own,
-            peer: client.peerId
-          }, signal)
-        ) {
+        for await (const part of localFrames(node, id, { from: at.height, signal })) {
+          const { frames, commitEnd, survivors } = part
           if (survivors != null) {
             const { start, deletesEnd } = decodeDescriptor(survivors.descriptorBytes!).compacted!
             accountedTo ??= from.horizon ?? (from.height <= start ? survivors.horizon : 0)
@@ -160,7 +131,7 @@ export function groupSource (
               await checkCut()
               throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
             }
-            const fence = order === 'any' ? undefined : fenceAt(frame, partitions)
+            const fence = order === 'any' ? undefined : fenceAt(frame, part)
             if (fence != null && at.height === frame.height) {
               // the group's position stays before the fence, so that the next coordinator waits here, too
               yield { blocks, hasMore: false, fence }
@@ -198,64 +169,8 @@ export function groupSource (
   }
 }
 
-/**
- * Yields frames from this node's own disk. They were verified when they were stored, so only their links are checked.
- * Segments that are missing or damaged here are read like by a client.
- */
-async function* ownFrames (
-  stream: Partition,
-  from: Height,
-  { own, peer }: { readonly own: ReadService, readonly peer: string },
-  signal: AbortSignal
-): AsyncGenerator<FramesPart, void, undefined> {
-  let last: Frame | undefined
-  for (let at = from; last == null || !isEnd(last); at = last == null ? from : heightAfter(last)) {
-    const before: Frame | undefined = last
-    let isHere = false
-    let partitions = 1
-    try {
-      for await (const event of own.read(
-        { stream: stream.id, from: { type: 'height', height: at }, limit: 0, waitMs: FOLLOW_WAIT_MS, fresh: false },
-        peer,
-        signal
-      )) {
-        if (event.type === 'segment') {
-          partitions = partitionsIn(event)
-        } else if (event.type === 'frames') {
-          const frames = [...headersOf(event.bytes)]
-          for (const frame of frames) {
-            checkFollows(frame, last)
-            last = frame
-          }
-          yield { frames, commitEnd: event.commitEnd, partitions }
-        }
-        isHere = last !== before || (event.type === 'end' && event.reason === 'timeout')
-      }
-    } catch {
-      signal.throwIfAborted()
-    }
-    if (isHere) {
-      continue
-    }
-    for await (const batch of stream.batches({ from: at, follow: true, horizon: ANY_HORIZON, signal })) {
-      if (batch instanceof SurvivorBatch) {
-        yield { frames: [], commitEnd: batch.horizon, partitions: partitionsIn(batch), survivors: batch }
-        continue
-      }
-      last = batch.frames.at(-1)!
-      yield { frames: batch.frames, commitEnd: batch.commitEnd, partitions: partitionsIn(batch) }
-      if (last.kind === BlockKind.seal) {
-        break // the next segment may be here
-      }
-    }
-    if (last === before || last == null) {
-      return // the stream has ended
-    }
-  }
-}
-
 /** Returns the number of partitions that a segment states. */
-export function partitionsIn ({ descriptorBytes }: { readonly descriptorBytes?: Uint8Array }): number {
+export function partitionsIn ({ descriptorBytes }: Pick<FramesPart, 'descriptorBytes'>): number {
   return descriptorBytes == null ? 1 : partitionCountOf(decodeDescriptor(descriptorBytes).settings)
 }
 
@@ -263,30 +178,15 @@ export function partitionsIn ({ descriptorBytes }: { readonly descriptorBytes?: 
  * Returns the new number of partitions if the frame is a fence: a seal that raises it, or the first frame of a
  * partition, which may have been added.
  */
-function fenceAt (frame: Frame, partitions: number): number | undefined {
+function fenceAt (frame: Frame, part: FramesPart): number | undefined {
+  if (frame.kind !== BlockKind.seal && frame.height > 0) {
+    return undefined
+  }
+  const partitions = partitionsIn(part)
   const successor = frame.kind === BlockKind.seal ? decodeSeal(frame.data().next().value!).successor : undefined
   const after = successor == null ? partitions : partitionCountOf(successor.settings)
 
   return after > (frame.height === 0 ? 1 : partitions) ? after : undefined
-}
-
-function checkFollows (frame: Frame, last: Frame | undefined): void {
-  const reason = last == null ? undefined : follows(frame, heightAfter(last), last.lastHash, last.timestamp)
-  if (reason != null) {
-    throw new ProtocolError(`the frame at height ${frame.height}: ${reason}`)
-  }
-}
-
-/** Returns the height of the next block, which is beyond a gap if the frame is the seal of a recovery. */
-function heightAfter (frame: Frame): Height {
-  return frame.kind === BlockKind.seal
-    ? decodeSeal(frame.data().next().value!).successor?.baseHeight ?? frame.end
-    : frame.end
-}
-
-/** Returns true if the stream is locked with this frame. */
-function isEnd (frame: Frame): boolean {
-  return frame.kind === BlockKind.seal && decodeSeal(frame.data().next().value!).successor == null
 }
 
 /** Returns the counter of groups that have missed tombstones. */

@@ -10,7 +10,7 @@ const HEAP_GROWING_PERCENT = 200
 /**
  * Makes full collections less frequent. Call it once, early. Data passes through buffers outside of V8's heap, which
  * are released within milliseconds, but count as growth of the heap: under load V8 marked the whole heap seven times
- * per second, and freed almost nothing (docs/decisions/0027-a-nodes-heap-may-triple-before-it-is-marked.md).
+ * per second, and freed almost nothing (docs/decisions/tunings.md#runtime).
  */
 export function raiseHeapLimit (): void {
   setFlagsFromString(`--heap-growing-percent=${HEAP_GROWING_PERCENT}`)

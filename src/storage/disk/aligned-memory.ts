@@ -1,4 +1,4 @@
-/** Memory from which a disk can read directly (docs/decisions/0054-large-writes-bypass-the-page-cache.md). */
+/** Memory from which a disk can read directly (docs/decisions/tunings.md#disk). */
 import { addon } from '../../base/addon.js'
 
 /** Node's types don't declare it. */

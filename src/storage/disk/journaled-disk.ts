@@ -13,7 +13,7 @@ import type { Journaled, JournalRecovery } from './journal.js'
 const DIRECT_WRITES = 4
 /**
  * above this size, a durable write to the file costs no more CPU than one to the journal and one to the file
- * (docs/decisions/0051-small-writes-are-combined.md)
+ * (docs/decisions/tunings.md#disk)
  */
 const WRITE_BYTES_MAX = 64 * 1024
 

@@ -2,7 +2,7 @@
  * Writes large groups of frames past the page cache, and keeps the latest of them in memory. A write through the page
  * cache needs new pages for every byte, which costs more than hashing it. These writes all use the same memory instead:
  * one ring per node, whose oldest writes make room for the next ones
- * (docs/decisions/0054-large-writes-bypass-the-page-cache.md).
+ * (docs/decisions/tunings.md#disk).
  *
  * Invariants:
  * - A write covers whole pages. It repeats the bytes that its first page already has and fills its last page with

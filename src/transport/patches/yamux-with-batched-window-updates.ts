@@ -1,7 +1,7 @@
 /**
  * Yamux that doesn't answer every message with a window update. `@libp2p/yamux` does, and each update costs both sides
  * a write, a wake-up and a TLS record: for small messages, as much work as the messages. The protocol on the wire is
- * the same (docs/decisions/0025-yamux-acknowledges-small-messages-less-often.md).
+ * the same (docs/decisions/tunings.md#network).
  *
  * A stream whose update can't be sent, because its connection has just closed, is aborted. In `@libp2p/yamux` nothing
  * handles that error if the update is the one that opens the stream, which ends the process.

@@ -438,6 +438,83 @@ describe('a stream with partitions', () => {
     })
   })
 
+  describe('that begins with one', () => {
+    it('goes on writing, following, consuming and piping when it gets more', async () => {
+      const [orders, copy] = [await create(1), await create(1)]
+      const [followed, consumed]: [StreamBlock[], StreamBlock[]] = [[], []]
+      const writer = orders.writer()
+      const running = Promise.all([
+        (async () => {
+          for await (const block of orders.stream({ follow: true })) {
+            followed.push(block)
+          }
+        })(),
+        orders.group('billing', { from: 'start', order: 'key' }).consume(({ block }) => {
+          consumed.push(block)
+        }),
+        orders.pipe(copy, { name: 'copy' })
+      ])
+      await writer.sink(records(0, 50))
+      await eventually('all have begun', async () => followed.length + consumed.length + (await copy.poll()).length === 150)
+      await grow(orders, 3)
+      await writer.sink(records(50, 100))
+      await orders.lock()
+      await running
+
+      for (const blocks of [followed, consumed, await collect(copy.stream())]) {
+        expect(byKey(blocks)).to.deep.equal(byKey(records(0, 100)))
+      }
+    })
+
+    it('resumes at a height or a token from that time, but not at a later one', async () => {
+      const orders = await create(1)
+      await write(orders, 0, 20)
+      const { height, token } = (await orders.poll()).at(9)!
+      await grow(orders, 3)
+      const grown = await admin.openStream(orders.name)
+      await write(grown, 20, 60)
+
+      for (const stream of [orders, grown]) {
+        expect(byKey(await collect(stream.stream({ from: height + 1 })))).to.deep.equal(byKey(records(10, 60)))
+        expect(byKey(await collect(stream.stream({ after: token })))).to.deep.equal(byKey(records(10, 60)))
+      }
+      for (const partition of grown.partitions) {
+        await asksForPartition(async () => await collect(grown.stream({ after: (await partition.tail()).token })))
+      }
+    })
+  })
+
+  describe('with a position', () => {
+    it('starts at the first kept heights after a trim', async () => {
+      const orders = await create(2)
+      await write(orders, 0, 40)
+      const kept = await orders.trim({ before: 'end' })
+      await write(orders, 40, 80)
+
+      expect(await orders.positionOf('start')).to.equal(kept)
+      expect(byKey(await collect(orders.stream({ from: kept })))).to.deep.equal(byKey(records(40, 80)))
+    })
+
+    it('resumes below the horizons of compacted partitions that have dropped tombstones', async () => {
+      const prices = await create(2, { compact: { tombstoneMs: 0 } })
+      const table = prices.table()
+      await Promise.all(Array.from({ length: 20 }, async (_, key) => await table.put(`key ${key}`, String(key))))
+      await Promise.all([14, 15, 16, 17, 18, 19].map(async key => await table.delete(`key ${key}`)))
+      await eventually('the tombstones are dropped', async () => {
+        await prices.append({ key: 'last', value: '14' })
+        return (await prices.compact()).records === 15
+      })
+      const values: number[] = []
+      for (let from = await prices.positionOf('start'); values.length < 15;) {
+        const read = prices.stream({ from: values.length === 0 ? 'start' : from, limit: 5 })
+        values.push(...(await collect(read)).map(block => Number(block.text())))
+        from = read.position!
+      }
+
+      expect(values).to.have.members([...Array(15).keys()])
+    })
+  })
+
   describe('with a pipeline', () => {
     it('copies each partition into the same one', async () => {
       const [source, target] = [await create(3), await create(3)]

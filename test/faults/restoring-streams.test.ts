@@ -16,6 +16,7 @@ import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { byKey } from '../cluster/keyed-records.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -158,7 +159,11 @@ describe('a restore in a living cluster', () => {
     for (let round = 0; round < 2; round++) {
       await restore(client, folder, { streams: ['wide'], prefix: 'old/', run: 1 })
     }
-    expect(await valuesOf(await client.openStream('old/wide'))).to.deep.equal(kept)
+    const copy = await client.openStream('old/wide')
+    expect(await valuesOf(copy)).to.deep.equal(kept)
+    // it has grown at the same fences, so it keeps the order of each key, and can't become a table that misses keys
+    expect(byKey(await collect(copy.stream()))).to.deep.equal(byKey(await collect(restored.stream())))
+    expect((await failureOf(copy.alter({ keyIndex: true }))).message).to.contain('partitions were added')
     expect((await failureOf(restore(client, folder, { streams: ['wide/1'], prefix: 'one/' }))).message)
       .to.equal('wide/1 is a partition: copy wide instead')
 

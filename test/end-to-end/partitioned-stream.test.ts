@@ -14,8 +14,7 @@ import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { byKey, collect, records } from '../cluster/keyed-records.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Client, Delivery, StreamBlock, StreamSettings } from '../../src/api/surface.js'
-import type { Stream } from '../../src/api/surface.js'
+import type { Client, Delivery, Position, Read, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
 
 describe('a stream with partitions', () => {
   let cluster: LocalCluster
@@ -455,7 +454,10 @@ describe('a stream with partitions', () => {
         orders.pipe(copy, { name: 'copy' })
       ])
       await writer.sink(records(0, 50))
-      await eventually('all have begun', async () => followed.length + consumed.length + (await copy.poll()).length === 150)
+      await eventually(
+        'all have begun',
+        async () => followed.length + consumed.length + (await copy.poll()).length === 150
+      )
       await grow(orders, 3)
       await writer.sink(records(50, 100))
       await orders.lock()
@@ -469,7 +471,7 @@ describe('a stream with partitions', () => {
     it('resumes at a height or a token from that time, but not at a later one', async () => {
       const orders = await create(1)
       await write(orders, 0, 20)
-      const { height, token } = (await orders.poll()).at(9)!
+      const { height, token } = (await collect(orders.stream())).at(9)!
       await grow(orders, 3)
       const grown = await admin.openStream(orders.name)
       await write(grown, 20, 60)
@@ -501,17 +503,17 @@ describe('a stream with partitions', () => {
       await Promise.all(Array.from({ length: 20 }, async (_, key) => await table.put(`key ${key}`, String(key))))
       await Promise.all([14, 15, 16, 17, 18, 19].map(async key => await table.delete(`key ${key}`)))
       await eventually('the tombstones are dropped', async () => {
-        await prices.append({ key: 'last', value: '14' })
-        return (await prices.compact()).records === 15
+        await Promise.all([...Array(14).keys()].map(async key => await table.put(`key ${key}`, String(key))))
+        return (await prices.compact()).records === 14
       })
       const values: number[] = []
-      for (let from = await prices.positionOf('start'); values.length < 15;) {
-        const read = prices.stream({ from: values.length === 0 ? 'start' : from, limit: 5 })
+      for (let from: Position = 'start'; values.length < 14;) {
+        const read: Read<StreamBlock> = prices.stream({ from, limit: 5 })
         values.push(...(await collect(read)).map(block => Number(block.text())))
         from = read.position!
       }
 
-      expect(values).to.have.members([...Array(15).keys()])
+      expect(values).to.have.members([...Array(14).keys()])
     })
   })
 

@@ -208,7 +208,9 @@ export class Partitions {
       throw refusal()
     }
     const height = await this.first.heightOf(place, { signal }).catch((err: unknown) => {
-      throw this.count > 1 && err instanceof BlockNotFoundError ? refusal() : err
+      throw this.count > 1 && (err instanceof BlockNotFoundError || err instanceof InvalidArgumentError)
+        ? refusal()
+        : err
     })
     if (this.count > 1 && height > (await fenceOf(this.first, 2, signal) ?? Infinity)) {
       throw refusal()

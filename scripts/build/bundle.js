@@ -159,7 +159,7 @@ async function writeCommonJs () {
     writeFileSync(join(commonJsOutput, `${name}.js`), `module.exports = require('./library.js').${name}()\n`)
     writeFileSync(
       join(commonJsOutput, `${name}.d.ts`),
-      `export * from '../types/${declarations.replace(/d\.ts$/, 'js')}'\n`
+      `export * from './types/${declarations.replace(/d\.ts$/, 'js')}'\n`
     )
     copyDeclarations(declarations, written)
   }

@@ -8,7 +8,7 @@ import type { Clock } from '../../base/clock.js'
 import type { DescribedSegment, Height, Receipt, VerifySignature } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { RemainingLog } from '../../replication/recovery.js'
-import type { RecoverySource, SourceSegment } from './recovery-source.js'
+import type { RecoverySource, SourceSegment } from './stream-source.js'
 
 /** The end of a stream's chain, and the blocks that remain of its last segment. */
 export interface Cut {

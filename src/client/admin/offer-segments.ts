@@ -8,7 +8,7 @@ import type { CopyRequest } from '../../protocols/copy/service.js'
 import type { PeerAddresses, SealsRequest } from '../../protocols/directory/service.js'
 import type { OfferedPart, WantedPart } from '../../protocols/recover/service.js'
 import type { ClientContext } from '../client-context.js'
-import type { RecoverySource, SourceSegment } from './recovery-source.js'
+import type { RecoverySource, SourceSegment } from './stream-source.js'
 
 /** a part ends with the frame or seal that exceeds this */
 const PART_BYTES = FRAME_BYTES_MAX / 2

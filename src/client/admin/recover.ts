@@ -25,7 +25,7 @@ import { checkSigner, framesAfterCut, sealByRecovery } from '../../replication/r
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import { chooseCut, logOf } from './choose-cut.js'
 import { offerSegments } from './offer-segments.js'
-import { askMember, MemberSource } from './recovery-source.js'
+import { askMember, MemberSource } from './stream-source.js'
 import type {
   CertifiedSeal,
   DescribedSegment,
@@ -45,7 +45,7 @@ import type { ClientContext } from '../client-context.js'
 import type { Partition } from '../partition.js'
 import type { CatalogClient } from './catalog-client.js'
 import type { Cut } from './choose-cut.js'
-import type { RecoverySource, SourceSegment } from './recovery-source.js'
+import type { RecoverySource, SourceSegment } from './stream-source.js'
 
 /** maximum difference between the signer's clock and the nodes', in µs */
 const CLOCKS_APART_MICROS = 10 * 60_000_000

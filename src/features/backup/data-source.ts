@@ -5,7 +5,7 @@ import { CorruptSegmentError } from '../../base/errors.js'
 import { framesOf } from '../../chain/index.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import type { CertifiedSeal, SegmentId, StreamId } from '../../chain/index.js'
-import type { RecoverySource, SourceSegment } from '../../client/admin/recovery-source.js'
+import type { RecoverySource, SourceSegment } from '../../client/admin/stream-source.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 
 /** A stopped node's storage, opened and locked. */

@@ -13,7 +13,7 @@ import type { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
 import type { SegmentId } from '../../../src/chain/index.js'
 import type { Cut } from '../../../src/client/admin/choose-cut.js'
 import type { RecoveryPlan, SignedRecovery } from '../../../src/client/admin/recover.js'
-import type { RecoverySource, SourceSegment } from '../../../src/client/admin/recovery-source.js'
+import type { RecoverySource, SourceSegment } from '../../../src/client/admin/stream-source.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { Machine } from './machine.js'
 

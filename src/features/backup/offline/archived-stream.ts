@@ -56,7 +56,7 @@ import type { ProveOptions, ReadOptions, VerifyOptions } from '../../../client/r
 import type { VerifyResult } from '../../../client/read/verify.js'
 import type { From } from '../../../client/validators.js'
 import type { CheckedSeal } from '../../../protocols/directory/seal-walk.js'
-import type { StoredHistory } from './stored-history.js'
+import type { StoredHistory } from './stored-streams.js'
 import type { StoredSegment } from './stored-segment.js'
 
 export type ArchivedReadOptions = Pick<ReadOptions, 'from' | 'after' | 'until' | 'limit' | 'signal'>

@@ -5,7 +5,7 @@ import { InvalidBackupError } from '../../../base/errors.js'
 import { decodeCertificate, fromBase64, streamIdOf } from '../../../chain/index.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { Frame } from '../../../chain/index.js'
-import type { StoredStreams } from './stored-history.js'
+import type { StoredStreams } from './stored-streams.js'
 
 /** Returns the streams in the newest run of a backup, each up to the last block that its shards have signed. */
 export async function backedUpStreams (

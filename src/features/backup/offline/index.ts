@@ -3,7 +3,7 @@ import '../../../base/polyfill.js'
 
 export { openArchive } from './open-archive.js'
 export type { Archive, ArchivedStreamSummary, OpenArchiveOptions } from './open-archive.js'
-export type { ArchiveFork } from './stored-history.js'
+export type { ArchiveFork } from './stored-streams.js'
 export type {
   ArchivedProveOptions,
   ArchivedReadOptions,

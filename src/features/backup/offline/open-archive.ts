@@ -10,13 +10,13 @@ import { peer, token } from '../../../client/validators.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { ArchivedStream } from './archived-stream.js'
 import { backedUpStreams } from './backed-up-streams.js'
-import { archivedStreams } from './stored-history.js'
+import { archivedStreams } from './stored-streams.js'
 import type { Marker } from '../../archive/store/layout.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { DescribedSegment, HeightRange, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { CallOptions } from '../../../client/options.js'
-import type { ArchiveFork, StoredStreams } from './stored-history.js'
+import type { ArchiveFork, StoredStreams } from './stored-streams.js'
 
 export interface OpenArchiveOptions {
   /**

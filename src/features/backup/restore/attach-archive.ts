@@ -9,7 +9,7 @@ import type { HeightRange } from '../../../chain/index.js'
 import type { RecoveryPlan } from '../../../client/admin/recover.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
-import type { ArchiveSource } from './archive-source.js'
+import type { ArchiveSource } from '../archive-source.js'
 
 /** What a restore leaves in the archive of one stream. */
 export interface ArchivedPart {

@@ -1,13 +1,13 @@
 /** Offers what a cluster's archive has of a stream to a recovery: usually more recent segments than the backup has. */
-import { ArchivedSegment } from '../../archive/store/archived-segment.js'
-import { listStream, sealNameOf } from '../../archive/store/layout.js'
-import { prevails, readSealPages } from '../../archive/store/seal-pages.js'
-import { ArchiveDamagedError, CatenaryError } from '../../../base/errors.js'
-import { groupBy } from '../../../base/group-by.js'
-import { firstSegment, namedBySeal, partitionCountOf, restOfFrame, verifySeal } from '../../../chain/index.js'
-import { endOf } from '../backup-source.js'
-import type { SegmentObject } from '../../archive/store/layout.js'
-import type { ObjectStore } from '../../archive/store/object-store.js'
+import { ArchivedSegment } from '../archive/store/archived-segment.js'
+import { listStream, sealNameOf } from '../archive/store/layout.js'
+import { prevails, readSealPages } from '../archive/store/seal-pages.js'
+import { ArchiveDamagedError, CatenaryError } from '../../base/errors.js'
+import { groupBy } from '../../base/group-by.js'
+import { firstSegment, namedBySeal, partitionCountOf, restOfFrame, verifySeal } from '../../chain/index.js'
+import { endOf } from './backup-source.js'
+import type { SegmentObject } from '../archive/store/layout.js'
+import type { ObjectStore } from '../archive/store/object-store.js'
 import type {
   CertifiedSeal,
   DescribedSegment,
@@ -16,9 +16,9 @@ import type {
   HeightRange,
   SegmentId,
   VerifySignature
-} from '../../../chain/index.js'
-import type { RecoverySource, SourceSegment } from '../../../client/admin/recovery-source.js'
-import type { OpenProof } from '../../../protocols/open/service.js'
+} from '../../chain/index.js'
+import type { RecoverySource, SourceSegment } from '../../client/admin/stream-source.js'
+import type { OpenProof } from '../../protocols/open/service.js'
 
 export interface ArchiveSourceOptions {
   readonly store: ObjectStore

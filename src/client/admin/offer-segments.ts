@@ -8,7 +8,7 @@ import type { CopyRequest } from '../../protocols/copy/service.js'
 import type { PeerAddresses, SealsRequest } from '../../protocols/directory/service.js'
 import type { OfferedPart, WantedPart } from '../../protocols/recover/service.js'
 import type { ClientContext } from '../client-context.js'
-import type { RecoverySource, SourceSegment } from './stream-source.js'
+import type { SourceSegment, StreamSource } from './stream-source.js'
 
 /** a part ends with the frame or seal that exceeds this */
 const PART_BYTES = FRAME_BYTES_MAX / 2
@@ -23,7 +23,7 @@ export interface OfferedSegments {
   readonly from: number
   readonly to: number
   /** asked in this order */
-  readonly sources: ReadonlyArray<Pick<RecoverySource, 'seals' | 'segment'>>
+  readonly sources: readonly StreamSource[]
 }
 
 /**

@@ -45,7 +45,7 @@ import type { ClientContext } from '../client-context.js'
 import type { Partition } from '../partition.js'
 import type { CatalogClient } from './catalog-client.js'
 import type { Cut } from './choose-cut.js'
-import type { RecoverySource, SourceSegment } from './stream-source.js'
+import type { RecoverySource, SourceSegment, StreamSource } from './stream-source.js'
 
 /** maximum difference between the signer's clock and the nodes', in µs */
 const CLOCKS_APART_MICROS = 10 * 60_000_000
@@ -410,7 +410,7 @@ export class Recoverer {
    */
   async serve (
     { stream, members }: Survey,
-    { from, to, sources }: { readonly from: number, readonly to: number, readonly sources: readonly ServedSource[] },
+    { from, to, sources }: { readonly from: number, readonly to: number, readonly sources: readonly StreamSource[] },
     signal: AbortSignal
   ): Promise<void> {
     const ends = await Promise.allSettled(members.map(async ({ peer }) => {
@@ -485,8 +485,6 @@ export class Recoverer {
   }
 }
 
-type ServedSource = Pick<RecoverySource, 'seals' | 'segment'>
-
 async function isComplete (
   sources: readonly RecoverySource[],
   segment: SegmentId,
@@ -502,7 +500,7 @@ async function isComplete (
 }
 
 /** Returns the source of a recovered segment: the blocks below the cut, followed by the recovery's own. */
-export function recoveredSource (cut: Cut, { recovery, seal, frames }: SignedRecovery): ServedSource {
+export function recoveredSource (cut: Cut, { recovery, seal, frames }: SignedRecovery): StreamSource {
   const recovered: SourceSegment = {
     openProof: cut.openProof,
     certificate: seal.certificate,

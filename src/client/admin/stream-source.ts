@@ -1,4 +1,4 @@
-/** Where a recovery finds the remains of a stream: the cluster's members, and backups. No source is trusted. */
+/** The places that store a stream: members, data directories, backups and archives. No source is trusted. */
 import { retry } from '../../base/retry.js'
 import { CatenaryError, UnknownSegmentError } from '../../base/errors.js'
 import { framesOf } from '../../chain/index.js'
@@ -25,30 +25,40 @@ const RETRY_FOR_MS = 3_000
 type Context = Pick<ClientContext, 'connector' | 'router' | 'options'>
 
 /** What one source has of one stream. */
-export interface RecoverySource {
+export interface StreamSource<Segment extends SegmentCopy = SourceSegment> {
+  /** Returns the seals of consecutive segments from a number on, as far as it has them. */
+  seals(from: number, limit: number, signal: AbortSignal): Promise<readonly CertifiedSeal[]>
+  /** Returns undefined if it has nothing of the segment. */
+  segment(segment: SegmentId, signal: AbortSignal): Promise<Segment | undefined>
+  /** set if it stores the segment after its seals, but can't read it */
+  readonly damage?: Error | undefined
+}
+
+/** A source from which a stream can continue. It may have read its last segments to find out how. */
+export interface RecoverySource extends StreamSource {
   /** identifies it in errors */
   readonly name: string
   /** opens the newest segment that it has blocks of, or the next one if that is sealed; undefined if it has none */
   readonly newest: OpenProof | undefined
-  /** Returns the seals of consecutive segments from a number on, as far as it has them. */
-  seals(from: number, limit: number, signal: AbortSignal): Promise<readonly CertifiedSeal[]>
-  /** Returns undefined if it has nothing of the segment. */
-  segment(segment: SegmentId, signal: AbortSignal): Promise<SourceSegment | undefined>
 }
 
 /** A source's copy of a segment. */
-export interface SourceSegment {
-  readonly openProof: OpenProof
+export interface SegmentCopy {
   /** that of its seal, if the copy is complete */
   readonly certificate?: Certificate | undefined
   /** the last receipt of its shards, if it isn't sealed */
   readonly receipt?: Receipt | undefined
   /** the height after its last block */
   readonly end: Height
-  /** only for a member's shard */
-  readonly shard?: { readonly epoch: Epoch, readonly logEpoch: Epoch, readonly hasFailed: boolean }
   /** Yields the frames from the one that begins at this height. The caller may keep them. */
   frames(from: Height, signal: AbortSignal): AsyncIterable<Frame>
+}
+
+/** A copy that a node can take over. */
+export interface SourceSegment extends SegmentCopy {
+  readonly openProof: OpenProof
+  /** only for a member's shard */
+  readonly shard?: { readonly epoch: Epoch, readonly logEpoch: Epoch, readonly hasFailed: boolean }
 }
 
 /** Sends a request to a member that no other one can stand in for. */

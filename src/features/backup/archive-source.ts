@@ -1,13 +1,14 @@
-/** Offers what a cluster's archive has of a stream to a recovery: usually more recent segments than the backup has. */
+/** What an archive has of a stream. A reader and a restore both use it, so that they choose the same history. */
 import { ArchivedSegment } from '../archive/store/archived-segment.js'
-import { listStream, sealNameOf } from '../archive/store/layout.js'
+import { listSegment, listStream, sealNameOf } from '../archive/store/layout.js'
 import { prevails, readSealPages } from '../archive/store/seal-pages.js'
 import { ArchiveDamagedError, CatenaryError } from '../../base/errors.js'
 import { groupBy } from '../../base/group-by.js'
-import { firstSegment, namedBySeal, partitionCountOf, restOfFrame, verifySeal } from '../../chain/index.js'
-import { endOf } from './backup-source.js'
+import { firstSegment, hashToId, namedBySeal, partitionCountOf, restOfFrame, verifySeal } from '../../chain/index.js'
+import { endOf, handedOver } from './segment-end.js'
 import type { SegmentObject } from '../archive/store/layout.js'
 import type { ObjectStore } from '../archive/store/object-store.js'
+import type { ForkOptions } from '../archive/store/seal-pages.js'
 import type {
   CertifiedSeal,
   DescribedSegment,
@@ -17,53 +18,69 @@ import type {
   SegmentId,
   VerifySignature
 } from '../../chain/index.js'
-import type { RecoverySource, SourceSegment } from '../../client/admin/stream-source.js'
+import type { RecoverySource, SourceSegment, StreamSource } from '../../client/admin/stream-source.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 
-export interface ArchiveSourceOptions {
+export interface ArchiveReaderOptions extends ForkOptions {
   readonly store: ObjectStore
   readonly genesisBytes: Uint8Array
+  readonly verify: VerifySignature
+}
+
+export interface ArchiveSourceOptions extends ArchiveReaderOptions {
   /** the stream in the backup, whose history the archive has to continue; undefined if no run has it */
   readonly backup: RecoverySource | undefined
   /** the number of the stream's partitions in the catalog. The segments that were written for more are left out */
   readonly partitions: number
   /** the blocks whose erasure is due in the catalog, ascending */
   readonly due: readonly HeightRange[]
-  readonly verify: VerifySignature
   readonly signal: AbortSignal
 }
 
 export class ArchiveSource implements RecoverySource {
   readonly name: string
   newest: OpenProof | undefined
-  readonly #options: ArchiveSourceOptions
-  /** the stream's segments, and the seals of all that are sealed: those of the backup, and then the archive's */
-  readonly #segments: DescribedSegment[]
+  damage: ArchiveDamagedError | undefined
+  readonly #options: ArchiveReaderOptions
+  readonly #due: readonly HeightRange[]
+  readonly #first: DescribedSegment
+  /** those of the backup, and then the archive's */
   readonly #seals: CertifiedSeal[] = []
   readonly #numbers = new Map<SegmentId, number>()
-  #objects = new Map<number, SegmentObject[]>()
+  /** undefined until all objects are listed; until then, each segment's are listed when they are needed */
+  #objects: Map<number, SegmentObject[]> | undefined
   /** Nodes write a page of seals after they have read its segments back, so later objects may be damaged. */
   #verifiedBelow = 0
   readonly #verified = new Map<number, ArchivedSegment | undefined>()
 
-  private constructor (options: ArchiveSourceOptions) {
+  private constructor (options: ArchiveReaderOptions, due: readonly HeightRange[]) {
     this.name = options.store.location
     this.#options = options
-    this.#segments = [firstSegment(options.genesisBytes)]
-    this.#numbers.set(this.#segments[0]!.segment, 0)
+    this.#due = due
+    this.#first = firstSegment(options.genesisBytes)
+    this.#numbers.set(this.#first.segment, 0)
   }
 
-  /** @throws {ArchiveUnavailableError} */
+  /** Opens a stream for a reader, which has to verify the seals that it uses. @throws {ArchiveUnavailableError} */
+  static async toRead (options: ArchiveReaderOptions): Promise<StreamSource> {
+    const source = new ArchiveSource(options, [])
+    await source.#followPages(() => true)
+    await source.#followObjects()
+
+    return source
+  }
+
+  /** Opens a stream for a restore, up to the last segment that can be continued. @throws {ArchiveUnavailableError} */
   static async open (options: ArchiveSourceOptions): Promise<ArchiveSource> {
-    const source = new ArchiveSource(options)
+    const source = new ArchiveSource(options, options.due)
     await source.list()
     for (const seal of await options.backup?.seals(0, Infinity, options.signal) ?? []) {
       source.#add(seal)
     }
     const backedUp = source.#seals.length
-    await source.#followPages()
+    await source.#followPages(async seal => await source.#endsOpen(seal))
     await source.#followObjects()
-    await source.#endWithObject(backedUp)
+    await source.#endWithObject(options, backedUp)
 
     return source
   }
@@ -71,14 +88,16 @@ export class ArchiveSource implements RecoverySource {
   /** Lists the stream's objects again. */
   async list (): Promise<void> {
     const { store, signal } = this.#options
-    const { objects, pages } = await listStream(store, this.#segments[0]!.stream, { signal })
+    const { objects, pages } = await listStream(store, this.#first.stream, { signal })
     this.#objects = groupBy(objects, ({ number }) => number)
     this.#verifiedBelow = pages.reduce((most, { first, count }) => Math.max(most, first + count), 0)
   }
 
   /** Returns the segment with a number in this history. */
   numbered (number: number): DescribedSegment | undefined {
-    return this.#segments[number]
+    const before = this.#seals[number - 1]
+
+    return number === 0 ? this.#first : before && namedBySeal(this.#first.stream, before.frameBytes)
   }
 
   numberOf (segment: SegmentId): number | undefined {
@@ -87,14 +106,15 @@ export class ArchiveSource implements RecoverySource {
 
   /** Returns true if a segment has an object that nodes can rely on. It reads only those that none has verified. */
   async has (number: number): Promise<boolean> {
-    return this.#objectsOf(number).length > 0 && (number < this.#verifiedBelow || await this.#valid(number) != null)
+    return (await this.#objectsOf(number)).length > 0 &&
+      (number < this.#verifiedBelow || await this.#valid(number) != null)
   }
 
   /** Returns the blocks of a segment that lack their data, although the catalog has no erasure of them. */
   async notDue (number: number): Promise<HeightRange[]> {
-    const opened = (this.#objectsOf(number)[0]?.form ?? 0) === 0 ? undefined : await this.#opened(number)
+    const opened = ((await this.#objectsOf(number))[0]?.form ?? 0) === 0 ? undefined : await this.#opened(number)
 
-    return opened?.notDue(this.#options.due) ?? []
+    return opened?.notDue(this.#due) ?? []
   }
 
   async seals (from: number, limit: number): Promise<readonly CertifiedSeal[]> {
@@ -118,26 +138,27 @@ export class ArchiveSource implements RecoverySource {
   }
 
   #add (seal: CertifiedSeal): void {
-    const next = namedBySeal(this.#segments[0]!.stream, seal.frameBytes)
-    this.#seals.push(seal)
-    if (next != null) {
-      this.#numbers.set(next.segment, this.#segments.push(next) - 1)
-    }
+    this.#numbers.set(hashToId(seal.certificate.hash), this.#seals.push(seal))
   }
 
   /** the segment whose seal isn't known yet; undefined if the stream is locked */
   get #open (): DescribedSegment | undefined {
-    return this.#segments[this.#seals.length]
+    return this.numbered(this.#seals.length)
   }
 
-  async #followPages (): Promise<void> {
-    const { store, verify, signal } = this.#options
+  async #endsOpen (seal: CertifiedSeal): Promise<boolean> {
     const open = this.#open
-    const pages = open == null ? [] : readSealPages(store, { ...open, number: open.descriptor.number }, { signal })
-    for await (const seals of pages) {
+
+    return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, unlessInvalid)
+  }
+
+  async #followPages (accepts: (seal: CertifiedSeal) => boolean | Promise<boolean>): Promise<void> {
+    const { store, onFork, signal } = this.#options
+    const open = this.#open
+    const from = open && { ...open, number: open.descriptor.number }
+    for await (const seals of from == null ? [] : readSealPages(store, from, { onFork, signal })) {
       for (const seal of seals) {
-        const isValid = this.#open != null && await verifySeal(this.#open, seal, verify).then(() => true, unlessInvalid)
-        if (!isValid) {
+        if (!await accepts(seal)) {
           return
         }
         this.#add(seal)
@@ -147,12 +168,17 @@ export class ArchiveSource implements RecoverySource {
 
   async #followObjects (): Promise<void> {
     for (let open = this.#open; open != null; open = this.#open) {
+      const errors: ArchiveDamagedError[] = []
       let best: ArchivedSegment | undefined
-      for (const object of this.#objects.get(open.descriptor.number) ?? []) {
-        const opened = await this.#read(object, open, false)
+      for (const object of await this.#objectsAt(open.descriptor.number)) {
+        const opened = await unlessDamaged(this.#unlessForeign(object, open), errors)
+        if (opened != null && best != null && object.seal !== best.object.seal) {
+          this.#options.onFork?.(object.number)
+        }
         best = opened != null && (best == null || prevails(opened, best)) ? opened : best
       }
       if (best == null) {
+        this.damage = errors[0]
         return
       }
       this.#add(best.seal)
@@ -160,37 +186,36 @@ export class ArchiveSource implements RecoverySource {
   }
 
   /** Drops the last seals until a valid object opens the newest segment, but none that the backup has. */
-  async #endWithObject (backedUp: number): Promise<void> {
-    const { backup, partitions } = this.#options
+  async #endWithObject ({ backup, partitions }: ArchiveSourceOptions, backedUp: number): Promise<void> {
     for (let sealed = this.#seals.length; sealed > backedUp && this.newest == null; sealed--) {
       this.#seals.length = sealed
-      const last = this.#segments[sealed] ?? this.#segments[sealed - 1]!
+      const last = this.numbered(sealed) ?? this.numbered(sealed - 1)!
       const { number, settings } = last.descriptor
       if (partitionCountOf(settings) <= partitions && await this.#valid(sealed - 1) != null) {
-        this.newest = await this.#openProofAt(number, backedUp)
+        this.newest = await this.#openProofAt(number, backedUp, backup?.newest)
       }
-      this.#segments.length = Math.min(this.#segments.length, this.newest == null ? sealed : Infinity)
     }
     this.#seals.length = this.newest == null ? backedUp : this.#seals.length
     this.newest ??= backup?.newest
   }
 
-  /** Derives a segment's open proof from the object before it; undefined if that is missing or damaged. */
-  async #openProofAt (number: number, backedUp: number): Promise<OpenProof | undefined> {
-    const { backup, signal } = this.#options
+  /**
+   * Derives a segment's open proof from the object before it; undefined if that is missing or damaged.
+   *
+   * @param known - the open proof of the segment with the number `backedUp`
+   */
+  async #openProofAt (number: number, backedUp: number, known: OpenProof | undefined): Promise<OpenProof | undefined> {
     if (number === backedUp) {
-      return backup?.newest ?? this.#bareOpenProof(0)
+      return known ?? this.#bareOpenProof(0)
     }
     const before = await this.#valid(number - 1)
     if (before == null) {
       return undefined
     }
-    const { producersFrames, lastData: own } = await endOf(framesOf(before, 0, signal))
-    const { lastData, lastDataSegment } = own == null
-      ? await this.#openProofAt(number - 1, backedUp) ?? {}
-      : { lastData: own, lastDataSegment: before.segment.segment }
+    const end = await endOf(framesOf(before, 0, this.#options.signal))
+    const rest = await handedOver(before.segment.segment, end, () => this.#openProofAt(number - 1, backedUp, known))
 
-    return { ...this.#bareOpenProof(number), producersFrames, lastData, lastDataSegment }
+    return { ...this.#bareOpenProof(number), ...rest }
   }
 
   #bareOpenProof (number: number): OpenProof {
@@ -201,11 +226,20 @@ export class ArchiveSource implements RecoverySource {
       : { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
   }
 
+  /** Returns the objects of all histories with a segment's number, the greatest first. */
+  async #objectsAt (number: number): Promise<SegmentObject[]> {
+    const { store, signal } = this.#options
+
+    return this.#objects == null
+      ? (await listSegment(store, this.#first.stream, number, { signal })).objects
+      : this.#objects.get(number) ?? []
+  }
+
   /** Returns the objects with a segment's seal, the greatest first. */
-  #objectsOf (number: number): SegmentObject[] {
+  async #objectsOf (number: number): Promise<SegmentObject[]> {
     const hash = this.#seals[number]?.certificate.hash
 
-    return hash == null ? [] : (this.#objects.get(number) ?? []).filter(({ seal }) => seal === sealNameOf(hash))
+    return hash == null ? [] : (await this.#objectsAt(number)).filter(({ seal }) => seal === sealNameOf(hash))
   }
 
   /** Returns the greatest object of a segment that is valid in every byte. */
@@ -223,8 +257,8 @@ export class ArchiveSource implements RecoverySource {
   }
 
   async #greatest (number: number, isWhole: boolean): Promise<ArchivedSegment | undefined> {
-    for (const object of this.#objectsOf(number)) {
-      const opened = await this.#read(object, this.#segments[number]!, isWhole)
+    for (const object of await this.#objectsOf(number)) {
+      const opened = await unlessDamaged(this.#read(object, this.numbered(number)!, isWhole))
       if (opened != null) {
         return opened
       }
@@ -233,29 +267,46 @@ export class ArchiveSource implements RecoverySource {
     return undefined
   }
 
-  /** Returns undefined if the object is damaged, or belongs to another segment. */
-  async #read (
-    object: SegmentObject,
-    segment: DescribedSegment,
-    isWhole: boolean
-  ): Promise<ArchivedSegment | undefined> {
+  /** Returns undefined if the object belongs to another history. @throws {ArchiveDamagedError} */
+  async #unlessForeign (object: SegmentObject, segment: DescribedSegment): Promise<ArchivedSegment | undefined> {
+    const { store, signal } = this.#options
+
+    return await this.#read(object, segment, false).catch(async (err: unknown) => {
+      if (
+        err instanceof ArchiveDamagedError &&
+        (await ArchivedSegment.placeIn(store, object, { signal })).segment !== segment.segment
+      ) {
+        return undefined
+      }
+      throw err
+    })
+  }
+
+  async #read (object: SegmentObject, segment: DescribedSegment, isWhole: boolean): Promise<ArchivedSegment> {
     const { store, verify, signal } = this.#options
-    try {
-      const opened = await ArchivedSegment.open(store, object, segment, verify, { signal })
-      if (isWhole) {
-        await opened.verify({ signal })
-      }
-      return opened
-    } catch (err) {
-      if (!(err instanceof ArchiveDamagedError)) {
-        throw err
-      }
-      return undefined
+    const opened = await ArchivedSegment.open(store, object, segment, verify, { signal })
+    if (isWhole) {
+      await opened.verify({ signal })
     }
+
+    return opened
   }
 }
 
-async function* framesOf (segment: ArchivedSegment, from: Height, signal: AbortSignal): AsyncGenerator<Frame> {
+/** Returns undefined if an object is damaged, and adds that error to `errors`. */
+export async function unlessDamaged<T> (reading: Promise<T>, errors?: ArchiveDamagedError[]): Promise<T | undefined> {
+  try {
+    return await reading
+  } catch (err) {
+    if (!(err instanceof ArchiveDamagedError)) {
+      throw err
+    }
+    errors?.push(err)
+    return undefined
+  }
+}
+
+async function* framesOf (segment: ArchivedSegment, from: Height, signal?: AbortSignal): AsyncGenerator<Frame> {
   for await (const { frames } of segment.verifiedChunks({ from, signal })) {
     yield* frames.filter(({ end }) => end > from).map(frame => frame.height < from ? restOfFrame(frame, from) : frame)
   }

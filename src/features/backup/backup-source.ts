@@ -1,18 +1,21 @@
-/** Offers what a backup has of a stream to a recovery. */
+/** What a backup has of a stream, for a recovery or a reader. */
+import { ArchivedSegment } from '../archive/store/archived-segment.js'
 import { InvalidBackupError } from '../../base/errors.js'
-import { BlockKind, decodeCertificate, fromBase64, restOfFrame } from '../../chain/index.js'
+import { decodeCertificate, fromBase64, restOfFrame } from '../../chain/index.js'
 import { foundCatalog } from '../../cluster/state/catalog-state.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
 import { framesOfSegment, sealsOf, segmentsOf } from './backed-up-frames.js'
 import { replayCatalog } from './catalog-replay.js'
 import { timelineOf } from './manifest.js'
+import { endOf, handedOver } from './segment-end.js'
 import type { Certificate, CertifiedSeal, Frame, Height, SegmentId } from '../../chain/index.js'
-import type { RecoverySource, SourceSegment } from '../../client/admin/stream-source.js'
+import type { RecoverySource, SegmentCopy, SourceSegment, StreamSource } from '../../client/admin/stream-source.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { BackedUpSegment } from './backed-up-frames.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
+import type { SegmentEnd } from './segment-end.js'
 import type { StreamFiles } from './stream-files.js'
 
 /**
@@ -21,12 +24,18 @@ import type { StreamFiles } from './stream-files.js'
  * @throws {InvalidBackupError} naming a damaged or missing file; so do the source's methods
  */
 export async function backupSource (folder: BackupFolder, stream: BackedUpStream): Promise<RecoverySource> {
-  const segments = await segmentsOf(folder, stream)
-  const seals = await sealsOf(folder, stream)
-  const source = new BackupSource(folder, stream, await folder.files(stream.id), segments, seals)
+  const source = await BackupSource.open(folder, stream)
   await source.readEnd()
 
   return source
+}
+
+/** Like `backupSource`, but reads no frames before they are asked for, and therefore has no open proofs. */
+export async function backupToRead (folder: BackupFolder, stream: BackedUpStream): Promise<StreamSource<SegmentCopy>> {
+  const source = await BackupSource.open(folder, stream)
+  await source.readLastSeal()
+
+  return { seals: async (from, limit) => await source.seals(from, limit), segment: async id => source.copyOf(id) }
 }
 
 /**
@@ -47,15 +56,6 @@ export async function backedUpCatalog (
   return state
 }
 
-/** What a segment hands over to its successor. */
-export interface SegmentEnd {
-  /** undefined if the segment is open */
-  readonly sealFrame: Uint8Array | undefined
-  readonly producersFrames: Uint8Array[]
-  /** hash of its last data block; undefined if it has none */
-  readonly lastData: Uint8Array | undefined
-}
-
 class BackupSource implements RecoverySource {
   readonly name: string
   newest: OpenProof | undefined
@@ -68,7 +68,7 @@ class BackupSource implements RecoverySource {
   /** by index in `#segments`: every holder of a segment asks for its open proof */
   readonly #ends = new Map<number, Promise<SegmentEnd>>()
 
-  constructor (
+  private constructor (
     folder: BackupFolder,
     stream: BackedUpStream,
     files: StreamFiles,
@@ -82,6 +82,22 @@ class BackupSource implements RecoverySource {
     this.#segments = segments
     this.#seals = seals
     this.#receipt = stream.receipt == null ? undefined : decodeCertificate(fromBase64(stream.receipt))
+  }
+
+  static async open (folder: BackupFolder, stream: BackedUpStream): Promise<BackupSource> {
+    const segments = await segmentsOf(folder, stream)
+    const seals = await sealsOf(folder, stream)
+
+    return new BackupSource(folder, stream, await folder.files(stream.id), segments, seals)
+  }
+
+  /** Adds the seal of the last segment, if that has an object. */
+  async readLastSeal (): Promise<void> {
+    const last = this.#segments.at(-1)
+    const object = last && this.#receipt && this.#files.sealed(last.descriptor.number, this.#receipt.hash)
+    if (object != null) {
+      this.#seals.push((await ArchivedSegment.open(this.#folder.store, object, last!, this.#folder.verify)).seal)
+    }
   }
 
   /** Finds out whether the last segment is sealed, in which case the run's receipt is the certificate of its seal. */
@@ -108,9 +124,9 @@ class BackupSource implements RecoverySource {
     if (segment == null || segment.isLost) {
       return undefined
     }
-    const certificate = this.#seals[segment.descriptor.number]?.certificate
 
     return {
+      ...this.copyOf(id)!,
       openProof: await this.#openProofAt(index).catch((err: unknown) => {
         const before = this.#seals[segment.descriptor.number - 1]
         if (!(err instanceof InvalidBackupError) || before == null || index === this.#segments.length - 1) {
@@ -118,7 +134,16 @@ class BackupSource implements RecoverySource {
         }
         // no node had one, because the segment was archived. Only a stream's last segment needs its producers
         return { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
-      }),
+      })
+    }
+  }
+
+  /** Unlike `segment`, it also returns one that is in a hole, whose frames then fail. */
+  copyOf (id: SegmentId): SegmentCopy | undefined {
+    const segment = this.#segments.find(({ segment }) => segment === id)
+    const certificate = segment && this.#seals[segment.descriptor.number]?.certificate
+
+    return segment && {
       ...certificate == null ? { receipt: this.#receipt } : { certificate },
       end: segment.end,
       frames: (from, signal) => this.#framesFrom(segment, from, signal)
@@ -161,13 +186,10 @@ class BackupSource implements RecoverySource {
       }
       return decodeOpenProof(fromBase64(openProof))
     }
-    const { sealFrame, producersFrames, lastData: own } = await this.#endOf(index - 1)
-    const { lastData, lastDataSegment } = own == null
-      ? await this.#openProofAt(index - 1)
-      : { lastData: own, lastDataSegment: this.#segments[index - 1]!.segment }
-    const { certificate } = this.#seals[firstSegment + index - 1]!
+    const end = await this.#endOf(index - 1)
+    const rest = await handedOver(this.#segments[index - 1]!.segment, end, () => this.#openProofAt(index - 1))
 
-    return { sealFrame, certificate, producersFrames, lastData, lastDataSegment }
+    return { sealFrame: end.sealFrame, certificate: this.#seals[firstSegment + index - 1]!.certificate, ...rest }
   }
 
   async #endOf (index: number): Promise<SegmentEnd> {
@@ -177,24 +199,4 @@ class BackupSource implements RecoverySource {
 
     return await end
   }
-}
-
-/** Reads all frames of a segment. */
-export async function endOf (frames: AsyncIterable<Frame>): Promise<SegmentEnd> {
-  let sealFrame: Uint8Array | undefined
-  let producersFrames: Uint8Array[] = []
-  let lastData: Uint8Array | undefined
-  for await (const { kind, bytes, lastHash } of frames) {
-    if (kind === BlockKind.data) {
-      producersFrames = []
-      lastData = lastHash
-    } else if (kind === BlockKind.producers) {
-      producersFrames.push(Uint8Array.from(bytes))
-    } else if (kind === BlockKind.seal) {
-      sealFrame = Uint8Array.from(bytes)
-    }
-  }
-
-  // copies, because the frames share large buffers
-  return { sealFrame, producersFrames, lastData: lastData == null ? undefined : Uint8Array.from(lastData) }
 }

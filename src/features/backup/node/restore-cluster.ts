@@ -24,7 +24,7 @@ import { createClientHost } from '../../../transport/client-host.js'
 import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/cluster-file.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
-import type { RecoverySource } from '../../../client/admin/stream-source.js'
+import type { StreamSource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { MemberRecord } from '../../../cluster/state/members.js'
 import type { Storage } from '../../../storage/segment-store.js'
@@ -178,7 +178,7 @@ async function storeCatalog (
   storage: Storage,
   { cluster: stream, genesisBytes }: CatalogState,
   seals: readonly CertifiedSeal[],
-  [recovered, backedUp]: readonly [Pick<RecoverySource, 'segment'>, RecoverySource],
+  [recovered, backedUp]: readonly [StreamSource, StreamSource],
   signal: AbortSignal
 ): Promise<void> {
   for (const [number, { certificate }] of seals.entries()) {

@@ -50,13 +50,13 @@ import type {
   Timestamp,
   VerifySignature
 } from '../../../chain/index.js'
+import type { SegmentCopy, StreamSource } from '../../../client/admin/stream-source.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { ProveOptions, ReadOptions, VerifyOptions } from '../../../client/read/read-options.js'
 import type { VerifyResult } from '../../../client/read/verify.js'
 import type { From } from '../../../client/validators.js'
 import type { CheckedSeal } from '../../../protocols/directory/seal-walk.js'
-import type { StoredHistory } from './stored-streams.js'
 import type { StoredSegment } from './stored-segment.js'
 
 export type ArchivedReadOptions = Pick<ReadOptions, 'from' | 'after' | 'until' | 'limit' | 'signal'>
@@ -89,7 +89,10 @@ const NEVER = new AbortController().signal
 
 /** @internal */
 export interface ArchivedStreamParts {
-  readonly history: StoredHistory
+  /** its hash is the stream's id */
+  readonly genesisBytes: Uint8Array
+  /** the signatures of its seals may be false, but it has verified the receipt of an open segment */
+  readonly source: StreamSource<SegmentCopy>
   readonly cache: ArchiveCache
   readonly verify: VerifySignature
   readonly clock: Clock
@@ -113,6 +116,10 @@ export class ArchivedStream {
   readonly name: string
   readonly #parts: ArchivedStreamParts
   readonly #first: DescribedSegment
+  /** from segment 0 on. Each ends the segment that the one before names */
+  readonly #seals: readonly CertifiedSeal[]
+  /** in a backup: the segment after the seals, with at least the frames that its receipt covers */
+  #last: SegmentCopy | undefined
   readonly #walk: SealWalk
   /** the segment that the last seal names, or the one that it locks */
   #newest: DescribedSegment
@@ -120,8 +127,9 @@ export class ArchivedStream {
   #proven: DescribedSegment
   #open: Promise<StoredSegment> | undefined
 
-  private constructor (parts: ArchivedStreamParts) {
-    const { history: { genesisBytes, seals }, verify, clock } = this.#parts = parts
+  private constructor (parts: ArchivedStreamParts, seals: readonly CertifiedSeal[]) {
+    const { genesisBytes, verify, clock } = this.#parts = parts
+    this.#seals = seals
     this.#first = this.#newest = this.#proven = firstSegment(genesisBytes)
     this.id = this.#first.stream
     this.name = this.#first.descriptor.settings.name
@@ -135,12 +143,14 @@ export class ArchivedStream {
 
   /** @internal */
   static async open (parts: ArchivedStreamParts): Promise<ArchivedStream> {
-    const stream = new ArchivedStream(parts)
-    const { length } = parts.history.seals
+    const stream = new ArchivedStream(parts, await parts.source.seals(0, Infinity, NEVER))
+    const { length } = stream.#seals
     if (length > 0) {
       const last = await stream.#described(length - 1)
       stream.#newest = (await stream.#sealOf(last)).next ?? last
     }
+    const { segment, descriptor } = stream.#newest
+    stream.#last = descriptor.number === length ? await parts.source.segment(segment, NEVER) : undefined
 
     return stream
   }
@@ -152,14 +162,12 @@ export class ArchivedStream {
 
   /** the height after the last stored block of any kind */
   get end (): Height {
-    const { seals, last } = this.#parts.history
-
-    return last?.receipt.end ?? seals.at(-1)?.certificate.end ?? 0
+    return this.#last?.receipt?.end ?? this.#seals.at(-1)?.certificate.end ?? 0
   }
 
   /** Returns the verified seals of all sealed segments, for a file of seals. @internal */
   async seals (signal: AbortSignal): Promise<readonly CertifiedSeal[]> {
-    const { seals } = this.#parts.history
+    const seals = this.#seals
     for (let number = 0; number < seals.length; number++) {
       signal.throwIfAborted()
       await this.#sealOf(await this.#described(number))
@@ -216,7 +224,7 @@ export class ArchivedStream {
     const { height: from, count, signal } = PROVE_OPTIONS.of(
       typeof blocks === 'string' ? { height: (await this.fetch(blocks)).height } : blocks
     )
-    const { history: { genesisBytes }, verify } = this.#parts
+    const { genesisBytes, verify } = this.#parts
     const stored = from < this.end ? await this.#stored(this.#numberAt(from)) : undefined
     if (stored == null || from >= stored.receipt.end) {
       throw this.#notFound(`height ${from}`)
@@ -248,7 +256,8 @@ export class ArchivedStream {
   /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
   async verify (options: ArchivedVerifyOptions = {}): Promise<ArchivedVerifyResult> {
     const { onProgress, signal } = VERIFY_OPTIONS.of(options)
-    const { seals, damage } = this.#parts.history
+    const seals = this.#seals
+    const { damage } = this.#parts.source
     const kept = this.#kept
     let tally: Tally = { data: 0, seal: 0, snapshot: 0, producers: 0, frames: 0, bytes: 0, erased: 0, last: undefined }
     for (let number = 0; number < this.#count; number++) {
@@ -319,9 +328,7 @@ export class ArchivedStream {
 
   /** the number of stored segments, including trimmed ones */
   get #count (): number {
-    const { seals, last } = this.#parts.history
-
-    return seals.length + Number(last != null)
+    return this.#seals.length + Number(this.#last?.receipt != null)
   }
 
   get #kept (): FirstKept {
@@ -345,8 +352,8 @@ export class ArchivedStream {
         return
       }
     }
-    if (end > this.end && this.#parts.history.damage != null) {
-      throw this.#parts.history.damage
+    if (end > this.end && this.#parts.source.damage != null) {
+      throw this.#parts.source.damage
     }
   }
 
@@ -442,11 +449,9 @@ export class ArchivedStream {
 
   /** Returns -1 unless the segment is stored, or was trimmed. */
   #numberOf (segment: string): number {
-    const { seals, last } = this.#parts.history
-
-    return last?.receipt.segment === segment
-      ? seals.length
-      : seals.findIndex(({ certificate }) => certificate.segment === segment)
+    return this.#last?.receipt?.segment === segment
+      ? this.#seals.length
+      : this.#seals.findIndex(({ certificate }) => certificate.segment === segment)
   }
 
   /** Returns the last kept segment with a property, or the first one. `#stored` then proves what was compared. */
@@ -462,7 +467,7 @@ export class ArchivedStream {
 
   /** Returns a segment's descriptor without verifying it. */
   #claimed (number: number): Descriptor {
-    const named = number === 0 ? this.#first : namedBySeal(this.id, this.#parts.history.seals[number - 1]!.frameBytes)
+    const named = number === 0 ? this.#first : namedBySeal(this.id, this.#seals[number - 1]!.frameBytes)
     if (named == null) {
       throw this.#damagedSeals(`the seal of segment ${number - 1} ends the stream, but more follow`)
     }
@@ -471,15 +476,15 @@ export class ArchivedStream {
   }
 
   async #stored (number: number): Promise<StoredSegment> {
-    const { history: { seals, last }, cache, clock } = this.#parts
+    const { cache, clock } = this.#parts
     const described = await this.#described(number)
-    if (number > 0 && described.segment !== hashToId(seals[number - 1]!.certificate.hash)) {
+    if (number > 0 && described.segment !== hashToId(this.#seals[number - 1]!.certificate.hash)) {
       throw this.#damagedSeals(`they don't lead to segment ${number}`)
     }
-    if (number < seals.length) {
+    if (number < this.#seals.length) {
       return sealedSegment(cache, { ...described, seal: (await this.#sealOf(described)).seal }, clock)
     }
-    this.#open ??= openSegment(described, last!.receipt, last!.frames())
+    this.#open ??= openSegment(described, this.#last!.receipt!, this.#last!.frames(0, NEVER))
 
     return await this.#open.catch((err: unknown) => {
       this.#open = undefined
@@ -528,7 +533,7 @@ export class ArchivedStream {
 
   /** A block may be in the segment whose objects are damaged. */
   #notFound (what: string): Error {
-    return this.#parts.history.damage ?? new BlockNotFoundError(what)
+    return this.#parts.source.damage ?? new BlockNotFoundError(what)
   }
 }
 

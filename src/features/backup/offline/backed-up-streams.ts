@@ -1,10 +1,8 @@
-import { ArchivedSegment } from '../../archive/store/archived-segment.js'
-import { framesOfSegment, sealsOf, segmentsOf } from '../backed-up-frames.js'
 import { BackupFolder } from '../backup-folder.js'
+import { backupToRead } from '../backup-source.js'
 import { InvalidBackupError } from '../../../base/errors.js'
-import { decodeCertificate, fromBase64, streamIdOf } from '../../../chain/index.js'
+import { fromBase64, streamIdOf } from '../../../chain/index.js'
 import type { ObjectStore } from '../../archive/store/object-store.js'
-import type { Frame } from '../../../chain/index.js'
 import type { StoredStreams } from './stored-streams.js'
 
 /** Returns the streams in the newest run of a backup, each up to the last block that its shards have signed. */
@@ -17,7 +15,7 @@ export async function backedUpStreams (
 
   return {
     geneses: async () => streams.map(({ genesis }) => fromBase64(genesis)),
-    history: async id => {
+    open: async id => {
       const stream = streams.find(stream => stream.id === id)
       if (stream == null) {
         return undefined
@@ -28,23 +26,8 @@ export async function backedUpStreams (
           `the manifest has the genesis of another stream for ${id}. Check the backup with catenary backup verify`
         )
       }
-      const seals = await sealsOf(folder, stream)
-      const segment = (await segmentsOf(folder, stream)).at(-1)
-      if (segment == null || stream.receipt == null) {
-        return { genesisBytes, seals }
-      }
-      const receipt = decodeCertificate(fromBase64(stream.receipt))
-      const files = await folder.files(id)
-      const object = files.sealed(segment.descriptor.number, receipt.hash)
-      if (object != null) {
-        return {
-          genesisBytes,
-          seals: [...seals, (await ArchivedSegment.open(store, object, segment, folder.verify)).seal]
-        }
-      }
-      const frames = (): AsyncIterable<Frame> => framesOfSegment(folder, files, segment, stream)
 
-      return { genesisBytes, seals, last: { receipt, frames } }
+      return { genesisBytes, source: await backupToRead(folder, stream) }
     }
   }
 }

@@ -131,8 +131,8 @@ export class Archive implements AsyncDisposable {
   async openStream (nameOrId: string, { signal }: CallOptions = {}): Promise<ArchivedStream> {
     const { store, streams, verify, acceptErased, onErased } = this.#parts
     const stream = isHashId(nameOrId) ? nameOrId : await this.#idOf(nameOrId, signal)
-    const history = stream == null ? undefined : await streams.history(stream, signal)
-    if (stream == null || history == null) {
+    const stored = stream == null ? undefined : await streams.open(stream, signal)
+    if (stream == null || stored == null) {
       throw new InvalidArgumentError(
         `${store.location} has no stream ${nameOrId}. ${
           this.format === 'archive'
@@ -144,7 +144,7 @@ export class Archive implements AsyncDisposable {
     const report = (heights: HeightRange): void => onErased?.({ stream, ...heights })
 
     return await ArchivedStream.open({
-      history,
+      ...stored,
       cache: this.#cache,
       verify,
       clock: systemClock,

@@ -1,36 +1,15 @@
-/** Finds out how far an archive has a stream. */
+/** Finds the streams of an archive. */
 import { ArchivedSegment } from '../../archive/store/archived-segment.js'
-import { listSegment, parseSegmentObject, streamPrefix } from '../../archive/store/layout.js'
-import { prevails, readSealPages } from '../../archive/store/seal-pages.js'
-import { ArchiveDamagedError } from '../../../base/errors.js'
+import { parseSegmentObject, streamPrefix } from '../../archive/store/layout.js'
 import { inParallel } from '../../../base/in-parallel.js'
-import { firstSegment, namedBySeal } from '../../../chain/index.js'
-import type { SegmentObject } from '../../archive/store/layout.js'
+import { ArchiveSource, unlessDamaged } from '../archive-source.js'
 import type { ObjectStore, StoreOptions } from '../../archive/store/object-store.js'
-import type { ForkOptions } from '../../archive/store/seal-pages.js'
-import type {
-  Certificate,
-  CertifiedSeal,
-  DescribedSegment,
-  Frame,
-  StreamId,
-  VerifySignature
-} from '../../../chain/index.js'
+import type { ArchiveDamagedError } from '../../../base/errors.js'
+import type { StreamId, VerifySignature } from '../../../chain/index.js'
+import type { ArchivedStreamParts } from './archived-stream.js'
 
 /** the number of a stream's objects in which its genesis is looked for, if they are damaged */
 const GENESIS_ATTEMPTS = 8
-
-/** What an archive or a backup has of a stream. */
-export interface StoredHistory {
-  /** its hash is the stream's id */
-  readonly genesisBytes: Uint8Array
-  /** the seals from segment 0 on. Each ends the segment that the one before names, but their signatures may be false */
-  readonly seals: readonly CertifiedSeal[]
-  /** in a backup: the segment after the seals, with a verified receipt, and at least the frames that this covers */
-  readonly last?: { readonly receipt: Certificate, readonly frames: () => AsyncIterable<Frame> } | undefined
-  /** set if the segment after the seals has objects, but only damaged ones */
-  readonly damage?: ArchiveDamagedError | undefined
-}
 
 /** A segment that has different seals in two histories of a stream. */
 export interface ArchiveFork {
@@ -42,7 +21,10 @@ export interface ArchiveFork {
 export interface StoredStreams {
   geneses(signal: AbortSignal | undefined): Promise<Uint8Array[]>
   /** Returns undefined if the stream isn't stored. */
-  history(stream: StreamId, signal: AbortSignal | undefined): Promise<StoredHistory | undefined>
+  open(
+    stream: StreamId,
+    signal?: AbortSignal
+  ): Promise<Pick<ArchivedStreamParts, 'genesisBytes' | 'source'> | undefined>
 }
 
 /** number of streams whose geneses are read concurrently */
@@ -71,14 +53,14 @@ export function archivedStreams (
 
       return geneses.filter(bytes => bytes != null)
     },
-    history: async (stream, signal) => {
+    open: async (stream, signal) => {
       const genesisBytes = await genesisInArchive(store, stream, { signal })
       const forks = new Set<number>()
-      const history = genesisBytes &&
-        await historyInArchive(store, genesisBytes, verify, { onFork: number => forks.add(number), signal })
+      const source = genesisBytes &&
+        await ArchiveSource.toRead({ store, genesisBytes, verify, onFork: number => forks.add(number), signal })
       forks.forEach(number => onFork?.({ stream, number }))
 
-      return history
+      return source && { genesisBytes: genesisBytes!, source }
     }
   }
 }
@@ -105,65 +87,4 @@ async function genesisInArchive (
   }
 
   return undefined
-}
-
-/** Returns the seals in a stream's pages, and the later ones in its objects. */
-async function historyInArchive (
-  store: ObjectStore,
-  genesisBytes: Uint8Array,
-  verify: VerifySignature,
-  options: ForkOptions
-): Promise<StoredHistory> {
-  const first = firstSegment(genesisBytes)
-  const { stream } = first
-  const seals: CertifiedSeal[] = []
-  for await (const page of readSealPages(store, { stream, segment: stream, number: 0 }, options)) {
-    seals.push(...page)
-  }
-
-  const errors: ArchiveDamagedError[] = []
-  /** Returns undefined for a damaged object, and for one of another history. */
-  const open = async (object: SegmentObject, segment: DescribedSegment): Promise<ArchivedSegment | undefined> =>
-    await unlessDamaged(
-      ArchivedSegment.open(store, object, segment, verify, options).catch(async (err: unknown) => {
-        if (
-          err instanceof ArchiveDamagedError &&
-          (await ArchivedSegment.placeIn(store, object, options)).segment !== segment.segment
-        ) {
-          return undefined
-        }
-        throw err
-      }),
-      errors
-    )
-  for (let segment = seals.length === 0 ? first : namedBySeal(stream, seals.at(-1)!.frameBytes); segment != null;) {
-    let best: ArchivedSegment | undefined
-    for (const object of (await listSegment(store, stream, seals.length, options)).objects) {
-      const opened = object.seal === best?.object.seal ? undefined : await open(object, segment)
-      if (opened != null && best != null) {
-        options.onFork?.(seals.length)
-      }
-      best = opened != null && (best == null || prevails(opened, best)) ? opened : best
-    }
-    if (best == null) {
-      break
-    }
-    errors.length = 0
-    seals.push(best.seal)
-    segment = best.next
-  }
-
-  return { genesisBytes, seals, damage: errors[0] }
-}
-
-async function unlessDamaged<T> (reading: Promise<T>, errors: ArchiveDamagedError[]): Promise<T | undefined> {
-  try {
-    return await reading
-  } catch (err) {
-    if (!(err instanceof ArchiveDamagedError)) {
-      throw err
-    }
-    errors.push(err)
-    return undefined
-  }
 }

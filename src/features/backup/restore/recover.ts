@@ -5,7 +5,7 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { archivedPartOf, eraseAgain } from './attach-archive.js'
 import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
 import type { HeightRange, SegmentId } from '../../../chain/index.js'
-import type { RecoverySource } from '../../../client/admin/stream-source.js'
+import type { StreamSource } from '../../../client/admin/stream-source.js'
 import type { ArchiveSource } from '../archive-source.js'
 import type { Step } from './plan.js'
 import type { RestoredStream, RestoreReport, Restoring, SkippedStream } from './types.js'
@@ -105,7 +105,7 @@ async function leaveInArchive (
 /**
  * Returns the archive without the segments that nodes would reject, because the erasure of their data isn't due yet.
  */
-function withoutErased (source: ArchiveSource, damage: Set<string>): Pick<RecoverySource, 'seals' | 'segment'> {
+function withoutErased (source: ArchiveSource, damage: Set<string>): StreamSource {
   return {
     seals: async (from, limit) => await source.seals(from, limit),
     segment: async segment => {
@@ -123,10 +123,10 @@ function withoutErased (source: ArchiveSource, damage: Set<string>): Pick<Recove
 
 /** Returns a source that reports its bytes, and that lacks a segment once its file has turned out to be damaged. */
 function servedFrom (
-  source: Pick<RecoverySource, 'seals' | 'segment'>,
+  source: StreamSource,
   onRead: Restoring['onRead'],
   damage: Set<string>
-): Pick<RecoverySource, 'seals' | 'segment'> {
+): StreamSource {
   const damaged = new Set<SegmentId>()
   const giveUp = (segment: SegmentId, err: unknown): undefined => {
     if (!(err instanceof InvalidBackupError || err instanceof ArchiveDamagedError)) {

@@ -15,12 +15,14 @@ import {
   RecoveryNotAcceptedError
 } from '../../../../src/base/errors.js'
 import { hashToId, toText, verifyProof } from '../../../../src/chain/index.js'
+import { ArchiveSource } from '../../../../src/features/backup/archive-source.js'
 import { openArchive } from '../../../../src/features/backup/offline/index.js'
 import { expectFailure } from '../../archive/expect-failure.js'
 import { upload } from '../../archive/objects.js'
 import { verifySignature } from '../../../chain/examples.js'
 import { keyOf, SignedStream } from '../../../chain/signed-stream.js'
 import { collect } from '../../../client/support.js'
+import { ManualClock } from '../../../manual-clock.js'
 import type { ObjectStore } from '../../../../src/features/archive/store/object-store.js'
 import type { CertifiedSeal } from '../../../../src/chain/index.js'
 import type {
@@ -171,6 +173,29 @@ describe('an archive without a cluster', () => {
       expect(forks).to.deep.equal([{ stream: signed.stream, number: 6 }])
     })
   }
+
+  it('chooses the history that a restore chooses, if one has several objects of a segment', async () => {
+    const [frames, segments, seals] = [signed.frames.length, signed.segments.length, signed.seals.length]
+    const history = async (text: string): Promise<Pick<SignedStream, 'frames' | 'segments' | 'seals'>> => {
+      ;[signed.frames.length, signed.segments.length, signed.seals.length] = [frames, segments, seals]
+      signed.append(['126', text])
+      await signed.seal([0, 1, 2])
+      return { frames: [...signed.frames], segments: [...signed.segments], seals: [...signed.seals] }
+    }
+    const [earlier, later] = [await history('1'), await history('2')]
+    const uploads = [[later, [{ from: 126, to: 127 }]], [earlier, []], [later, []]] as const
+    for (const [index, [stream, due]] of uploads.entries()) {
+      const clock = new ManualClock()
+      await clock.advance(1_000 * index)
+      await upload(store, Object.assign(signed, stream), 6, { due, clock })
+    }
+    const { signal } = new AbortController()
+    const options = { store, genesisBytes: signed.genesisBytes, verify: verifySignature, signal }
+    const restored = await ArchiveSource.open({ ...options, backup: undefined, partitions: 1, due: [] })
+
+    expect(restored.numbered(7)!.segment).to.equal(later.segments[7]!.segment)
+    expect(await heights(await open(), { from: 127 })).to.deep.equal([2])
+  })
 
   it('fails at blocks without data, unless these are accepted', async () => {
     await upload(store, signed, 1, { due: [{ from: 25, to: 27 }] })

@@ -2,7 +2,7 @@
 import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { defineCalls } from '../wire/calls.js'
 import { OpenCall, OpenResult } from './open.pb.js'
-import type { DialerOf, ServiceOf } from '../wire/calls.js'
+import type { ServiceOf } from '../wire/calls.js'
 
 export const OPEN = defineCalls('/catenary/open/1', {
   between: 'nodes',
@@ -18,4 +18,3 @@ export const OPEN = defineCalls('/catenary/open/1', {
 })
 
 export type OpenService = ServiceOf<typeof OPEN>
-export type OpenDialer = DialerOf<typeof OPEN>

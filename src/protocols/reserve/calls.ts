@@ -3,7 +3,7 @@ import { SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { defineCalls } from '../wire/calls.js'
 import { ReserveCall, ReserveResult } from './reserve.pb.js'
-import type { DialerOf, ServiceOf } from '../wire/calls.js'
+import type { ServiceOf } from '../wire/calls.js'
 
 /** longest reservation, in ms: beyond it, the caller must renew it */
 const LEASE_MS_MAX = 10 * 60_000
@@ -29,4 +29,3 @@ export const RESERVE = defineCalls('/catenary/reserve/1', {
 })
 
 export type ReserveService = ServiceOf<typeof RESERVE>
-export type ReserveDialer = DialerOf<typeof RESERVE>

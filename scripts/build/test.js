@@ -17,6 +17,8 @@ const SUITES = {
 }
 /** These folders take longest. They begin first, so that nothing is left alone at the end. */
 const LONGEST = [...SUITES['--faults'], 'docs', 'features', 'cluster', 'cli', 'actors', 'client', 'storage']
+/** the limit of one test in these suites. `.mocharc.json` has that of all others */
+const SLOW_TIMEOUT_MS = 600_000
 /** tests with real nodes wait more than they work */
 const PROCESSES = availableParallelism() + 2
 
@@ -52,6 +54,7 @@ const { status, error } = spawnSync(process.execPath, [
   '--parallel',
   '--jobs',
   PROCESSES,
+  ...suite == null ? [] : ['--timeout', SLOW_TIMEOUT_MS],
   ...args.slice(suite == null ? 0 : 1),
   ...files.map(file => join('dist/test', file.replace(/ts$/, 'js')))
 ], { cwd: root, stdio: 'inherit' })

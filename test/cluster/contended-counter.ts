@@ -31,7 +31,7 @@ export interface CounterResult {
 export async function countUnderFaults (cluster: ProcessCluster, options: CounterOptions): Promise<CounterResult> {
   const { clients, increments, stepMs } = options
   const limits = { deadlineMs: patienceMs(60_000), requestTimeoutMs: patienceMs(3_000) }
-  const admin = await cluster.connect(limits)
+  const admin = await cluster.connect(undefined, limits)
   const stream = await admin.createStream('counter', { compact: true, segmentBytes: 64 * 1024 })
   const view = await stream.table().view()
   const counts = { done: 0, kills: 0, compactions: 0, unconfirmed: 0 }
@@ -40,7 +40,7 @@ export async function countUnderFaults (cluster: ProcessCluster, options: Counte
   // one at a time: on a busy machine, all their handshakes together would time out again and again
   const tables: Table[] = []
   while (tables.length < clients) {
-    tables.push((await (await cluster.connect(limits)).openStream(stream.name)).table())
+    tables.push((await (await cluster.connect(undefined, limits)).openStream(stream.name)).table())
   }
 
   const increment = async (table: Table): Promise<void> => {

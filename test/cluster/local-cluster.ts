@@ -2,12 +2,12 @@
 import { copyFile, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../src/node/cluster-file.js'
+import { CLUSTER_FILE, initCluster, readClusterFile } from '../../src/node/cluster-file.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { restoreCluster } from '../../src/features/backup/node/restore-cluster.js'
-import { connect } from '../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
 import { patienceMs } from '../patience.js'
+import { Cluster } from './cluster.js'
 import type { Client } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
@@ -34,15 +34,13 @@ export type LocalOptions =
     readonly closed?: boolean
   }
 
-export class LocalCluster {
-  readonly dir: string
+export class LocalCluster extends Cluster<Node> {
   readonly file: ClusterFile
   readonly #options: LocalOptions
   readonly #nodes = new Map<number, Node>()
-  readonly #clients = new Set<Client>()
 
   private constructor (dir: string, file: ClusterFile, options: LocalOptions) {
-    this.dir = dir
+    super(dir, file.nodes)
     this.file = file
     this.#options = options
   }
@@ -91,21 +89,8 @@ export class LocalCluster {
     return cluster
   }
 
-  get size (): number {
-    return this.file.nodes.length
-  }
-
-  data (index: number): string {
-    return nodeFolder(this.dir, index)
-  }
-
   node (index: number): Node {
     return this.#nodes.get(index)!
-  }
-
-  /** index of the node with this peer id */
-  indexOf (peerId: string): number {
-    return this.file.nodes.findIndex(node => node.peerId === peerId)
   }
 
   async startNode (index: number, options: Partial<NodeOptions> = {}): Promise<Node> {
@@ -130,35 +115,14 @@ export class LocalCluster {
     this.#nodes.delete(index)
   }
 
-  /** A client over the wire that knows the nodes with these indexes, or all. Closed with the cluster. */
-  async connect (
-    indexes: readonly number[] = [...this.file.nodes.keys()],
-    options: Partial<ConnectOptions> = {}
-  ): Promise<Client> {
-    const peers = indexes.flatMap(index => this.file.nodes[index]!.addresses)
+  override async connect (indexes?: readonly number[], options: Partial<ConnectOptions> = {}): Promise<Client> {
     // on a busy machine, the handshakes of all nodes in one process can take longer than the usual deadline
-    const client = await connect({ peers, deadlineMs: patienceMs(), trustKeys: this.file.trustKeys, ...options })
-    this.#clients.add(client)
-
-    return client
+    return await super.connect(indexes, { deadlineMs: patienceMs(), trustKeys: this.file.trustKeys, ...options })
   }
 
-  /** A client that may do everything. */
-  async operator (): Promise<Client> {
-    return await this.connect(undefined, { privateKey: await loadKey(join(this.dir, OPERATOR_KEY_FILE)) })
-  }
-
-  async stop (): Promise<void> {
-    const closed = await Promise.allSettled([...this.#clients].map(async client => {
-      await client.close()
-    }))
+  protected async stopNodes (): Promise<void> {
     await Promise.all([...this.#nodes.keys()].map(async index => {
       await this.stopNode(index)
     }))
-    await rm(this.dir, { recursive: true, force: true })
-    const failed = closed.find(result => result.status === 'rejected')
-    if (failed != null) {
-      throw failed.reason
-    }
   }
 }

@@ -20,7 +20,7 @@ describe('a node whose disk is damaged', () => {
 
   before(async () => {
     cluster = await ProcessCluster.start(3)
-    client = await cluster.connectOperator()
+    client = await cluster.operator()
     stream = await client.createStream('ledger', { segmentBytes: 64 * 1024 })
     await using writer = stream.writer()
     await writeLines(writer, 0, LINES)
@@ -83,7 +83,7 @@ describe('a node whose disk is damaged', () => {
 
   it('is noticed by a reader, which uses another node and reports the damage', async () => {
     await flip(await dataFile(2))
-    const reader = await cluster.connect({ peers: node.addresses })
+    const reader = await cluster.connect([cluster.indexOf(node.peerId)])
     await expectLines(await reader.openStream('ledger'), LINES)
 
     const direct = (await reader.openStream('ledger')).stream({ from: 'start', node: node.peerId })

@@ -73,7 +73,7 @@ describe('erased data', () => {
     const file = await open(sealed!, 'r+')
     await file.write('X', (await readFile(sealed!)).indexOf(MARKER) + MARKER.length)
     await file.close()
-    await (await cluster.connectOperator()).scrub()
+    await (await cluster.operator()).scrub()
     expect((await found(damaged)).some(path => path.includes('quarantined'))).to.equal(true)
 
     const away = cluster.nodes.find(({ peerId }) => peerId !== cluster.nodes[0]!.peerId)!
@@ -141,7 +141,7 @@ describe('erased data', () => {
   })
 
   it('may be left on a removed node, which statements name until an operator confirms its deletion', async () => {
-    const operator = await cluster.connectOperator()
+    const operator = await cluster.operator()
     const { peerId } = cluster.nodes[2]!
     // the others may not have confirmed their copies of the catalog's segments yet
     await eventually(

@@ -26,7 +26,7 @@ describe('nodes that restart after a kill', () => {
     tokens = (await Promise.all(
       Array.from({ length: count }, async (_, index) => await created.append(Buffer.from(String(index))))
     )).map(({ token }) => token)
-    stream = await (await cluster.connect({ deadlineMs: 6_000 })).openStream(name)
+    stream = await (await cluster.connect(undefined, { deadlineMs: 6_000 })).openStream(name)
   }
 
   it('do not take their own blocks for the whole stream while the others are away', async () => {

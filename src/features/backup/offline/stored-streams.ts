@@ -60,7 +60,7 @@ export function archivedStreams (
         await ArchiveSource.toRead({ store, genesisBytes, verify, onFork: number => forks.add(number), signal })
       forks.forEach(number => onFork?.({ stream, number }))
 
-      return source && { genesisBytes: genesisBytes!, source }
+      return source && { genesisBytes, source }
     }
   }
 }

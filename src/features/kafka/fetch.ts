@@ -492,8 +492,8 @@ export class Fetch {
   }
 
   /**
-   * Returns a height from which on the trimmed part has no records: a consumer there has missed nothing. The last segment
-   * ends with its producers and its seal, and only its open successor still has the former.
+   * Returns a height from which on the trimmed part has no records: a consumer there has missed nothing. The last
+   * segment ends with its producers and its seal, and only its open successor still has the former.
    */
   #endOfTrimmed ({ stream, owner }: Served, start: Height): Height {
     if (this.#runtime.segments.firstKept(stream)?.height !== start) {

@@ -41,8 +41,8 @@ export class Stream extends CoreStream {
   }
 
   /**
-   * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed. The counts are
-   * sums of all partitions, and the horizon is that of the first.
+   * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed. The counts
+   * are sums of all partitions, and the horizon is that of the first.
    *
    * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
    * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result

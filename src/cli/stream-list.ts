@@ -4,9 +4,8 @@ import { CatenaryError } from '../base/errors.js'
 import { kindOf } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
-import type { Client, NodeReport } from '../api/surface.js'
+import type { Client, NodeReport, Stream } from '../api/surface.js'
 import type { Output, Terminal } from './terminal.js'
-import type { Stream } from '../api/surface.js'
 
 type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]
 

@@ -12,11 +12,10 @@ import { StreamErasures } from './partitions/stream-erasures.js'
 import { checkedRange, FETCH_BLOCK_OPTIONS, VERIFY_OPTIONS } from './read/read-options.js'
 import { sumOfResults } from './read/verify.js'
 import { createTimeoutMs } from './routing/router.js'
-import { blockToErase, recordKey } from './validators.js'
+import { blockToErase, partitionNumber, recordKey } from './validators.js'
 import { Appender } from './write/appender.js'
 import { bytesFor } from './write/block-data.js'
 import { APPEND_OPTIONS } from './write/write-options.js'
-import { partitionNumber } from './validators.js'
 import type { Height, Proof, Recovery, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { AddPartitionsRequest } from '../protocols/admin/service.js'
 import type { EraseOptions } from './admin/erasures.js'
@@ -178,9 +177,9 @@ export class CoreStream {
   }
 
   /**
-   * Yields the stream's data blocks: those of one partition, and those of one key, in order. A majority of each segment's
-   * shards vouches for them. An unavailable partition delays only its own blocks, until the read fails at its deadline.
-   * With `key`, it reads the partition of that key, to which heights then refer.
+   * Yields the stream's data blocks: those of one partition, and those of one key, in order. A majority of each
+   * segment's shards vouches for them. An unavailable partition delays only its own blocks, until the read fails at its
+   * deadline. With `key`, it reads the partition of that key, to which heights then refer.
    *
    * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
    * @throws {CompactedError} if a compaction has removed the block of the token
@@ -356,7 +355,8 @@ export class CoreStream {
 
   /**
    * Verifies the chain and every seal's certificate, by default from the genesis, and then also the survivors of a
-   * compacted stream. With several partitions it verifies all: the counts are sums, and the heights are those of the first.
+   * compacted stream. With several partitions it verifies all: the counts are sums, and the heights are those of the
+   * first.
    *
    * @throws {BrokenChainError} naming height and node; {@link InvalidCertificateError} naming the segment
    */
@@ -538,9 +538,9 @@ export class CoreStream {
   }
 
   /**
-   * Removes the stream with its partitions, its groups and the checkpoints of pipelines that write to it. It can no longer be read or
-   * written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.restoreStream` restores
-   * it.
+   * Removes the stream with its partitions, its groups and the checkpoints of pipelines that write to it. It can no
+   * longer be read or written, and its name is free. Its blocks are deleted after `graceMs`; until then
+   * `Client.restoreStream` restores it.
    *
    * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already
    * removed

@@ -218,8 +218,8 @@ function peerIdOfAddress (address: string, name: string): string {
 /** The settings of a new stream. All have defaults. */
 export interface StreamSettings {
   /**
-   * number of partitions, 1 to 1,024; it can only grow. Each has its own master and all settings, keeps what `retention`
-   * says, and keeps the order of its own records @default 1
+   * number of partitions, 1 to 1,024; it can only grow. Each has its own master and all settings, keeps what
+   * `retention` says, and keeps the order of its own records @default 1
    */
   readonly partitions?: number | undefined
   /**

@@ -65,12 +65,11 @@ import type {
   StreamId,
   Timestamp
 } from '../chain/index.js'
-import type { Erasure } from '../protocols/admin/service.js'
+import type { ChangeStreamRequest, Erasure } from '../protocols/admin/service.js'
 import type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'
 import type { EraseOptions } from './admin/erasures.js'
 import type { Calls } from './calls.js'
 import type { ClientContext } from './client-context.js'
-import type { ChangeStreamRequest } from '../protocols/admin/service.js'
 import type { CloseOptions } from './closing.js'
 import type { AppendResult } from './write/acked-frame.js'
 import type { AppendContext } from './write/append-queue.js'
@@ -720,9 +719,9 @@ export class Partition {
   }
 
   /**
-   * Removes the whole stream with its groups and the checkpoints of pipelines that write to it. It can no longer be read or
-   * written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.restoreStream` restores
-   * it.
+   * Removes the whole stream with its groups and the checkpoints of pipelines that write to it. It can no longer be
+   * read or written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.restoreStream`
+   * restores it.
    *
    * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already
    * removed

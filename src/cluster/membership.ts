@@ -7,7 +7,7 @@ import { retry } from '../base/retry.js'
 import { signCommand } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
 import { partOf } from './state/catalog-state.js'
-import { memberNamed, members as family } from './state/members.js'
+import { ADDRESS_LENGTH_MAX, ADDRESSES_MAX, memberNamed, members as family } from './state/members.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Member } from '../base/members.js'
@@ -18,7 +18,6 @@ import type { MemberRecord } from './state/members.js'
 import type { Events } from '../base/events.js'
 import type { ClusterFile } from './members.js'
 import type { CatalogWriter } from './catalog-writer.js'
-import { ADDRESS_LENGTH_MAX, ADDRESSES_MAX } from './state/members.js'
 
 const LOOK_EVERY_MS = 1_000
 const RETRY = { firstMs: 2_000, maxMs: 10 * 60_000 }

@@ -1,6 +1,6 @@
 /**
- * All components of a node's core. Each of them gets this object, and declares the part that it uses, so that it depends
- * neither on this file nor on the others. They use one another only after all have been created.
+ * All components of a node's core. Each of them gets this object, and declares the part that it uses, so that it
+ * depends neither on this file nor on the others. They use one another only after all have been created.
  */
 import { Access } from '../access/access.js'
 import { DirectoryActor } from '../actors/directory-actor.js'

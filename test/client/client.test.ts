@@ -31,9 +31,8 @@ import { patientClock } from '../patient-clock.js'
 import { FakeCluster, FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import type { Proof } from '../../src/chain/index.js'
-import type { AppendResult } from '../../src/api/surface.js'
+import type { AppendResult, ClientOptions } from '../../src/api/surface.js'
 import type { AppendAck } from '../../src/protocols/append/service.js'
-import type { ClientOptions } from '../../src/api/surface.js'
 import type { Setup } from './support.js'
 
 describe('a client', () => {

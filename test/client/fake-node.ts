@@ -50,22 +50,23 @@ import type {
   AccessEntry,
   AskAccess,
   AskHeld,
+  AttestRequest,
   ChangeStreamRequest,
   CreateStreamRequest,
   Erasure,
   ForkStatus,
   HeldSegment,
   ListErasuresRequest,
+  ListPage,
   NodeStatus,
   ScrubProgress,
   ScrubRequest,
   StopObstacle,
-  TrimStreamRequest,
-  AttestRequest
+  StreamSummary,
+  TrimStreamRequest
 } from '../../src/protocols/admin/service.js'
 import type { RecoverDialer } from '../../src/protocols/recover/calls.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
-import type { ListPage, StreamSummary } from '../../src/protocols/admin/service.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../src/protocols/append/service.js'
 import type {
   CertifiedHeight,

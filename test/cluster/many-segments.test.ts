@@ -3,8 +3,7 @@ import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'
 import { expectLines, lineOf, numberOf, writeLines } from './lines.js'
 import { LocalCluster } from './local-cluster.js'
-import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
-import type { StreamInfo } from '../../src/api/surface.js'
+import type { Client, Stream, StreamBlock, StreamInfo } from '../../src/api/surface.js'
 
 const LINES = 6_000
 const SEGMENT_BYTES = 64 * 1024

@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { BATCH_OPTIONS, CONSUME_OPTIONS, GROUP_OPTIONS } from '../../src/features/groups/client/group-options.js'
-import { STREAM_SETTINGS } from '../../src/client/options.js'
 import { PIPE_OPTIONS } from '../../src/features/pipelines/client/pipeline.js'
 import { STREAM_OPTIONS } from '../../src/client/read/read-options.js'
 import { APPEND_OPTIONS, resolveWriterOptions } from '../../src/client/write/write-options.js'

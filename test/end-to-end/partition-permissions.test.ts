@@ -4,8 +4,7 @@ import { NotAllowedError } from '../../src/base/errors.js'
 import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { GrantedRight } from '../../src/access/rules.js'
-import type { Client } from '../../src/api/surface.js'
-import type { Stream } from '../../src/api/surface.js'
+import type { Client, Stream } from '../../src/api/surface.js'
 
 const SETTINGS = { content: 'records', replication: 1, segmentBytes: 1 << 20, partitions: 2 } as const
 

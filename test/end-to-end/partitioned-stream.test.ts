@@ -194,15 +194,15 @@ describe('a stream with partitions', () => {
       const calls: Array<() => unknown> = [
         () => orders.stream({ from: 3 as never }),
         () => orders.stream({ from: token }),
-        () => orders.stream({ after: token } as never),
-        () => orders.frames({ last: 1 } as never),
+        () => orders.stream({ after: token }),
+        () => orders.frames({ last: 1 }),
         async () => orders.append({ value: 'x' }, { expectTail: token }),
-        async () => orders.trim({ before: 1 as never }),
-        async () => orders.erase([0 as never]),
-        async () => orders.prove({ height: 0 } as never),
-        async () => orders.writer().flush({ proof: true } as never),
-        () => orders.group('billing', { from: 0 as never }),
-        async () => orders.group('billing').retry([0 as never])
+        async () => orders.trim({ before: 1 }),
+        async () => orders.erase([0]),
+        async () => orders.prove({ height: 0 }),
+        async () => orders.writer().flush({ proof: true }),
+        () => orders.group('billing', { from: 0 }),
+        async () => orders.group('billing').retry([0])
       ]
       for (const call of calls) {
         await asksForPartition(call)

@@ -2,11 +2,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { InvalidArgumentError, PipelineStoppedError, TooLargeError, TrimmedError } from '../../src/base/errors.js'
 import { systemClock } from '../../src/base/clock.js'
-import { BLOCK_BYTES_MAX, PRODUCERS_MAX } from '../../src/chain/index.js'
+import { BLOCK_BYTES_MAX, pipelineStreamName, PRODUCERS_MAX } from '../../src/chain/index.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { decodePipelineCheckpoint } from '../../src/features/pipelines/client/checkpoint.js'
-import { pipelineStreamName } from '../../src/chain/index.js'
 import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const text = ({ data }: StreamBlock): string => Buffer.from(data).toString()

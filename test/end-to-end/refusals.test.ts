@@ -14,8 +14,7 @@ import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { RawClient } from '../features/kafka/raw-client.js'
-import type { Client, StreamSettings } from '../../src/api/surface.js'
-import type { Stream } from '../../src/api/surface.js'
+import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 describe('a refused command', () => {
   let cluster: LocalCluster

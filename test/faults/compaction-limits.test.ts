@@ -1,5 +1,4 @@
 /** Compactions at the limits of disks and quotas, and together with erasures, groups and published logs. */
-import { cp, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { CompactionError, InvalidArgumentError, QuotaError, TrimmedError } from '../../src/base/errors.js'

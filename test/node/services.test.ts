@@ -1,6 +1,6 @@
 import { Events } from '../../src/base/events.js'
 import { expect } from 'chai'
-import { noPeers } from '../actors/fixtures.js'
+import { memoryLog, noPeers } from '../actors/fixtures.js'
 import {
   BusyError,
   ClosedError,
@@ -34,7 +34,6 @@ import type { Certificate } from '../../src/chain/index.js'
 import type { CopyEvent } from '../../src/protocols/copy/service.js'
 import { partsOf } from './parts.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
-import { memoryLog } from '../actors/fixtures.js'
 import { NO_METER } from '../../src/base/meter.js'
 
 const HEADER = segmentHeader()

@@ -42,11 +42,10 @@ import {
   describeCompaction,
   withCompact
 } from '../../features/tables/commands/compact.js'
-import type { Client, From, VerifyOptions, VerifyResult } from '../../api/surface.js'
+import type { Client, From, Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Settings } from '../../chain/index.js'
 import type { Output, Terminal } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
-import type { Stream } from '../../api/surface.js'
 
 /** least bytes of a frame: a block of eight bytes */
 const FRAME_BYTES_MIN = FRAME_HEADER_BYTES + 8

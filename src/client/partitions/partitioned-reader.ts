@@ -31,8 +31,8 @@ const OPEN_MAX = 4
 /** The blocks or batches of a read, with its position. */
 export interface Read<T> extends AsyncGenerator<T, void, undefined> {
   /**
-   * the position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has found
-   * its start, and for a read by key
+   * the position after everything that was yielded: pass it as `from` to resume. It is undefined until the read has
+   * found its start, and for a read by key
    */
   readonly position: ExactPosition | undefined
 }

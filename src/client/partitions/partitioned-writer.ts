@@ -30,7 +30,7 @@ import { partitionNumber } from '../validators.js'
 import type { Receipt, Sequence } from '../../chain/index.js'
 import type { CloseOptions } from '../closing.js'
 import type { CallOptions } from '../options.js'
-import type { AckedFrame, AppendResult } from '../write/acked-frame.js'
+import type { AppendResult } from '../write/acked-frame.js'
 import type { PendingAppend } from '../write/append-queue.js'
 import type { BlockData, ToBytes } from '../write/block-data.js'
 import type { FlushOptions, WriterOptions } from '../write/write-options.js'
@@ -85,7 +85,8 @@ interface FormerRoutes extends Routes {
 /**
  * Writes blocks to a stream, in batches and pipelined. Blocks have sequence numbers, so a block that is sent again is
  * written once. The blocks of one partition, and the records of one key, keep their order, also while partitions are
- * added. A failure in any partition is final: it rejects every later call, and unacknowledged blocks may have been written.
+ * added. A failure in any partition is final: it rejects every later call, and unacknowledged blocks may have been
+ * written.
  */
 export class StreamWriter {
   /** the producer's name */

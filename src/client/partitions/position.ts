@@ -9,8 +9,8 @@ import type { From } from '../validators.js'
 
 /**
  * A position in all partitions: `start`, `end`, a time as in `From`, or one height for each partition, as text such as
- * `0:120,1:77`. A partition that the text leaves out is at its start. A single height or a token is a position while the
- * stream has one partition, and stays one when partitions are added later.
+ * `0:120,1:77`. A partition that the text leaves out is at its start. A single height or a token is a position while
+ * the stream has one partition, and stays one when partitions are added later.
  */
 export type Position = From
 

@@ -11,7 +11,7 @@ export function webConsole (
   return {
     name: 'console',
     create: core => ({
-      services: [new NodeConsole(core, { ...parseHttpAddress(address)!, names, dashboard })],
+      services: [new NodeConsole(core, { ...parseHttpAddress(address), names, dashboard })],
       protocols: [],
       copies: 'none'
     })

@@ -15,7 +15,7 @@ import { recoveryInSeal } from '../../actors/shard/recovery-in-seal.js'
 import type { Access } from '../../access/access.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
-import type { ListedSegment } from '../../actors/sealed/segment-list.js'
+import type { ListedSegment, SegmentList } from '../../actors/sealed/segment-list.js'
 import type { PlacementMember } from '../../placement/holders.js'
 import type { CertifiedSeal, SegmentId, Shard, StreamId } from '../../chain/index.js'
 import type { DirectoryService } from '../../protocols/directory/calls.js'
@@ -31,7 +31,6 @@ import type {
   SegmentInfo
 } from '../../protocols/directory/service.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
-import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { Clock } from '../../base/clock.js'
 import type { Members } from '../../base/members.js'
 

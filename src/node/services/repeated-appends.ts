@@ -18,13 +18,12 @@ import type { Certificate, Frame, Height, SegmentId, Sequence, StreamId } from '
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
-import type { ListedSegment } from '../../actors/sealed/segment-list.js'
+import type { ListedSegment, SegmentList } from '../../actors/sealed/segment-list.js'
 import type { Readable } from '../../actors/sealed/readable.js'
 import type { Clock } from '../../base/clock.js'
 import type { AppendAck, AppendPlace, AppendRequest, StoredFrame } from '../../protocols/append/service.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
 import type { Repeated } from '../../replication/types.js'
-import type { SegmentList } from '../../actors/sealed/segment-list.js'
 
 const ELSEWHERE_TIMEOUT_MS = 5_000
 /** how long a search runs before it pauses for others, in ms */

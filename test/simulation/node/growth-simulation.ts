@@ -10,10 +10,9 @@ import { oneOf } from './machine.js'
 import { misgrow } from './misgrow.js'
 import { TraceHash } from './trace-hash.js'
 import { must, Violation } from './violation.js'
-import type { StreamBlock } from '../../../src/api/surface.js'
+import type { Stream, StreamBlock } from '../../../src/api/surface.js'
 import type { SimProcess } from './sim-process.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
-import type { Stream } from '../../../src/api/surface.js'
 
 const MACHINES = 4
 const WRITERS = 2

@@ -7,14 +7,7 @@
  * its own when it is written. The target's master decides that, so all members get the same result: a producer that has
  * passed a sequence never accepts it again, and answers whether it has written the same data with it.
  */
-import {
-  FrameBuilder,
-  frameBytesMax,
-  pipelineProducerId,
-  pipelineProducerName,
-  wholeNameOf
-} from '../../../chain/index.js'
-import { unlessAborted } from '../../../base/abort.js'
+import { pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
 import { pause } from '../../../base/deadline.js'
 import { warn } from '../../../base/warn.js'
 import {
@@ -26,16 +19,14 @@ import {
   ProducerForgottenError,
   SequenceGapError,
   SequenceTakenError,
-  TooLargeError,
   TrimmedError
 } from '../../../base/errors.js'
 import { runsOf } from '../../../chain/heights.js'
 import { producerNameInSeries } from '../../pipelines/client/derived.js'
 import { ErasureForwarder } from '../../pipelines/client/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/client/own-stream.js'
-import { AppendQueue } from '../../../client/write/append-queue.js'
 import { bytesFor } from '../../../client/write/block-data.js'
-import { ANSWER_TIMEOUT_MS, DEADLINE_MS } from '../../../client/write/write-options.js'
+import { DEADLINE_MS } from '../../../client/write/write-options.js'
 import { blockBytesMax } from '../../../client/write/frame-size.js'
 import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import type { Height, Sequence } from '../../../chain/index.js'

@@ -1,5 +1,4 @@
-import { InvalidArgumentError } from '../../../base/errors.js'
-import { StreamNotFoundError } from '../../../base/errors.js'
+import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'
 import { GroupConsumer, groupName } from './group-consumer.js'
 import { GroupMembership } from './group-membership.js'
 import { GROUP_OPTIONS } from './group-options.js'
@@ -93,9 +92,9 @@ class PoolMembership implements Membership {
  * A consumer group of a stream. It delivers each block to one of its members until a member acknowledges it. The first
  * call that uses the group creates it.
  *
- * Its members share the partitions, and `concurrency` limits a member's handlers for all of them together. Order, fences
- * and dead letters belong to one partition. With order `key`, the records of a key are handled in order also when
- * partitions are added.
+ * Its members share the partitions, and `concurrency` limits a member's handlers for all of them together. Order,
+ * fences and dead letters belong to one partition. With order `key`, the records of a key are handled in order also
+ * when partitions are added.
  */
 export class Group extends GroupConsumer {
   readonly #partitions: Partitions

@@ -8,9 +8,8 @@ import { groupOptionsOf, placeWords, whyPaused, withGroupOptions } from './group
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../../cli/records.js'
 import { NoShellError, ShellCommand } from '../../../cli/shell-command.js'
 import { UsageError } from '../../../cli/usage-error.js'
-import type { Client, Delivery, GroupOptions } from '../../../api/surface.js'
+import type { Client, Delivery, GroupOptions, Stream } from '../../../api/surface.js'
 import type { Output, Terminal } from '../../../cli/terminal.js'
-import type { Stream } from '../../../api/surface.js'
 
 interface ConsumeArguments {
   readonly stream: string

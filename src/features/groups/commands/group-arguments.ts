@@ -1,8 +1,7 @@
 /** What the commands `group` and `consume` share. */
 import { durationOption, numberOption, positionOption } from '../../../cli/arguments.js'
-import type { From, Group, GroupOptions, GroupReport } from '../../../api/surface.js'
+import type { From, GroupOptions, GroupReport } from '../../../api/surface.js'
 import type { Syntax } from '../../../cli/syntax.js'
-import type { Stream } from '../../../api/surface.js'
 
 interface NewGroup {
   readonly order: 'any' | 'key' | 'strict' | undefined

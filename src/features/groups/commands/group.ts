@@ -14,17 +14,15 @@ import {
   whyPaused,
   withGroupOptions
 } from './group-arguments.js'
-import { nameOf, onePartition } from '../../../cli/open-stream.js'
+import { nameOf, onePartition, openSelected } from '../../../cli/open-stream.js'
 import { formatCount, formatDuration, formatSize } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import { eachLook } from '../../../cli/watch.js'
-import { openSelected } from '../../../cli/open-stream.js'
 import type { Height, StreamId } from '../../../chain/index.js'
-import type { From, Group, GroupReport, Stream } from '../../../api/surface.js'
+import type { From, Group, GroupInfo, Stream } from '../../../api/surface.js'
 import type { ClusterContext } from '../../../cli/command.js'
 import type { Syntax } from '../../../cli/syntax.js'
-import type { GroupInfo } from '../../../api/surface.js'
 
 /**
  * Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state.

@@ -1,8 +1,8 @@
 /**
  * Transforms one partition of a pipeline's source, exactly once. Each written block has the height of its source block
  * plus one as its sequence, under a producer that only this partition's pipeline uses. So each partition of the target
- * shows the progress itself, and rejects duplicates of any instance. The pipeline's own stream records the lowest height
- * whose result any of them may still lack.
+ * shows the progress itself, and rejects duplicates of any instance. The pipeline's own stream records the lowest
+ * height whose result any of them may still lack.
  */
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
@@ -195,8 +195,8 @@ class Run {
   }
 
   /**
-   * Returns the height from which the run continues. The checkpoint of another peer isn't trusted: blocks that it wrongly
-   * reports as done would be missing in the target. So the pipeline then continues after its last block in each
+   * Returns the height from which the run continues. The checkpoint of another peer isn't trusted: blocks that it
+   * wrongly reports as done would be missing in the target. So the pipeline then continues after its last block in each
    * partition, and processes the blocks again that were left out since.
    */
   async #findPlace (begin: () => Promise<Height>): Promise<Height> {
@@ -219,7 +219,8 @@ class Run {
       return Math.max(heightBehind(last), doubted || last < (noted[index]?.last ?? 0) ? floor : upTo)
     })
 
-    // a source may have grown since `onlyTarget` was decided, and the other partitions need all blocks after the checkpoint
+    // a source may have grown since `onlyTarget` was decided, and the other partitions need all blocks after the
+    // checkpoint
     return Math.min(...needs, ...targets.length > 1 && !doubted ? [upTo] : [])
   }
 
@@ -331,7 +332,7 @@ class Run {
       this.#reached = block.height + 1
       return lane != null && lane.writer.bytes > windowBytes ? lane.writer.drained(windowBytes) : undefined
     } catch (err) {
-      return this.#writeSlowly(block, Promise.reject(err as Error), windowBytes)
+      return this.#writeSlowly(block, Promise.reject(err), windowBytes)
     }
   }
 

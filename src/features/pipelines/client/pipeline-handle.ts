@@ -48,7 +48,9 @@ export interface PipelineReport {
   readonly notedAt: Timestamp
 }
 
-/** A pipeline's state at its last checkpoints. Counts are sums; `source`, `peer` and `runs` are those of partition 0. */
+/**
+ * A pipeline's state at its last checkpoints. Counts are sums; `source`, `peer` and `runs` are those of partition 0.
+ */
 export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
   /** position in the source below which all blocks are done */
   readonly upTo: ExactPosition
@@ -110,8 +112,8 @@ export class PipelineHandle {
   }
 
   /**
-   * Verifies with the chains of both streams that each block that the pipeline has written was created from one block of
-   * its source, in order and without duplicates. It reads the target once for each partition of the source.
+   * Verifies with the chains of both streams that each block that the pipeline has written was created from one block
+   * of its source, in order and without duplicates. It reads the target once for each partition of the source.
    *
    * @throws {BrokenChainError} naming the first invalid block
    */

@@ -1,4 +1,6 @@
-/** A named process that transforms one stream into another: one `PartitionPipeline` for each partition of the source. */
+/**
+ * A named process that transforms one stream into another: one `PartitionPipeline` for each partition of the source.
+ */
 import { AnySignal } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'

@@ -5,7 +5,7 @@ import { defineCommand } from '../../../cli/command.js'
 import { loadMap, mapOption } from './map-module.js'
 import { formatCount, formatDuration } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
-import type { Client, PipelineReport, Stream } from '../../../api/surface.js'
+import type { Client, PipelineReport } from '../../../api/surface.js'
 import type { Output, Terminal } from '../../../cli/terminal.js'
 import type { Syntax } from '../../../cli/syntax.js'
 

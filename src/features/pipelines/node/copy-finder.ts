@@ -47,7 +47,9 @@ export class CopyFinder {
     return { pipelines, unread: results.filter(({ status }) => status === 'rejected').length }
   }
 
-  /** Returns one entry for each partition of the target; none if it isn't the own stream of a pipeline that has begun. */
+  /**
+   * Returns one entry for each partition of the target; none if it isn't the own stream of a pipeline that has begun.
+   */
   async #pipelineOf (own: NamedStream, signal: AbortSignal): Promise<CopyingPipeline[]> {
     const targetName = kindOf(own.name).name === 'pipeline' ? parentOf(own.name) : undefined
     const target = targetName == null ? undefined : this.#options.catalog.byName(targetName)

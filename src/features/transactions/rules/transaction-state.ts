@@ -7,8 +7,7 @@
  */
 import { invariant } from '../../../base/errors.js'
 import { FairShares } from '../../../base/fair-shares.js'
-import { TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
-import { TRANSACTION_GROUPS_MAX } from '../../../chain/pb/options.pb.js'
+import { TRANSACTION_GROUPS_MAX, TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { COORDINATOR_BYTES, COORDINATOR_IDS, TRANSACTION_BYTES_MAX } from './limits.js'
 import { StoredCoordinator, StoredId } from './pb/transaction-state.pb.js'
 import { Refusal } from './refusal.js'

@@ -11,7 +11,7 @@ import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
 import type { Recovery, Seal } from '../../../../chain/index.js'
 import type { Client } from '../../../../api/client.js'
 import type { ReadBatch } from '../../../../client/read/survivor-batch.js'
-import type { Partition, StreamInfo } from '../../../../client/partition.js'
+import type { Partition, PartitionInfo } from '../../../../client/partition.js'
 import type { StreamBlock } from '../../../../client/read/block.js'
 import type { Trust } from '../../../../client/validators.js'
 import type { Mark, StreamView } from '../messages.js'
@@ -69,7 +69,7 @@ export class StreamWatch {
   readonly #seals = new Map<number, Seal>()
   #recoveries: readonly Recovery[] = []
   #isNameConfirmed: boolean
-  #info: StreamInfo | undefined
+  #info: PartitionInfo | undefined
   #end = 0
   #isEmpty = false
   #skipped = 0
@@ -323,7 +323,7 @@ export class StreamWatch {
     })
   }
 
-  #view ({ stream, settings, locked, master, segments }: StreamInfo): StreamView {
+  #view ({ stream, settings, locked, master, segments }: PartitionInfo): StreamView {
     const shown = this.#options.search == null ? this.#sample.next(this.#kept) : this.#kept
     const rows = shown.map(({ block, mark }) => rowOf(block, this.#isRecord, mark))
     const { compacted, firstKept } = this.#seals.get(segments.at(-1)!.number - 1)?.successor ?? {}

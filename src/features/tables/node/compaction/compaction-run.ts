@@ -7,9 +7,12 @@ import {
   bytesEqual,
   companionName,
   decodeSealFrame,
+  encodeCompanionBlock,
+  FrameBuilder,
   isPlanFor,
   majority,
   SealReason,
+  survivorProducerOf,
   voteBytes
 } from '../../../../chain/index.js'
 import { generationOf } from '../../rules/audit.js'
@@ -19,7 +22,6 @@ import { CompactionJob, entryAt } from './compaction-job.js'
 import { COMPACTION } from '../../protocol/calls.js'
 import { askToTend } from '../../client/compaction.js'
 import { appendFrame, SequenceWriter } from '../../../../client/write/sequence-writer.js'
-import { encodeCompanionBlock, FrameBuilder, survivorProducerOf } from '../../../../chain/index.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'

@@ -192,7 +192,7 @@ describe('a stream with partitions', () => {
       const orders = await create(2)
       const { token } = await orders.append({ value: 'x' })
       const calls: Array<() => unknown> = [
-        () => orders.stream({ from: 3 as never }),
+        () => orders.stream({ from: 3 }),
         () => orders.stream({ from: token }),
         () => orders.stream({ after: token }),
         () => orders.frames({ last: 1 }),

@@ -89,6 +89,7 @@ export class StreamReader {
     const { from, until, after, last } = this.#options
     checkStart({ from, after, last })
     checkedRange({ from: isHeights(from) ? undefined : from, until: isHeights(until) ? undefined : until }, 'until')
+    partitions.checkPlace(after ?? from ?? 'start')
     if (last != null && partitions.count > 1) {
       throw needsPartition(`${call}: last`)
     }

@@ -201,12 +201,18 @@ export class Partitions {
     })
   }
 
+  /** @throws {InvalidArgumentError} for a single height or token, if the stream has never had a single partition */
+  checkPlace (place: Place): void {
+    const isOfOne = typeof place === 'number' || (typeof place === 'string' && place !== 'start' && place !== 'end')
+    if (isOfOne && this.count > 1 && this.counts[0]! > 1) {
+      throw needsPartition(typeof place === 'number' ? 'a height' : 'a token')
+    }
+  }
+
   /** Such a position was valid while the stream had one partition. The added ones have only later blocks. */
   async #heightOfOne (place: Height | string, signal: AbortSignal): Promise<Height> {
     const refusal = (): Error => needsPartition(typeof place === 'number' ? 'a height' : 'a token')
-    if (this.counts[0]! > 1) {
-      throw refusal()
-    }
+    this.checkPlace(place)
     const height = await this.first.heightOf(place, { signal }).catch((err: unknown) => {
       throw this.count > 1 && (err instanceof BlockNotFoundError || err instanceof InvalidArgumentError)
         ? refusal()

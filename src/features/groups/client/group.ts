@@ -45,6 +45,7 @@ class PoolMembership implements Membership {
     this.name = groupName.check(name, 'group: name')
     this.#partitions = partitions
     this.#from = position.or('end').check(options?.from, 'group: from')
+    partitions.checkPlace(this.#from)
     const from = this.#from === 'end' ? 'end' : 'start'
     this.#options = GROUP_OPTIONS.of(options?.from === undefined ? options : { ...options, from })
   }

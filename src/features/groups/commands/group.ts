@@ -121,8 +121,9 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       options: withGroup,
       run: ({ stream, group }) => async context => {
         const { terminal: { interrupt: signal }, output } = context
-        const members = await (await openGroup(context, stream, group)).members({ signal })
-        const hasPartitions = members.some(member => 'partition' in member)
+        const source = await context.client.openStream(stream, { signal })
+        const members = await source.group(group).members({ signal })
+        const hasPartitions = source.partitions.length > 1
         const table = makeTable([
           ...hasPartitions ? ['partition'] : [],
           'member',
@@ -133,9 +134,9 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         ])
         table.push(
           ...members.map((
-            { session, peer, holds, credit, silentMs, ...rest }
+            { session, peer, holds, credit, silentMs, partition }
           ) => [
-            ...'partition' in rest ? [rest.partition as number] : [],
+            ...hasPartitions ? [partition] : [],
             output.isTerminal ? session.slice(0, SESSION_SHOWN) : session,
             peer === '' ? '?' : peerInTable(peer, output),
             holds,
@@ -153,13 +154,14 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         options: withGroup,
         run: ({ stream, group }) => async context => {
           const { terminal: { interrupt: signal }, output } = context
-          const deadLetters = await (await openGroup(context, stream, group)).deadLetters({ signal })
+          const source = await context.client.openStream(stream, { signal })
+          const deadLetters = await source.group(group).deadLetters({ signal })
           if (output.isJson) {
             await output.result(deadLetters)
           } else if (deadLetters.length > 0) {
             await output.write(
-              deadLetters.map(({ height, deliveries, token, reason, ...rest }) =>
-                `${'partition' in rest ? `${rest.partition as number}:` : ''}${height} ${deliveries} ${
+              deadLetters.map(({ height, deliveries, token, reason, partition }) =>
+                `${source.partitions.length > 1 ? `${partition}:` : ''}${height} ${deliveries} ${
                   token === '' ? '-' : token
                 } ${reason.replaceAll(/\s+/g, ' ')}\n`
               ).join('')
@@ -187,7 +189,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         const { floor, leased } = await handle.info({ signal })
         const height = await placeToMoveTo(stream, group, to, signal)
         if (!dryRun) {
-          await handle.moveTo(height as never, { signal }) // a height for a stream, and text for one with partitions
+          await handle.moveTo(height, { signal })
         }
         const words = `from ${placeWords(floor)} to ${height}${
           leased > 0 ? `, cancelling ${formatCount(leased, 'block')} in flight` : ''

@@ -518,6 +518,18 @@ describe('a stream with partitions', () => {
   })
 
   describe('with a pipeline', () => {
+    it('refuses to write to a partition that it reads, also through an outdated handle', async () => {
+      const orders = await create(2)
+      await grow(orders, 3)
+      const added = await admin.openStream(`${orders.name}/2`)
+      await (await admin.openStream(orders.name)).lock()
+
+      for (const [source, target] of [[orders, added], [added, orders]] as const) {
+        expect((await failureOf(source.pipe(target, { name: 'loop' }))).message)
+          .to.equal(`pipe: the source and the target are the same stream, ${added.name}`)
+      }
+    })
+
     it('copies each partition into the same one', async () => {
       const [source, target] = [await create(3), await create(3)]
       await source.append(

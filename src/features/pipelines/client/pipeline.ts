@@ -70,14 +70,21 @@ export class Pipeline {
         }. Choose one that doesn't end in @ and a number`
       )
     }
-    if (source.first.id === target.first.id) {
-      throw new InvalidArgumentError(`pipe: the source and the target are the same stream, ${source.first.name}`)
-    }
+    this.#checkApart()
     const { name: sourceName, settings: { durability } } = source.first
     if (durability !== 'sync') {
       throw new InvalidArgumentError(
         `pipe: the source must have durability sync, and ${sourceName} has ${durability}: blocks that it loses could not be removed from ${target.first.name}`
       )
+    }
+  }
+
+  /** @throws {InvalidArgumentError} if it would read its own results, and so never end */
+  #checkApart (): void {
+    const written = new Set(this.#target.all.map(({ id }) => id))
+    const both = this.#source.all.find(({ id }) => written.has(id))
+    if (both != null) {
+      throw new InvalidArgumentError(`pipe: the source and the target are the same stream, ${both.name}`)
     }
   }
 
@@ -136,6 +143,7 @@ export class Pipeline {
   async #start (signal: AbortSignal): Promise<Place> {
     const { name, from } = this.#options
     await Promise.all([this.#source.refresh(signal), this.#target.refresh(signal)])
+    this.#checkApart()
     if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
       return from // a token is looked up only if the pipeline is new
     }

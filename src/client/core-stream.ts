@@ -4,6 +4,7 @@ import { ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } 
 import { closeLimit } from './closing.js'
 import { CALL_OPTIONS, resolveChange, signalOf } from './options.js'
 import { appendingOptions } from './partition.js'
+import { AppendingWriter } from './partitions/appending-writer.js'
 import { StreamReader } from './partitions/partitioned-reader.js'
 import { StreamWriter } from './partitions/partitioned-writer.js'
 import { partitionOfKey, partitionOfRecord } from './partitions/partitioner.js'
@@ -86,7 +87,7 @@ export class CoreStream {
   readonly parts: Partitions
   readonly #lookups: StreamLookups
   readonly #writers = new Set<StreamWriter>()
-  readonly #appender: Appender<StreamWriter, CheckedAppend & RouteOptions, StreamAppendResult>
+  readonly #appender: Appender<AppendingWriter, CheckedAppend & RouteOptions, StreamAppendResult>
 
   /** @internal */
   constructor (parts: Partitions, lookups: StreamLookups) {
@@ -104,9 +105,9 @@ export class CoreStream {
             ? APPEND_OPTIONS.of(given)
             : { ...APPEND_OPTIONS.of(rest), partition: partitionNumber.check(partition, 'append: partition') }
         },
-        makeWriter: () => new StreamWriter(parts, appendingOptions(options)),
+        makeWriter: () => new AppendingWriter(parts, appendingOptions(options)),
         send: async (writer, data, checked) => await writer.add(data, checked),
-        sendIf: async (_, data, checked) => await this.#appendIf(data, checked)
+        sendIf: async (writer, data, checked) => await this.#appendIf(writer, data, checked)
       },
       bytesFor(first.settings.content),
       { clock: options.clock, deadlineMs: options.appendDeadlineMs }
@@ -151,14 +152,16 @@ export class CoreStream {
     return this.#appender.append(data, options)
   }
 
-  async #appendIf (data: Uint8Array, checked: CheckedAppend & RouteOptions): Promise<StreamAppendResult> {
-    const { partition: given, ...rest } = checked
-    const options = Object.fromEntries(Object.entries(rest).filter(([, value]) => value != null))
-    const isByKey = rest.expectTail == null && this.settings.content === 'records'
+  async #appendIf (
+    writer: AppendingWriter,
+    data: Uint8Array,
+    { partition: given, ...options }: CheckedAppend & RouteOptions
+  ): Promise<StreamAppendResult> {
+    const isByKey = options.expectTail == null && this.settings.content === 'records'
     const index = given ?? (isByKey ? partitionOfRecord(data, this.parts.count) ?? 0 : undefined)
     const partition = index == null ? this.parts.only('append: expectTail') : this.parts.at(index)
 
-    return { ...await partition.append(data, options), partition: this.parts.base + (index ?? 0) }
+    return { ...await writer.addIf(partition, data, options), partition: this.parts.base + (index ?? 0) }
   }
 
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */

@@ -73,7 +73,7 @@ import type { ClientContext } from './client-context.js'
 import type { CloseOptions } from './closing.js'
 import type { AppendResult } from './write/acked-frame.js'
 import type { AppendContext } from './write/append-queue.js'
-import type { PartitionAppender } from './write/appender.js'
+import type { PartitionAppender, PartitionSender } from './write/appender.js'
 import type { BlockData } from './write/block-data.js'
 import type { StreamBlock, VerifiedBatch } from './read/block.js'
 import type { BlockToErase, From, Trust } from './validators.js'
@@ -241,6 +241,7 @@ export class Partition {
 
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
   writer (options?: WriterOptions): Writer {
+    this.#calls.checkOpen()
     const writer = this.#makeWriter(options)
     // keep one failed writer whose error no call has reported: `close` can throw only one
     const ended = [...this.#writers].filter(({ failure }) => failure != null)
@@ -791,11 +792,19 @@ export class Partition {
     return this.#calls.run(signal, async signal => router.complete(signal, () => metadata.unavailable(this.id), work))
   }
 
+  /** how appends reach it. Its writers belong to the caller, and also work while the client is closing */
+  get sender (): PartitionSender {
+    return partitionSender(
+      () => this.#makeWriter(appendingOptions(this.#context.options)),
+      async () => (await this.tail()).token == null
+    )
+  }
+
   #makeAppender (): PartitionAppender {
     const { options } = this.#context
 
     return new Appender(
-      partitionSender(() => this.#makeWriter(appendingOptions(options)), async () => (await this.tail()).token == null),
+      this.sender,
       bytesFor(this.#first.content),
       { clock: options.clock, deadlineMs: options.appendDeadlineMs }
     )
@@ -803,7 +812,6 @@ export class Partition {
 
   #makeWriter (options: WriterOptions | undefined): Writer {
     const { partitions, options: { backoff, clock } } = this.#context
-    this.#calls.checkOpen()
 
     return new Writer(
       this.#context,

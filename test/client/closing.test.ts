@@ -38,6 +38,13 @@ describe('closing a client', () => {
     }
   }
 
+  it('writes a conditional append that was called just before', async () => {
+    const appended = all.stream.append('block 1', { expectTail: token })
+    await Promise.all([appended, all.client.close()])
+
+    expect(written()).to.deep.equal(['block 0', 'block 1'])
+  })
+
   for (const { name, call } of EVERY_CALL.filter(({ writes }) => writes !== true)) {
     it(`ends ${name} immediately`, async () => {
       stop()

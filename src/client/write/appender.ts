@@ -27,12 +27,13 @@ export interface Sender<W extends Appending, O extends CheckedAppend, R> {
 }
 
 export type PartitionAppender = Appender<Writer, CheckedAppend, AppendResult>
+export type PartitionSender = Sender<Writer, CheckedAppend, AppendResult>
 
 /** @param isEmpty - returns true if the partition has no data */
 export function partitionSender (
   makeWriter: () => Writer,
   isEmpty: () => Promise<boolean>
-): Sender<Writer, CheckedAppend, AppendResult> {
+): PartitionSender {
   const sendIf = async (writer: Writer, data: Uint8Array, options: CheckedAppend): Promise<AppendResult> => {
     const { ack, ackTimeoutMs, proof, expectTail, ifHeight } = options
     const condition: Pick<QueuedAppend, 'expectTail' | 'expectKey'> = expectTail == null

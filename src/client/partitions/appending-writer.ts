@@ -1,0 +1,27 @@
+import { StreamWriter } from './partitioned-writer.js'
+import type { CloseOptions } from '../closing.js'
+import type { Partition } from '../partition.js'
+import type { AppendResult } from '../write/acked-frame.js'
+import type { CheckedAppend } from '../write/appender.js'
+import type { Writer } from '../write/writer.js'
+
+/** The writer behind `Stream.append`. Appends with a condition aren't routed again, so they have their own writers. */
+export class AppendingWriter extends StreamWriter {
+  readonly #conditional = new Map<Partition, Writer>()
+
+  /** Sends an append with a condition. Nothing else may be in flight. */
+  async addIf (partition: Partition, data: Uint8Array, options: CheckedAppend): Promise<AppendResult> {
+    const { sender } = partition
+    const known = this.#conditional.get(partition)
+    const writer = known != null && known.failure == null ? known : sender.makeWriter()
+    this.#conditional.set(partition, writer)
+
+    return await sender.sendIf(writer, data, options)
+  }
+
+  override async close (options?: CloseOptions): Promise<void> {
+    // the caller of each failed append has received its error
+    const conditional = Promise.allSettled([...this.#conditional.values()].map(async writer => writer.close(options)))
+    await super.close(options).finally(async () => await conditional)
+  }
+}

@@ -151,7 +151,7 @@ export class Group extends GroupConsumer {
    * @throws {InvalidArgumentError} naming a block that isn't a dead letter
    */
   async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
-    await this.#each(options, async (group, options) => group.retry(this.#checked(heights, 'retry'), options))
+    await this.#withHeights('retry', heights, options)
   }
 
   /**
@@ -160,7 +160,7 @@ export class Group extends GroupConsumer {
    * @throws {InvalidArgumentError} naming one that is done, or has not come in yet
    */
   async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
-    await this.#each(options, async (group, options) => group.skip(this.#checked(heights, 'skip'), options))
+    await this.#withHeights('skip', heights, options)
   }
 
   /** Permanently deletes the group. Its members get a {@link StreamRemovedError}. A new group may use the name. */
@@ -231,12 +231,21 @@ export class Group extends GroupConsumer {
     return partitions.positionOf(moved)
   }
 
-  #checked (heights: readonly Height[] | undefined, call: string): readonly Height[] | undefined {
-    if (heights != null && heights.length !== 0) {
-      this.#partitions.only(`${call}: a height`)
+  async #withHeights (
+    call: 'retry' | 'skip',
+    heights: readonly Height[] | undefined,
+    options: CallOptions
+  ): Promise<void> {
+    const check = (): void => {
+      if (heights != null && heights.length !== 0) {
+        this.#partitions.only(`${call}: a height`)
+      }
     }
-
-    return heights
+    check()
+    await this.#each(options, async (group, options) => {
+      check() // partitions may have been found meanwhile
+      await group[call](heights, options)
+    })
   }
 
   async #each<T> (

@@ -158,7 +158,11 @@ export class CoreStream {
     { partition: given, ...options }: CheckedAppend & RouteOptions
   ): Promise<StreamAppendResult> {
     const isByKey = options.expectTail == null && this.settings.content === 'records'
-    const index = given ?? (isByKey ? partitionOfRecord(data, this.parts.count) ?? 0 : undefined)
+    const index = given != null
+      ? this.parts.indexOf(given)
+      : isByKey
+      ? partitionOfRecord(data, this.parts.count) ?? 0
+      : undefined
     const partition = index == null ? this.parts.only('append: expectTail') : this.parts.at(index)
 
     return { ...await writer.addIf(partition, data, options), partition: this.parts.base + (index ?? 0) }

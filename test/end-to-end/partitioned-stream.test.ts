@@ -62,6 +62,10 @@ describe('a stream with partitions', () => {
       expect(await client.openStream(`${name}/2`)).to.equal(partitions[2])
       expect(await client.openStream(partitions[1]!.id)).to.equal(partitions[1])
       expect(partitions[0]).not.to.equal(orders)
+      expect(await partitions[1]!.append({ value: 'x' }, { partition: 1 })).to.include({ partition: 1, height: 0 })
+      expect((await failureOf(partitions[1]!.append({ value: 'x' }, { partition: 0 }))).message).to.contain(
+        'only partition 1'
+      )
     })
 
     it('may be an ordinary stream', async () => {

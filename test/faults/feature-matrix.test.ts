@@ -255,7 +255,8 @@ describe('the matrix of features', () => {
           offsets.push(Number(listed!.offset))
         }
         const entries: Entry[] = []
-        for (let [fetchOffset, end] = offsets as [number, number]; fetchOffset < end;) {
+        const [start, end] = offsets as [number, number]
+        for (let fetchOffset = start; fetchOffset < end;) {
           const topics = [{ topic: name, partitions: [{ partition, fetchOffset, partitionMaxBytes: 20_000 }] }]
           const request = { maxWaitMs: patienceMs(10_000), minBytes: 1, maxBytes: 20_000, topics }
           const [fetched] = (await kafka.ask('Fetch', 4, request)).responses![0]!.partitions!

@@ -256,6 +256,10 @@ export class StreamWriter {
   }
 
   async #receipt (signal: AbortSignal | undefined): Promise<Receipt> {
+    if (this.#rerouting != null) {
+      await unlessAborted(this.#rerouting, signal)
+      this.#checkFailure()
+    }
     this.#partitions.only('flush: a receipt')
     const { writer } = this.#routes!.lanes[0] ??= this.#openLane(0, 1)
 
@@ -368,7 +372,7 @@ export class StreamWriter {
       )
     }
     if (wishes?.partition != null) {
-      this.#partitions.at(wishes.partition)
+      wishes = { ...wishes, partition: this.#partitions.indexOf(wishes.partition) }
     }
 
     const sequence = ++this.#sequence

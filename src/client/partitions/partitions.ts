@@ -131,6 +131,16 @@ export class Partitions {
     return stream
   }
 
+  /** Returns the place in `all` of a partition that a user has named. @throws {InvalidArgumentError} as `at` does */
+  indexOf (partition: number): number {
+    if (this.isFixed && partition !== this.base) {
+      throw new InvalidArgumentError(`This handle has no partition ${partition}: it is only partition ${this.base}`)
+    }
+    this.at(partition - this.base)
+
+    return partition - this.base
+  }
+
   /** Looks for partitions that were added. @param least - a count that the stream is known to have reached */
   async refresh (signal: AbortSignal, least = 0): Promise<void> {
     const known = this.#all

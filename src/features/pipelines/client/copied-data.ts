@@ -7,8 +7,8 @@ import type { StreamBlock } from '../../../client/read/block.js'
 import type { BlockData } from '../../../client/write/block-data.js'
 
 /**
- * Returns the data for one block, or nothing. It is called once for each block. After a crash, or when a client with
- * another key takes over, it is called again for some, and must then return the same key.
+ * Returns the data for one block, or nothing. It is called once for each block. After a crash, an outage of the target
+ * or a takeover by a client with another key, it is called again for some, and must then return the same key.
  */
 export type MapBlock = (block: StreamBlock) => BlockData | null | undefined | Promise<BlockData | null | undefined>
 

@@ -326,25 +326,27 @@ class Run {
       const routed = this.#options.route(block)
       const lane = routed instanceof Promise || routed == null ? undefined : this.#lanes.get(routed.partition)
       if (routed != null && lane == null) {
-        return this.#writeSlowly(block, routed, windowBytes)
+        return this.#writeSlowly(block, () => routed, windowBytes)
       }
       lane?.writer.write((routed as Routed).data, block.height + 1)
       this.#reached = block.height + 1
       return lane != null && lane.writer.bytes > windowBytes ? lane.writer.drained(windowBytes) : undefined
     } catch (err) {
-      return this.#writeSlowly(block, Promise.reject(err), windowBytes)
+      return this.#writeSlowly(block, () => {
+        throw err
+      }, windowBytes)
     }
   }
 
   /** Retries a block that can't be mapped. No block is skipped: repeated failures stop the pipeline. */
-  async #writeSlowly (block: StreamBlock, first: ReturnType<RouteBlock>, windowBytes: number): Promise<void> {
+  async #writeSlowly (block: StreamBlock, first: RouteBlock, windowBytes: number): Promise<void> {
     const { name, route } = this.#options
     const { signal } = this.#ending
     let tries = 0
     /** false while the target is asked, whose errors aren't those of the map */
     let isMapping = true
     const lane = await retry(async () => {
-      const routed = await (tries++ === 0 ? first : route(block))
+      const routed = await (tries++ === 0 ? first : route)(block)
       // a block that arrives after the last checkpoint would be mapped again by the next run
       signal.throwIfAborted()
       isMapping = false

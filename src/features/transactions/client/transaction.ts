@@ -53,9 +53,7 @@ export class Transaction {
     if (kindOf(name).holds !== 'data') {
       throw new InvalidArgumentError(`tx.append: a transaction can't write to the internal stream ${name}`)
     }
-    if (partition != null && partition >= stream.count) {
-      throw new InvalidArgumentError(`tx.append: the handle of ${name} has no partition ${partition}`)
-    }
+    const index = partition == null ? undefined : stream.indexOf(partition)
     const bytes = bytesFor(settings.content)(data)
     if (bytes.length > RECORD_BYTES_MAX) {
       throw new TooLargeError('A record of a transaction', bytes.length, RECORD_BYTES_MAX)
@@ -67,7 +65,7 @@ export class Transaction {
       throw new InvalidArgumentError(`tx.append: a transaction can have at most ${TRANSACTION_RECORDS_MAX} records`)
     }
     this.#bytes += bytes.length
-    this.#appended.push({ stream, data: new Uint8Array(bytes), partition })
+    this.#appended.push({ stream, data: new Uint8Array(bytes), partition: index })
   }
 
   /**

@@ -40,7 +40,7 @@ import type { Victim } from './victims.js'
 
 const NODES = 5
 const STATUS_TIMEOUT_MS = 1_000
-/** how long the cluster may take to be whole again after all is healed */
+/** how long the cluster may take to be whole again after all is healed, besides half of the run's time so far */
 const WHOLE_MS = 120_000
 const LOOK_EVERY_MS = 2_000
 const SEGMENT_BYTES = 256 * 1024
@@ -145,6 +145,8 @@ async function withClient (
   }
   const alarms = new Alarms(victims, httpServers)
   const beganMs = Date.now()
+  // a wiped node copies all its segments again, whose number grows throughout the run, while the writers go on
+  const wholeMs = (): number => WHOLE_MS + Math.round((Date.now() - beganMs) / 2)
   const anomalies = new Set<string>()
   const looking = new AbortController()
   const looked = look(watcher, looking.signal, async () => {
@@ -166,7 +168,7 @@ async function withClient (
     scrub: async victim => {
       watcher.noteScrub(await asking.scrub({ nodes: [victim.peerId] }))
     },
-    untilWhole: async () => await watcher.untilWhole(WHOLE_MS),
+    untilWhole: async () => await watcher.untilWhole(wholeMs()),
     network: network == null ? undefined : new Troubles(network),
     disk: network == null ? undefined : new SmallDisk(victims[NODES - 1]!)
   }
@@ -239,9 +241,9 @@ async function judge (
   past: readonly PastFault[]
 ): Promise<Omit<Report, 'failed'>> {
   say('waiting until all is whole')
-  const notWhole = interrupted.aborted ? undefined : await watcher.untilWhole(WHOLE_MS)
+  const notWhole = interrupted.aborted ? undefined : await watcher.untilWhole(wholeMs())
   if (notWhole != null) {
-    wrong.push(`not whole after ${WHOLE_MS} ms: ${notWhole}`)
+    wrong.push(`not whole at the end: ${notWhole}`)
   }
 
   say('reading everything')

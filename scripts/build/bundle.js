@@ -49,6 +49,13 @@ const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/read/key-read.js',
   'dist/src/features/tables/client/table.js',
   'dist/src/features/groups/client/member-pool.js',
+  'dist/src/features/tables/client/compaction.js',
+  'dist/src/features/groups/client/call-handler.js',
+  'dist/src/features/groups/client/delivery.js',
+  'dist/src/features/pipelines/client/find-copies.js',
+  'dist/src/client/write/writer.js',
+  'dist/src/client/write/sequence-writer.js',
+  'dist/src/client/partitions/appending-writer.js',
   'dist/src/client/partitions/partitioned-writer.js'
 ]
 /** packages that load files from their own folders */

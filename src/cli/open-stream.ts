@@ -30,6 +30,11 @@ export async function openSelected (
   return partitions[partition]!
 }
 
+/** Opens only the partition with this id, although that of the first one also means the whole stream. */
+export async function openPartitionById (client: Client, id: string, signal: AbortSignal): Promise<Stream> {
+  return (await client.openStream(id, { signal })).partitions[0]!
+}
+
 /** @param what - begins the error, such as `A proof` @throws {InvalidArgumentError} if the stream has several */
 export function onePartition (stream: Stream, what: string): Stream {
   const { name, partitions: { length } } = stream

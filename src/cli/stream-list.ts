@@ -4,6 +4,7 @@ import { CatenaryError } from '../base/errors.js'
 import { kindOf } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
+import { openPartitionById } from './open-stream.js'
 import type { Client, NodeReport, Stream } from '../api/surface.js'
 import type { Output, Terminal } from './terminal.js'
 
@@ -172,7 +173,7 @@ function sizesOf (
 /** Describes a stream that is open on no node: it is locked, or its nodes are unavailable. */
 async function listedAlone (client: Client, summary: StreamSummary, signal: AbortSignal): Promise<Listed> {
   try {
-    const stream = await client.openStream(summary.stream, { signal })
+    const stream = await openPartitionById(client, summary.stream, signal)
     const { locked, segments } = await stream.info({ last: 1, signal })
     const { number: newest = 0, bytes, shards = [] } = segments.at(-1) ?? {}
     const { end, timestamp } = await stream.tail({ fresh: false, signal })

@@ -162,10 +162,22 @@ describe('the commands, for a stream with partitions', () => {
 
     expect((await run('pipe sales ledger --name all')).stderr).to.match(/below position 0:\d+,1:\d+,2:\d+ processed/)
     expect(await linesOf('read ledger')).to.deep.equal([...'12345'])
-    expect((await catenary('pipeline list ledger')).match(/^all +\d +0 +stopped/gm)).to.have.length(3)
+    expect((await catenary('pipeline list ledger')).match(/^all +\d +stopped/gm)).to.have.length(3)
     expect(await catenary('pipeline verify ledger all')).to.contain('verified 5 blocks')
     await catenary('pipeline delete ledger all')
     expect(await catenary('pipeline list ledger')).to.contain('no pipelines')
+  })
+
+  it('erase the copies of a record in whichever partition a pipeline has put them', async () => {
+    await catenary('stream create forms --content records')
+    await catenary('append forms --key-separator :', 'a:1\nb:2\nc:3\nd:4\ne:5\n')
+    await catenary('stream lock forms')
+    await catenary('stream create answers --content records --partitions 3')
+    await catenary('pipe forms answers --name all')
+    await catenary('stream erase forms 0 1 2 --derived --now --yes')
+    await catenary('stream erasures answers --wait')
+
+    expect(await linesOf('read answers')).to.deep.equal([...'45'])
   })
 
   it('ship a log file, and follow it while the stream grows', async () => {

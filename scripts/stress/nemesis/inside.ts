@@ -40,8 +40,11 @@ import type { Victim } from './victims.js'
 
 const NODES = 5
 const STATUS_TIMEOUT_MS = 1_000
-/** how long the cluster may take to be whole again after all is healed, besides half of the run's time so far */
-const WHOLE_MS = 120_000
+/**
+ * Returns how long the cluster may take to be whole again after all is healed. A wiped node copies all its segments
+ * again, whose number grows throughout the run, while the writers go on.
+ */
+const wholeMs = (): number => 120_000 + Math.round(performance.now() / 2)
 const LOOK_EVERY_MS = 2_000
 const SEGMENT_BYTES = 256 * 1024
 const WORKLOADS: Partial<Record<Scenario, ReadonlyArray<typeof startFlows>>> = {
@@ -145,8 +148,6 @@ async function withClient (
   }
   const alarms = new Alarms(victims, httpServers)
   const beganMs = Date.now()
-  // a wiped node copies all its segments again, whose number grows throughout the run, while the writers go on
-  const wholeMs = (): number => WHOLE_MS + Math.round((Date.now() - beganMs) / 2)
   const anomalies = new Set<string>()
   const looking = new AbortController()
   const looked = look(watcher, looking.signal, async () => {

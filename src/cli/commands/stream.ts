@@ -22,7 +22,7 @@ import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { isConfirmed } from '../confirm.js'
 import { placeWords } from '../../features/groups/commands/group-arguments.js'
-import { nameOf, onePartition } from '../open-stream.js'
+import { nameOf, onePartition, openPartitionById } from '../open-stream.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
@@ -531,7 +531,7 @@ async function showPartitions (
     async ({ stream, state }) =>
       state === 'unavailable'
         ? undefined
-        : (await (await client.openStream(stream, { signal })).info({ last: 1, signal })).settings
+        : (await (await openPartitionById(client, stream, signal)).info({ last: 1, signal })).settings
   )
   const { name, id: stream } = whole
   const settings = all[0] ?? whole.settings

@@ -3,6 +3,7 @@ import { CatenaryError, NotAllowedError, StreamNotFoundError } from '../../../ba
 import { derivedFrom } from '../client/derived.js'
 import { isIn, joined, runsOf } from '../../../chain/heights.js'
 import { formatCount } from '../../../cli/sizes.js'
+import { openPartitionById } from '../../../cli/open-stream.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Client, Stream } from '../../../api/surface.js'
 import type { CopyingPipeline } from '../protocol/copies.pb.js'
@@ -44,7 +45,7 @@ export async function findCopies (
   for (const { source, ranges } of sources) {
     for (const { name, target, targetName } of pipelines.filter(one => one.source === source && ranges.length > 0)) {
       try {
-        const stream = await client.openStream(target, { signal })
+        const stream = await openPartitionById(client, target, signal)
         const known = sources.filter(other => other.source === target)
         const made = (await derivedFrom({ source, ranges, pipelines: [name], withErased: true }, stream, signal))
           .filter(({ height }) => !known.some(other => isIn(other.ranges, height)))
@@ -73,11 +74,11 @@ async function withLostSources (
   const sentences: string[] = []
   for (const { name, source, target, targetName } of pipelines) {
     try {
-      const recoveries = await (await client.openStream(source, { signal })).recoveries({ signal })
+      const recoveries = await (await openPartitionById(client, source, signal)).recoveries({ signal })
       const ranges = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
       const made = ranges.length === 0
         ? []
-        : await derivedFrom({ source, ranges, pipelines: [name] }, await client.openStream(target, { signal }), signal)
+        : await derivedFrom({ source, ranges, pipelines: [name] }, await openPartitionById(client, target, signal), signal)
       if (made.length > 0) {
         sentences.push(
           `${namesAfter(target, targetName, pipelines)} can't be fully searched: a recovery has cut off the source of ${

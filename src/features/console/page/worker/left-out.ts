@@ -10,7 +10,17 @@ function leftOut (): never {
 }
 
 export {
+  leftOut as AppendingWriter,
   leftOut as AppendQueue,
+  leftOut as compact,
+  leftOut as Delivery,
+  leftOut as findCopies,
+  leftOut as isOpen,
+  leftOut as settleAfter,
+  leftOut as settleBatch,
+  leftOut as warnOnce,
+  leftOut as lastSequenceOf,
+  leftOut as Writer,
   leftOut as DeadLetters,
   leftOut as dialAppend,
   leftOut as Member,

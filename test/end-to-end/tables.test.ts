@@ -363,7 +363,7 @@ describe('keys', () => {
       await eventually('the view is empty', () => view.size === 0)
       await view.close()
       expect(() => view.get('a')).to.throw(ClosedError)
-      expect(() => stream.partitions[1]!.table()).to.throw(InvalidArgumentError, 'openPartitioned')
+      expect(() => stream.partitions[1]!.table()).to.throw(InvalidArgumentError, 'Name the whole stream, spread')
       expect((await failureOf(stream.alter({ partitions: 4 }))).message).to.contain('because it has a key index')
 
       const grown = await client.createStream('grown', { ...SMALL, keyIndex: false, content: 'records', partitions: 1 })

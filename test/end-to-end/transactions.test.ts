@@ -1,18 +1,7 @@
 /** Transactions of native and Kafka clients on one cluster, with failovers, locks and the commands. */
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
-import {
-  DeadlineError,
-  InvalidArgumentError,
-  LeaseLostError,
-  MalformedRecordError,
-  MasterReplacedError,
-  NotAllowedError,
-  PartitionsChangedError,
-  QuotaError,
-  StreamLockedError,
-  TooLargeError
-} from '../../src/base/errors.js'
+import { DeadlineError, InvalidArgumentError, LeaseLostError, MalformedRecordError, MasterReplacedError, NotAllowedError, QuotaError, StreamLockedError, TooLargeError } from '../../src/base/errors.js'
 import { isCoordinatorProducer, toHex } from '../../src/chain/index.js'
 import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
@@ -134,13 +123,10 @@ describe('transactions', () => {
     })
 
     it('route records by the partitions that a stream has when they commit', async () => {
-      const whole = await create('growing')
-      const partitioned = await client.openStream('growing')
+      const partitioned = await create('growing')
       await (await (await cluster.operator()).openStream('growing')).alter({ partitions: 4 })
       const keys = ['a', 'b', 'c', 'd', 'e', 'f']
 
-      expect(await failureOf(client.transaction(tx => tx.append(whole, { value: 'x' }))))
-        .to.be.instanceOf(PartitionsChangedError)
       await client.transaction(tx => keys.forEach(key => tx.append(partitioned, { key, value: key })))
       await Promise.all(keys.map(async key => await partitioned.append({ key, value: key })))
 

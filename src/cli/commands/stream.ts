@@ -531,12 +531,12 @@ async function showPartitions (
     async ({ stream, state }) =>
       state === 'unavailable'
         ? undefined
-        : (await (await openPartitionById(client, stream, signal)).info({ last: 1, signal })).settings
+        : await (await openPartitionById(client, stream, signal)).info({ last: 1, signal })
   )
   const { name, id: stream } = whole
-  const settings = all[0] ?? whole.settings
-  const partitions = listed.map((row, index) => ({ ...row, ...differenceOf(all[index] ?? settings, settings) }))
-  const locked = partitions.every(({ state }) => state === 'locked')
+  const settings = all[0]?.settings ?? whole.settings
+  const partitions = listed.map((row, index) => ({ ...row, ...differenceOf(all[index]?.settings ?? settings, settings) }))
+  const locked = all.every(info => info?.locked === true)
   if (output.isJson) {
     await output.result({ name, stream, settings, locked, partitions }, '')
     return

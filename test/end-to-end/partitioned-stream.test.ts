@@ -86,7 +86,7 @@ describe('a stream with partitions', () => {
       await orders.remove()
       const restored = await client.restoreStream(orders.name)
 
-      expect(await failureOf(collect(restored.stream()))).to.be.instanceOf(PartitionsChangedError)
+      expect(restored).to.equal(orders)
       expect(await eventually('all are back', async () => await collect(orders.stream()).catch(() => undefined)))
         .to.have.length(40)
     })
@@ -291,17 +291,13 @@ describe('a stream with partitions', () => {
       expect(byKey(await collect(orders.stream()))).to.deep.equal(byKey(records(0, 120)))
     })
 
-    it('fails a handle that stands for a stream without partitions', async () => {
+    it('fails a call with a height or a token that is the first to notice them', async () => {
       const plain = await client.createStream(`orders-${made++}`)
-      await plain.append('one')
-      const read = plain.stream({ follow: true })
-      await read.next()
-      await grow(await client.openStream(plain.name), 2)
+      const { token } = await plain.append('one')
+      await grow(plain, 2)
 
-      expect(await failureOf(plain.append('two'))).to.be.instanceOf(PartitionsChangedError).and.include({
-        partitions: 2
-      })
-      expect(await failureOf(read.next())).to.be.instanceOf(PartitionsChangedError)
+      expect(await failureOf(plain.append('two', { expectTail: token }))).to.be.instanceOf(PartitionsChangedError).and
+        .include({ partitions: 2 })
     })
 
     it('passes a fence that was trimmed', async () => {

@@ -1,7 +1,17 @@
 /** Transactions of native and Kafka clients on one cluster, with failovers, locks and the commands. */
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
-import { DeadlineError, InvalidArgumentError, LeaseLostError, MalformedRecordError, MasterReplacedError, NotAllowedError, QuotaError, StreamLockedError, TooLargeError } from '../../src/base/errors.js'
+import {
+  DeadlineError,
+  InvalidArgumentError,
+  LeaseLostError,
+  MalformedRecordError,
+  MasterReplacedError,
+  NotAllowedError,
+  QuotaError,
+  StreamLockedError,
+  TooLargeError
+} from '../../src/base/errors.js'
 import { isCoordinatorProducer, toHex } from '../../src/chain/index.js'
 import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'

@@ -535,7 +535,10 @@ async function showPartitions (
   )
   const { name, id: stream } = whole
   const settings = all[0]?.settings ?? whole.settings
-  const partitions = listed.map((row, index) => ({ ...row, ...differenceOf(all[index]?.settings ?? settings, settings) }))
+  const partitions = listed.map((row, index) => ({
+    ...row,
+    ...differenceOf(all[index]?.settings ?? settings, settings)
+  }))
   const locked = all.every(info => info?.locked === true)
   if (output.isJson) {
     await output.result({ name, stream, settings, locked, partitions }, '')

@@ -78,7 +78,11 @@ async function withLostSources (
       const ranges = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
       const made = ranges.length === 0
         ? []
-        : await derivedFrom({ source, ranges, pipelines: [name] }, await openPartitionById(client, target, signal), signal)
+        : await derivedFrom(
+          { source, ranges, pipelines: [name] },
+          await openPartitionById(client, target, signal),
+          signal
+        )
       if (made.length > 0) {
         sentences.push(
           `${namesAfter(target, targetName, pipelines)} can't be fully searched: a recovery has cut off the source of ${

@@ -22,6 +22,10 @@ export class AppendingWriter extends StreamWriter {
   override async close (options?: CloseOptions): Promise<void> {
     // the caller of each failed append has received its error
     const conditional = Promise.allSettled([...this.#conditional.values()].map(async writer => writer.close(options)))
-    await super.close(options).finally(async () => await conditional)
+    try {
+      await super.close(options)
+    } finally {
+      await conditional
+    }
   }
 }

@@ -1,5 +1,5 @@
 // Appends and reads with libp2p and Catenary's .proto files only, as a client in another language would. See
-// docs/protocol.md for the messages, and docs/formats.md for frames and hashes.
+// docs/reference/protocol.md for the messages, and docs/reference/formats.md for frames and hashes.
 import { createHash, randomBytes } from 'node:crypto'
 import { fileURLToPath } from 'node:url'
 import { noise } from '@libp2p/noise'

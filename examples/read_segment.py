@@ -2,7 +2,8 @@
 
     python3 examples/read_segment.py DATA-DIRECTORY/streams/*/*.data
 
-Needs only Python's standard library. Written from docs/formats.md, as a reader in any other language could be.
+Needs only Python's standard library. Written from docs/reference/formats.md, as a reader in any other
+language could be.
 """
 import json
 import sys

@@ -1,6 +1,7 @@
 /*
- * The chain through a frame in one call (docs/formats.md), and the rows of the tree over it. What `src/chain/pure-chain.ts` does
- * hash by hash, with SHA-256 from the OpenSSL that Node carries, or two hashes side by side where the processor can.
+ * The chain through a frame in one call (docs/reference/formats.md), and the rows of the tree over it. What
+ * `src/chain/pure-chain.ts` does hash by hash, with SHA-256 from the OpenSSL that Node carries, or two hashes side by
+ * side where the processor can.
  *
  * Invariants: nothing is read or written outside of the arrays that a call is given, whatever their bytes say; every
  * length is read once, and checked before it is used; no array is kept beyond the call, or the work of `linkLater`; there is

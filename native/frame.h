@@ -1,4 +1,4 @@
-/* Reads frames, blocks and records (docs/formats.md). Every length is checked before it is used. */
+/* Reads frames, blocks and records (docs/reference/formats.md). Every length is checked before it is used. */
 #ifndef CATENARY_FRAME_H
 #define CATENARY_FRAME_H
 

@@ -1,6 +1,7 @@
 /*
- * What is sorted by hash in the index of a sealed segment, and its checksum (docs/storage.md), off the main thread. What
- * `src/storage/segments/finish-index.ts` does, byte for byte, with SHA-256 from the OpenSSL that Node carries.
+ * What is sorted by hash in the index of a sealed segment, and its checksum (docs/internals/storage.md), off the main
+ * thread. What `src/storage/segments/finish-index.ts` does, byte for byte, with SHA-256 from the OpenSSL that Node
+ * carries.
  *
  * Invariants: every place is checked before the work begins, and both arrays are kept until it has ended; the index is
  * touched by no other code meanwhile; each prefix is read once, so that nothing outside of the three places is written,

@@ -1,4 +1,4 @@
-# Runs the README's commands on real machines. docs/platforms.md says what each platform is expected to do.
+# Runs the README's commands on real machines. docs/reference/platforms.md says what each platform is expected to do.
 name: test
 
 on:

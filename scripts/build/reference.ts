@@ -1,6 +1,6 @@
 /**
- * `npm run reference`: writes `docs/reference.md` from the declarations of the commands and of the node options, and
- * the table of APIs in `docs/kafka.md`.
+ * `npm run reference`: writes `docs/reference/commands.md` from the declarations of the commands and of the node
+ * options, and the table of APIs in `docs/reference/kafka.md`.
  */
 import '../../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -11,8 +11,8 @@ import { flagsOf } from '../../src/node/option-kinds.js'
 import { NODE_OPTIONS } from '../../src/node/options.js'
 import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
 
-export const REFERENCE_FILE = new URL('../../../docs/reference.md', import.meta.url)
-export const KAFKA_FILE = new URL('../../../docs/kafka.md', import.meta.url)
+export const REFERENCE_FILE = new URL('../../../docs/reference/commands.md', import.meta.url)
+export const KAFKA_FILE = new URL('../../../docs/reference/kafka.md', import.meta.url)
 
 const INTRODUCTION = `# Reference of the command line
 

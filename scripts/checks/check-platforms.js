@@ -1,6 +1,7 @@
 // Tries the package on other platforms, as far as a Linux machine with an x64 processor can: Node.js for Windows under
 // Wine, Node.js for arm64 under qemu, Bun, and a clone with the line endings of Git for Windows. Exits with 1 if
-// anything failed, and with 2 if a tool is missing. docs/platforms.md says what this shows, and what it doesn't.
+// anything failed, and with 2 if a tool is missing. docs/reference/platforms.md says what this shows, and what it
+// doesn't.
 //
 //   node scripts/checks/check-platforms.js [wine] [qemu] [bun] [crlf]     by default, all of them
 import { spawn, spawnSync } from 'node:child_process'

@@ -21,8 +21,8 @@ export interface CatenaryErrorOptions extends ErrorOptions {
 }
 
 /**
- * The base of all conditions, each a class that declares itself; `docs/protocol.md` lists them. Identify them by name
- * or code, never by message. An aborted call rejects with the signal's reason instead.
+ * The base of all conditions, each a class that declares itself; `docs/reference/protocol.md` lists them. Identify them
+ * by name or code, never by message. An aborted call rejects with the signal's reason instead.
  */
 export abstract class CatenaryError extends Error {
   static readonly declares: Declaration

@@ -1,4 +1,4 @@
-/** What differs between operating systems and JavaScript runtimes (docs/platforms.md). */
+/** What differs between operating systems and JavaScript runtimes (docs/reference/platforms.md). */
 
 export const IS_WINDOWS = process.platform === 'win32'
 export const IS_MACOS = process.platform === 'darwin'

@@ -1,6 +1,7 @@
 /**
  * Certificates. A shard signs "all up to this hash is on my disk, in this epoch". Such signatures of a majority, over
- * the same epoch and hash, form a certificate: all blocks below are committed (`docs/replication.md`, rule 9).
+ * the same epoch and hash, form a certificate: all blocks below are committed (`docs/internals/replication.md`, rule
+ * 9).
  */
 import { InvalidCertificateError } from '../base/errors.js'
 import { fromHex, fromText } from './bytes.js'

@@ -1,6 +1,6 @@
 /**
  * A survivor is a data block outside its frame, with everything that its hash covers except its height: the id of its
- * segment, the hash before it, and the block as a proof contains it (`docs/formats.md`).
+ * segment, the hash before it, and the block as a proof contains it (`docs/reference/formats.md`).
  */
 import { BrokenChainError } from '../base/errors.js'
 import { BLOCK_BYTES_MAX, BlockKind, FRAME_HEADER_BYTES } from './frame.js'

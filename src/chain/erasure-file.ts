@@ -1,6 +1,7 @@
 /**
- * The file that shows a third party that data was destroyed (`docs/formats.md`): readable JSON with the erasures of one
- * or more streams, the nodes' signed statements about them, and the seals that tie these nodes to each stream's id.
+ * The file that shows a third party that data was destroyed (`docs/reference/formats.md`): readable JSON with the
+ * erasures of one or more streams, the nodes' signed statements about them, and the seals that tie these nodes to each
+ * stream's id.
  */
 import { InvalidProofError } from '../base/errors.js'
 import { bytesEqual, fromText, toBase64, toText } from './bytes.js'

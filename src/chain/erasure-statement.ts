@@ -29,7 +29,7 @@ export interface StatedErasure {
   readonly ranges: readonly HeightRange[]
 }
 
-/** Returns the hash that identifies a list of erasures (`docs/formats.md`). */
+/** Returns the hash that identifies a list of erasures (`docs/reference/formats.md`). */
 export function digestOfErasures (erasures: readonly StatedErasure[]): Uint8Array {
   const rows = erasures.map(({ height, reference, by, requestedAt, ranges }) => [
     height,

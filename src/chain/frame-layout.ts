@@ -1,6 +1,6 @@
 /**
- * The offsets of the fields of a frame's header (`docs/formats.md`). Only what `frame.ts` exports is part of the
- * chain's public interface.
+ * The offsets of the fields of a frame's header (`docs/reference/formats.md`). Only what `frame.ts` exports is part of
+ * the chain's public interface.
  */
 
 /** `CTN2` */

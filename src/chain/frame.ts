@@ -1,7 +1,7 @@
 /**
  * A frame contains the blocks of one append, side by side. Its bytes are the same on disk, between nodes and for
- * readers (`docs/formats.md`). A producer makes it with `FrameBuilder`, the master fills in its position in the chain
- * with `fillFrame`, and everyone else checks it with `verifyFrame`.
+ * readers (`docs/reference/formats.md`). A producer makes it with `FrameBuilder`, the master fills in its position in
+ * the chain with `fillFrame`, and everyone else checks it with `verifyFrame`.
  */
 import { InvariantError } from '../base/errors.js'
 import { bytesEqual, isZero } from './bytes.js'

@@ -1,6 +1,6 @@
 /**
  * A generation is the result of one compaction: a plan, the survivors and a manifest, in the stream's companion. A seal
- * introduces it with the votes of the shards that have checked it (`docs/formats.md`).
+ * introduces it with the votes of the shards that have checked it (`docs/reference/formats.md`).
  */
 import { BrokenChainError, InvalidDescriptorError } from '../base/errors.js'
 import { bytesEqual, concat, fromHex, fromText } from './bytes.js'

@@ -1,7 +1,8 @@
 /**
- * Proofs as files (`docs/formats.md`): JSON with a single valid encoding, apart from white space, and a checksum at the
- * end. A reader can therefore re-encode the content and compare: every other change is detected, either because the
- * proof no longer holds or, for changes without meaning (the order of fields), because the encoding differs.
+ * Proofs as files (`docs/reference/formats.md`): JSON with a single valid encoding, apart from white space, and a
+ * checksum at the end. A reader can therefore re-encode the content and compare: every other change is detected, either
+ * because the proof no longer holds or, for changes without meaning (the order of fields), because the encoding
+ * differs.
  */
 import { InvalidProofError } from '../base/errors.js'
 import { concat, fromBase64, fromText, toBase64, toText } from './bytes.js'

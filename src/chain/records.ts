@@ -1,6 +1,6 @@
 /**
  * Records: the format of each block's data in a stream of records. Tools can read key, headers and value without
- * knowing the application. `docs/formats.md` describes the bytes.
+ * knowing the application. `docs/reference/formats.md` describes the bytes.
  */
 import { MalformedRecordError } from '../base/errors.js'
 import { bytesEqual, concat, fromText, toText } from './bytes.js'

@@ -1,7 +1,7 @@
 /**
  * All options of a node. The validation in `createNode`, the flags of `catenary node`, their variables `CATENARY_…` and
- * their rows in `docs/reference.md` are derived from the table in this file. It doesn't import the node, so that the
- * command line starts quickly.
+ * their rows in `docs/reference/commands.md` are derived from the table in this file. It doesn't import the node, so
+ * that the command line starts quickly.
  *
  * A new option is a line in `NodeOptions` and an entry in `NODE_OPTIONS`; the compiler asks for both. Components find
  * its value in the runtime's `nodeOptions`. Afterwards, `npm run reference` updates the reference.

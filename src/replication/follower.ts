@@ -1,4 +1,7 @@
-/** A follower's side of replication: matching, adopting, answering (rules 2, 3 and 5 of `docs/replication.md`). */
+/**
+ * A follower's side of replication: matching, adopting, answering (rules 2, 3 and 5 of
+ * `docs/internals/replication.md`).
+ */
 import { CatenaryError } from '../base/errors.js'
 import { BlockKind, bytesEqual, follows, readSealFrame, verifyFrame } from '../chain/index.js'
 import { takeCertified } from './certificate.js'

@@ -1,4 +1,7 @@
-/** One shard's state machine, pure (`docs/replication.md`). It uses the chain, but no disks, networks or clocks. */
+/**
+ * One shard's state machine, pure (`docs/internals/replication.md`). It uses the chain, but no disks, networks or
+ * clocks.
+ */
 export { isLastEpoch, withLowerEpochs } from './lower-epochs.js'
 export { cloneShard, createShard } from './create.js'
 export { isCurrent, isEndKnown, isServed } from './knowledge.js'

@@ -1,6 +1,7 @@
 /**
  * A node's storage on any disk: `state/` is its database, `streams/` has the segments, and `reserved/` the disk space
- * reserved for future segments (`docs/storage.md`). It knows nothing of peers, the meaning of epochs, or permissions.
+ * reserved for future segments (`docs/internals/storage.md`). It knows nothing of peers, the meaning of epochs, or
+ * permissions.
  */
 import PQueue from 'p-queue'
 import { toString as bytesToString } from 'uint8arrays/to-string'

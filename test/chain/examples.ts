@@ -164,7 +164,7 @@ export function filledFrame (...args: Parameters<typeof unplacedFrame>): Frame {
   return frame
 }
 
-/** Returns a copy in which the data of these blocks is erased, as `docs/formats.md` describes it. */
+/** Returns a copy in which the data of these blocks is erased, as `docs/reference/formats.md` describes it. */
 export function withErased (frame: Frame, ...indexes: readonly number[]): Frame {
   const bytes = Buffer.from(frame.bytes)
   let at = 128

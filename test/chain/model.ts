@@ -1,6 +1,6 @@
 /**
- * The chain as `docs/formats.md` describes it, slow and obvious: fields are read from a frame's bytes and put into a
- * block's header one by one, with nothing of src/ in between.
+ * The chain as `docs/reference/formats.md` describes it, slow and obvious: fields are read from a frame's bytes and put
+ * into a block's header one by one, with nothing of src/ in between.
  */
 import { createHash } from 'node:crypto'
 

@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { decodeProof, encodeProof, LEAF_EVERY } from '../../src/chain/index.js'
 import { SignedStream } from './signed-stream.js'
 
-const FORMATS = join(import.meta.dirname, '../../../docs/formats.md')
+const FORMATS = join(import.meta.dirname, '../../../docs/reference/formats.md')
 const SEGMENT_BYTES = 64 * 1024 * 1024
 const RECORD_BYTES = [100, 1024, 16 * 1024]
 /** what a segment has before and after each record that is proven */

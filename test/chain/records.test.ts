@@ -12,7 +12,7 @@ const plain = ({ key, headers, value, time }: StreamRecord): object => ({
   value: value == null ? undefined : Buffer.from(value).toString('hex')
 })
 
-/** Bytes as `docs/formats.md` gives them, what they mean, and nothing else. */
+/** Bytes as `docs/reference/formats.md` gives them, what they mean, and nothing else. */
 const GOLDEN: ReadonlyArray<readonly [what: string, hex: string, record: StreamRecord]> = [
   ['a value alone', '00 00 00 68 65 6c 6c 6f', { headers: [], value: bytes('hello') }],
   ['an empty value, and an empty key', '00 01 00', { key: bytes(''), headers: [], value: bytes('') }],

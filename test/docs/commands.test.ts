@@ -14,9 +14,9 @@ const OPERATIONS = [
 ]
 const PAGES = [
   'README.md',
-  'docs/tour.md',
-  'docs/guide.md',
-  'docs/kafka.md',
+  'docs/learn/tour.md',
+  'docs/reference/guide.md',
+  'docs/reference/kafka.md',
   ...OPERATIONS.map(name => `docs/operations/${name}.md`)
 ]
 

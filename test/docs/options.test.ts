@@ -5,9 +5,9 @@ import { PIPE_OPTIONS } from '../../src/features/pipelines/client/pipeline.js'
 import { STREAM_OPTIONS } from '../../src/client/read/read-options.js'
 import { APPEND_OPTIONS, resolveWriterOptions } from '../../src/client/write/write-options.js'
 
-const PAGE = readFileSync(new URL('../../../docs/api/options.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/reference/options.md', import.meta.url), 'utf8')
 
-describe('docs/api/options.md', () => {
+describe('docs/reference/options.md', () => {
   const sections: Readonly<Record<string, object>> = {
     AppendOptions: APPEND_OPTIONS.of({}),
     ConsumeBatchOptions: BATCH_OPTIONS.of({}),

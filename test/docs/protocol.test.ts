@@ -21,9 +21,9 @@ import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
 import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
-const PAGE = readFileSync(join(ROOT, 'docs/protocol.md'), 'utf8')
+const PAGE = readFileSync(join(ROOT, 'docs/reference/protocol.md'), 'utf8')
 
-describe('docs/protocol.md and its reference', () => {
+describe('docs/reference/protocol.md and its reference', () => {
   let reference: string
 
   before(() => {

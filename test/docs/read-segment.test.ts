@@ -23,7 +23,7 @@ function read (...files: string[]): unknown[] {
   return stdout.trim().split('\n').map(line => JSON.parse(line) as unknown)
 }
 
-describe('examples/read_segment.py, a reader written from docs/formats.md (where Python is installed)', function () {
+describe('examples/read_segment.py, a reader written from formats.md (where Python is installed)', function () {
   let folder: string
   before(function () {
     if (!hasPython) {

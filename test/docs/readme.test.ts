@@ -30,19 +30,19 @@ describe('the examples in the documents', () => {
     expect(await outputOf(cluster, [file])).to.deep.equal(['appended block 1001', 'billed 500520'])
   })
 
-  it('print what docs/tutorial.md shows, step by step', async function () {
+  it('print what docs/learn/tutorial.md shows, step by step', async function () {
     this.timeout(120_000)
     const printed: string[] = []
-    for (const [index, program] of snippetsOf('docs/tutorial.md', 'js').entries()) {
+    for (const [index, program] of snippetsOf('docs/learn/tutorial.md', 'js').entries()) {
       const file = join(FOLDER, `step-${index + 1}.mjs`)
       await writeFile(file, program)
       printed.push(`${(await outputOf(cluster, [file])).join('\n')}\n`)
     }
 
-    expect(printed).to.have.length(6).and.deep.equal(snippetsOf('docs/tutorial.md', 'text'))
+    expect(printed).to.have.length(6).and.deep.equal(snippetsOf('docs/learn/tutorial.md', 'text'))
   })
 
-  for (const page of ['docs/tables.md', 'docs/event-sourcing.md']) {
+  for (const page of ['docs/learn/tables.md', 'docs/learn/event-sourcing.md']) {
     it(`print what ${page} shows`, async () => {
       const file = join(FOLDER, 'page.mjs')
       await writeFile(file, snippetsOf(page, 'js')[0]!)
@@ -51,9 +51,9 @@ describe('the examples in the documents', () => {
     })
   }
 
-  it('compile and run as pasted from docs/library.md', async () => {
+  it('compile and run as pasted from docs/reference/library.md', async () => {
     const file = join(FOLDER, 'example.ts')
-    await writeFile(file, snippetsOf('docs/library.md', 'ts')[0]!)
+    await writeFile(file, snippetsOf('docs/reference/library.md', 'ts')[0]!)
     expect(await compile(file)).to.equal('')
     const lines = await outputOf(cluster, [file.replace(/ts$/, 'js')])
     await using client = await cluster.connect()

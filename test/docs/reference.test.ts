@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import { KAFKA_FILE, kafkaPage, reference, REFERENCE_FILE } from '../../scripts/build/reference.js'
 
-describe('docs/reference.md', () => {
+describe('docs/reference/commands.md', () => {
   it('describes the commands and node options as they are; npm run reference updates it', async () => {
     const page = await reference()
 
@@ -13,7 +13,7 @@ describe('docs/reference.md', () => {
   })
 })
 
-describe('docs/kafka.md', () => {
+describe('docs/reference/kafka.md', () => {
   it('lists the APIs and versions that are served; npm run reference updates it', async () => {
     const page = await kafkaPage()
 

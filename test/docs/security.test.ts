@@ -6,10 +6,10 @@ import * as gate from '../../src/protocols/wire/gate.js'
 import * as piped from '../../src/protocols/wire/streaming-rpc.js'
 import * as door from '../../src/transport/connection-guard.js'
 
-const PAGE = readFileSync(new URL('../../../docs/security.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/operations/security.md', import.meta.url), 'utf8')
 const MIB = 2 ** 20
 
-describe('docs/security.md', () => {
+describe('docs/operations/security.md', () => {
   it('has every budget with its figure', () => {
     const known = { ...existence, ...append, ...gate, ...piped, ...door } as Readonly<Record<string, unknown>>
     const limits = Object.entries(known).filter((entry): entry is [string, number] =>

@@ -5,7 +5,7 @@ import { encodeAppendRequest } from '../../src/protocols/append/codec.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { encodeQuestion } from '../../src/protocols/wire/calls.js'
 
-const PAGE = readFileSync(new URL('../../../docs/protocol.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/reference/protocol.md', import.meta.url), 'utf8')
 const STREAM = Buffer.alloc(32, 0xab)
 
 /** The bytes of a block of the page, without their annotations. */
@@ -23,7 +23,7 @@ function framed (...parts: readonly Uint8Array[]): string {
   return Buffer.concat([Buffer.from(length), message]).toString('hex')
 }
 
-describe('the worked example in docs/protocol.md', () => {
+describe('the worked example in docs/reference/protocol.md', () => {
   const builder = new FrameBuilder({
     clock: {
       fillRandom: (target, from, to) => {

@@ -37,14 +37,14 @@ describe('the commands, for a stream with partitions', () => {
 
   it('work as the page about scaling shows them, whose program is the example', async () => {
     let output = ''
-    for (const line of snippetsOf('docs/scale.md', 'sh')[0]!.trim().split('\n')) {
+    for (const line of snippetsOf('docs/learn/partitions.md', 'sh')[0]!.trim().split('\n')) {
       const [, input = '', command] = /^(?:printf '(.*)' \| )?catenary (.*)$/.exec(line)!
       output = await catenary(command!, input.replaceAll('\\n', '\n'))
     }
 
     expect(output.replace('two\n', '')).to.equal('one\nthree\n')
     const example = await readFile(join(import.meta.dirname, '../../../examples/partitions.js'), 'utf8')
-    expect(example.slice(example.indexOf('\n') + 1)).to.equal(snippetsOf('docs/scale.md', 'js')[0])
+    expect(example.slice(example.indexOf('\n') + 1)).to.equal(snippetsOf('docs/learn/partitions.md', 'js')[0])
   })
 
   it('append by key, print tokens in the order of the input, and read all partitions or one', async () => {

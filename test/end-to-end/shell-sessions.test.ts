@@ -79,7 +79,7 @@ describe('the shell commands in the documents', () => {
 
   it('print what the tour shows', async function () {
     this.timeout(360_000)
-    const page = await readFile(join(ROOT, 'docs/tour.md'), 'utf8')
+    const page = await readFile(join(ROOT, 'docs/learn/tour.md'), 'utf8')
     const steps = [...page.matchAll(/^\$ (.*)\n((?:(?!\$ |```).*\n)*)/gm)].filter(([, line]) => !NOT_RUN.test(line!))
     /** the ids of this run, by those on the page */
     const ids = new Map<string, string>()
@@ -99,7 +99,7 @@ describe('the shell commands in the documents', () => {
 
   it('back up a stream and prove its contents, as in the guide', async () => {
     const [copy, prove] = ['read orders --binary', 'append orders orders.csv --proof'].map(start =>
-      snippetsOf('docs/guide.md', 'sh').find(code => code.startsWith(`catenary ${start}`))!.replaceAll(
+      snippetsOf('docs/reference/guide.md', 'sh').find(code => code.startsWith(`catenary ${start}`))!.replaceAll(
         'orders',
         'sales'
       )

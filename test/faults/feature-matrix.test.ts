@@ -336,7 +336,7 @@ describe('the matrix of features', () => {
       if (settings.compact == null) {
         await expectPartitions(model, read)
       } else {
-        // docs/archive.md: the survivors of a compaction can only be read after a restore
+        // docs/operations/archive.md: the survivors of a compaction can only be read after a restore
         expect(await failureOf(read(0))).to.be.instanceOf(InvalidArgumentError)
           .with.property('message').that.includes('only a cluster can read its survivors')
       }

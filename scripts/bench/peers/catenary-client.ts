@@ -5,7 +5,7 @@ import type { Stream } from '../../../src/api/surface.js'
 import type { Connection, OnRecord, OpenConnection } from '../load/connection.js'
 import type { CatenaryMode, CatenaryTarget } from './catenary.js'
 
-// as the commands that append and read do, and as docs/performance.md recommends to users of the client
+// as the commands that append and read do, and as docs/reference/performance.md recommends to users of the client
 raiseHeapLimit()
 
 /** a tenth of the default, so that a publisher works during the whole of a short run */

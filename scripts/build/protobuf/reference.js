@@ -7,7 +7,8 @@ import { OPTIONS_FILE, readSchema, SOURCE } from './schema.js'
 const PAGE = new URL('../../../build/messages.md', import.meta.url)
 const INTRODUCTION = `# Messages
 
-All calls and messages of the [wire protocols](../docs/protocol.md), which also explains the rights and the types of
+All calls and messages of the [wire protocols](../docs/reference/protocol.md), which also explains the rights and
+the types of
 fields. \`npm run docs\` writes this page from the \`.proto\` files.`
 
 const limits = new Map(readSchema(OPTIONS_FILE).limits.map(({ name, value }) => [name, value]))

@@ -44,7 +44,7 @@ const exec = promisify(execFile)
 interface ClientProgram {
   /** prints the version; fails if the client isn't installed */
   readonly version: string
-  /** text that only its example in docs/kafka.md has */
+  /** text that only its example in docs/reference/kafka.md has */
   readonly example: string
   /** file for the example, and what follows the example there */
   readonly file: string
@@ -139,7 +139,7 @@ try {
   const signer = signerOf(await makeKey(join(folder, 'shipper.key')))
   await operator.access.grant({ subject: signer.peerId, rights: ['append', 'read', 'consume'], streams: '*' })
   const password = await makePassword(signer, cluster.file.cluster, Date.now() + DAY_MS)
-  const guide = await readFile(join(ROOT, 'docs/kafka.md'), 'utf8')
+  const guide = await readFile(join(ROOT, 'docs/reference/kafka.md'), 'utf8')
   const examples = Array.from(
     guide.matchAll(/^```\w*\n(.*?)^```$/gms),
     ([, example]) =>

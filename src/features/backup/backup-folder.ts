@@ -1,6 +1,6 @@
 /**
- * The directory or bucket of a backup (`docs/formats.md`). A run ends with its manifest, so an interrupted one leaves
- * earlier ones intact.
+ * The directory or bucket of a backup (`docs/reference/formats.md`). A run ends with its manifest, so an interrupted
+ * one leaves earlier ones intact.
  */
 import { sep } from 'node:path'
 import { checkMarker, createMarker, sealNameOf } from '../archive/store/layout.js'

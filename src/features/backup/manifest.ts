@@ -1,4 +1,6 @@
-/** The manifest of a run of `backup`: everything that a reader needs besides the frames (`docs/formats.md`). */
+/**
+ * The manifest of a run of `backup`: everything that a reader needs besides the frames (`docs/reference/formats.md`).
+ */
 import {
   decodeCertificate,
   fromBase64,

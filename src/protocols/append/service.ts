@@ -91,7 +91,7 @@ export interface AppendService {
   /**
    * Appends one frame of `peer`. Frames of one peer are appended in the order of the calls.
    *
-   * @throws {NotMasterError} and the other conditions of `docs/protocol.md`
+   * @throws {NotMasterError} and the other conditions of `docs/reference/protocol.md`
    */
   append(request: AppendRequest, peer: string): Promise<AppendAck>
 }

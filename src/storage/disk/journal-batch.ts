@@ -1,5 +1,5 @@
 /**
- * The journal's format: consecutive batches of writes to other files. Little-endian (`docs/storage.md`).
+ * The journal's format: consecutive batches of writes to other files. Little-endian (`docs/internals/storage.md`).
  *
  * | at | size | field |
  * | --- | --- | --- |

@@ -1,6 +1,7 @@
 /**
- * The `.keys` files, which list the blocks of a sealed segment by the hashes of their keys (`docs/formats.md`). A
- * search reads one bucket of a file. A missing or damaged file is no error, because it can always be rebuilt.
+ * The `.keys` files, which list the blocks of a sealed segment by the hashes of their keys
+ * (`docs/reference/formats.md`). A search reads one bucket of a file. A missing or damaged file is no error, because it
+ * can always be rebuilt.
  */
 import { crc32 } from 'node:zlib'
 import { LRUCache } from 'lru-cache'

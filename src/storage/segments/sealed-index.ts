@@ -1,6 +1,6 @@
 /**
- * The index file of a sealed segment (`docs/storage.md` describes its bytes): written once, atomically; mapped, so that
- * a lookup only reads a few pages; rebuilt from the data file if it is missing or damaged.
+ * The index file of a sealed segment (`docs/internals/storage.md` describes its bytes): written once, atomically;
+ * mapped, so that a lookup only reads a few pages; rebuilt from the data file if it is missing or damaged.
  */
 import {
   bytesEqual,

@@ -1,5 +1,5 @@
 /**
- * One segment: its data file, its index, and what is staged for both (`docs/storage.md`).
+ * One segment: its data file, its index, and what is staged for both (`docs/internals/storage.md`).
  *
  * Invariants: the index describes the log as its owner sees it, including staged frames; a frame is read from memory
  * until it is written and while the tail has it, and from the map afterwards; the map is never accessed after the last

@@ -1,4 +1,7 @@
-/** The keys of an archive or a backup (`docs/formats.md`). No key is written twice, and names tell what is needed. */
+/**
+ * The keys of an archive or a backup (`docs/reference/formats.md`). No key is written twice, and names tell what is
+ * needed.
+ */
 import { ArchiveDamagedError, InvalidArgumentError } from '../../../base/errors.js'
 import { fromText, idToHash, isHashId, toHex, toText } from '../../../chain/index.js'
 import type { Clock } from '../../../base/clock.js'

@@ -1,6 +1,7 @@
 /**
- * The object of a sealed segment (`docs/formats.md`): its data file, the token table, the footer, the footer's length
- * and `CTNA`. Everything after the frames follows from them, so an object is checked by computing that part again.
+ * The object of a sealed segment (`docs/reference/formats.md`): its data file, the token table, the footer, the
+ * footer's length and `CTNA`. Everything after the frames follows from them, so an object is checked by computing that
+ * part again.
  */
 import { BrokenChainError, InvalidProofError, TooLargeError } from '../../../base/errors.js'
 import { countOf, joined } from '../../../chain/heights.js'

@@ -1,4 +1,4 @@
-/** Encodes the blocks of a group's stream (`docs/formats.md`). */
+/** Encodes the blocks of a group's stream (`docs/reference/formats.md`). */
 import { concat, decodeToken, encodeToken, formatToken, hashToId, idToHash, parseToken } from '../../../chain/index.js'
 import { invariant, InvalidArgumentError } from '../../../base/errors.js'
 import { NO_KEY } from './key-index.js'

@@ -1,6 +1,6 @@
 /**
- * All options of the functions that most programs call. `npm run docs` writes this page; the comments are in the
- * source. Times are in milliseconds and sizes in bytes, unless a name says otherwise.
+ * All options of the functions that most programs call. `npm run reference` generates this page from the source.
+ * Times are in milliseconds and sizes in bytes, unless a name says otherwise.
  *
  * @module Options
  */

@@ -11,7 +11,7 @@ import { flagsOf } from '../../src/node/option-kinds.js'
 import { NODE_OPTIONS } from '../../src/node/options.js'
 import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
 
-export const REFERENCE_FILE = new URL('../../../docs/reference/commands.md', import.meta.url)
+const REFERENCE_FILE = new URL('../../../docs/reference/commands.md', import.meta.url)
 export const KAFKA_FILE = new URL('../../../docs/reference/kafka.md', import.meta.url)
 
 const INTRODUCTION = `# Reference of the command line

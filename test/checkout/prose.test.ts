@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { reference } from '../../scripts/build/reference.js'
 
 const root = join(import.meta.dirname, '../../..')
 const WIDTH = 120
@@ -78,11 +79,12 @@ describe('the documents', () => {
     expect(names.flatMap(name => longLines(read(name)).map(line => `${name}:${line}`))).to.deep.equal([])
   })
 
-  it('and the help use plain words', () => {
+  it('and the help use plain words', async () => {
     const names = tracked('*.md')
 
     expect(stumbles('Whoever asks\n```\nanew\n```\n`at once` is for good')).to.have.length(2)
     expect(names.flatMap(name => stumbles(read(name)).map(found => `${name}:${found}`))).to.deep.equal([])
+    expect(stumbles(await reference()), 'the help').to.deep.equal([])
   })
 })
 

@@ -76,6 +76,21 @@ export class StreamUnavailableError extends CatenaryError {
   }
 }
 
+/** The cluster continues a backup, and this stream hasn't been restored from it yet. */
+export class NotRestoredError extends StreamUnavailableError {
+  static override readonly declares: Declaration = {
+    ...StreamUnavailableError.declares,
+    name: 'NotRestoredError',
+    wireCode: 150
+  }
+
+  constructor (stream: string, tried?: readonly string[], reasons?: readonly string[], options?: ErrorOptions) {
+    super(stream, tried, reasons, options)
+    this.message =
+      `Stream ${stream} is not restored yet: the cluster continues a backup, and none of its nodes has the stream. An operator restores it with: catenary restore DIRECTORY`
+  }
+}
+
 /**
  * Most nodes answer, but none has the stream's segment `number`, which was known before. The cluster was restored from
  * an older backup, or these nodes were removed from it.

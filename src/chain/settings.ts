@@ -52,6 +52,13 @@ export function splitPartitionName (name: string): { readonly whole: string, rea
     : { whole, partition: Number(digits) }
 }
 
+let collator: Intl.Collator | undefined
+
+/** Orders names as people do: a stream comes before those that belong to it, and `orders/2` before `orders/10`. */
+export function compareNames (a: string, b: string): number {
+  return (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b)
+}
+
 /** Returns the number of partitions that these settings state. */
 export function partitionCountOf ({ partitions = 1 }: Pick<Settings, 'partitions'>): number {
   return Math.max(1, partitions)

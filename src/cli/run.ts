@@ -119,12 +119,21 @@ const PATIENCE_MS = 2000
 const LOOK_MS = 250
 
 /**
- * Reports when half of the nodes or more fail, with the reasons, and when they respond again. Call the returned
- * function to stop it.
+ * Reports when half of the nodes or more fail, with the reasons, and when they respond again; also a stream that isn't
+ * restored yet. Call the returned function to stop it.
  */
 function reportTroubles (client: Client, output: Output): () => void {
   let isReported = false
+  const { nodeHealth } = client.context.metadata
+  /** undefined until the first look: an answer from before it may be outdated */
+  let isAwaited: boolean | undefined
   const look = (): void => {
+    if (isAwaited === false && nodeHealth.notRestored != null) {
+      output.note(`still trying. ${nodeHealth.notRestored.message}`)
+      isAwaited = true
+    }
+    isAwaited ??= false
+    nodeHealth.notRestored = undefined
     const { peers } = client
     // after a restore, seals also name nodes that no longer exist
     const troubles = new Map([...client.troubles].filter(([id]) => peers.some(({ peerId }) => peerId === id)))

@@ -1,11 +1,10 @@
 /** Lists a cluster's streams for `catenary stream list`. */
-import PQueue from 'p-queue'
-import { CatenaryError } from '../base/errors.js'
-import { kindOf } from '../chain/index.js'
+import { CatenaryError, NotRestoredError } from '../base/errors.js'
+import { inParallel } from '../base/in-parallel.js'
+import { compareNames, kindOf } from '../chain/index.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
-import { openPartitionById } from './open-stream.js'
-import type { Client, NodeReport, Stream } from '../api/surface.js'
+import type { Client, NodeReport, Stream, StreamSize } from '../api/surface.js'
 import type { Output, Terminal } from './terminal.js'
 
 type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]
@@ -13,8 +12,8 @@ type StreamSummary = Awaited<ReturnType<Client['listStreams']>>[number]
 type ShardStatus = NonNullable<NodeReport['status']>['shards'][number]
 
 /** A row of the list of streams. */
-export interface Listed extends StreamSummary {
-  readonly state: 'open' | 'locked' | 'unavailable'
+export interface Listed extends StreamSummary, Partial<StreamSize> {
+  readonly state: 'open' | 'locked' | 'unavailable' | 'not restored'
   /** height after the last block; undefined if no node that stores it responds */
   readonly end?: number
   /** nodes that store the newest segment, of those that respond */
@@ -23,10 +22,6 @@ export interface Listed extends StreamSummary {
   readonly segment?: number
   /** peer id of the master, if it responds */
   readonly master?: string
-  /** size of all blocks, if they are in one segment */
-  readonly bytes?: number
-  /** upper limit of the size, which assumes that all segments are full and includes trimmed ones */
-  readonly bytesMax?: number
   /** when the last block was written, microseconds since 1970 */
   readonly lastTimestamp?: number
 }
@@ -35,7 +30,7 @@ export interface Listed extends StreamSummary {
 export const ASKED_AT_ONCE = 16
 
 /** the columns of `cellsOf` */
-export const COLUMNS = ['state', 'end', 'bytes', 'last block', 'segment', 'copies']
+export const COLUMNS = ['state', 'blocks', 'bytes', 'last block', 'segment', 'copies']
 
 export async function listStreams (client: Client, all: boolean, terminal: Terminal, output: Output): Promise<void> {
   const listed = await describeStreams(
@@ -47,7 +42,7 @@ export async function listStreams (client: Client, all: boolean, terminal: Termi
     first.partitions == null
       ? first
       : sumOf([first, ...listed.filter(({ partitionOf }) => partitionOf === first.stream)])
-  )
+  ).sort((a, b) => compareNames(a.name, b.name))
   if (output.isJson) {
     await output.result(streams, '')
     return
@@ -59,6 +54,9 @@ export async function listStreams (client: Client, all: boolean, terminal: Termi
     table.push([stream.name, ...hasPartitions ? [stream.partitions ?? 1] : [], ...cellsOf(stream)])
   }
   await output.write(`${table.toString()}\n`)
+  if (streams.some(({ state }) => state === 'not restored')) {
+    output.note('An operator restores the streams with: catenary restore DIRECTORY')
+  }
 }
 
 /** Describes the partitions of a stream, in order. */
@@ -74,14 +72,12 @@ export async function listPartitions (
 }
 
 export function cellsOf (
-  { state, end, bytes, bytesMax, lastTimestamp, segment, copies }: Listed
+  { state, end, blocks, bytes, lastTimestamp, segment, copies }: Listed
 ): Array<string | number> {
-  const size = bytes != null ? formatSize(bytes) : bytesMax == null ? '' : `≤ ${formatSize(bytesMax)}`
-
   return [
     state,
-    end ?? '',
-    size,
+    blocks ?? '',
+    bytes == null ? '' : formatSize(bytes),
     lastTimestamp == null || end === 0 ? '' : formatTime(lastTimestamp),
     segment ?? '',
     copies ?? ''
@@ -91,7 +87,7 @@ export function cellsOf (
 /** Combines the rows of a stream's partitions: it has the sums of their sizes, and the fewest copies of any. */
 function sumOf (partitions: readonly Listed[]): Listed {
   const fold = (
-    field: 'end' | 'bytes' | 'bytesMax' | 'copies',
+    field: 'end' | 'blocks' | 'bytes' | 'copies',
     by: (a: number, b: number) => number
   ): number | undefined => {
     const values = partitions.flatMap(listed => listed[field] ?? [])
@@ -103,11 +99,14 @@ function sumOf (partitions: readonly Listed[]): Listed {
 
   return {
     ...first,
-    state: (['unavailable', 'open'] as const).find(state => partitions.some(listed => listed.state === state)) ??
-      'locked',
+    state:
+      (['not restored', 'unavailable', 'open'] as const).find(state =>
+        partitions.some(listed => listed.state === state)
+      ) ??
+        'locked',
     end: fold('end', add),
+    blocks: fold('blocks', add),
     bytes: fold('bytes', add),
-    bytesMax: fold('bytesMax', add),
     copies: fold('copies', Math.min),
     lastTimestamp: times.length === 0 ? undefined : Math.max(...times)
   }
@@ -138,70 +137,63 @@ async function describeStreams (
       (status?.shards ?? []).filter(({ role }) => role === 'master').map(({ segment }) => [segment, peerId] as const)
     )
   )
-  const queue = new PQueue({ concurrency: ASKED_AT_ONCE })
+  const describe = async (summary: StreamSummary): Promise<Listed> => {
+    const shard = shards.get(summary.stream)
+    if (shard == null) {
+      return await listedAlone(client, summary, signal)
+    }
+    const { number, commitEnd: end, bytes, copies, lastTimestamp } = shard
+    // a first segment needs no request, which matters with thousands of small streams
+    const size = number === 0
+      ? { blocks: end, bytes }
+      : await (await client.openPartition(summary.stream, { signal })).size(signal, { number, end, bytes })
+    const master = masters.get(shard.segment)
 
-  return await Promise.all(
-    summaries.filter(isWanted).map(
-      async (summary): Promise<Listed> => {
-        const shard = shards.get(summary.stream)
-        return shard == null
-          ? queue.add(async () => listedAlone(client, summary, signal))
-          : {
-            ...summary,
-            state: 'open',
-            end: shard.commitEnd,
-            copies: shard.copies,
-            segment: shard.number,
-            master: masters.get(shard.segment),
-            ...sizesOf(summary, shard.number, shard.bytes),
-            lastTimestamp: shard.lastTimestamp
-          }
-      }
-    )
+    return { ...summary, state: 'open', end, copies, segment: number, master, ...size, lastTimestamp }
+  }
+
+  return await inParallel(
+    summaries.filter(isWanted),
+    ASKED_AT_ONCE,
+    async summary =>
+      await describe(summary).catch((err: unknown): Listed => {
+        signal.throwIfAborted()
+        if (!(err instanceof CatenaryError && err.retryable)) {
+          throw err
+        }
+        return { ...summary, state: err instanceof NotRestoredError ? 'not restored' : 'unavailable' }
+      })
   )
 }
 
-/** @param bytes - of the newest segment, which has this number */
-function sizesOf (
-  { segmentBytes }: StreamSummary,
-  newest: number,
-  bytes: number | undefined
-): Pick<Listed, 'bytes' | 'bytesMax'> {
-  return { bytes: newest === 0 ? bytes : undefined, bytesMax: newest * segmentBytes + (bytes ?? segmentBytes) }
-}
-
-/** Describes a stream that is open on no node: it is locked, or its nodes are unavailable. */
+/** Describes a stream that is open on no node: it is locked, its nodes are unavailable, or it isn't restored yet. */
 async function listedAlone (client: Client, summary: StreamSummary, signal: AbortSignal): Promise<Listed> {
-  try {
-    const stream = await openPartitionById(client, summary.stream, signal)
-    const { locked, segments } = await stream.info({ last: 1, signal })
-    const { number: newest = 0, bytes, shards = [] } = segments.at(-1) ?? {}
-    const { end, timestamp } = await stream.tail({ fresh: false, signal })
-
-    return {
-      ...summary,
-      state: locked ? 'locked' : 'open',
-      end,
-      copies: shards.length,
-      segment: newest,
-      ...sizesOf(summary, newest, bytes),
-      lastTimestamp: timestamp
-    }
-  } catch (err) {
-    signal.throwIfAborted()
-    if (!isUnavailable(err)) {
+  // opening it would wait for the restore
+  await client.context.metadata.lookup({ key: { stream: summary.stream }, limit: 1 }, signal).catch((err: unknown) => {
+    if (err instanceof NotRestoredError) {
       throw err
     }
-    return { ...summary, state: 'unavailable' }
+  })
+  const stream = await client.openPartition(summary.stream, { signal })
+  const { locked, segments } = await stream.info({ last: 1, signal })
+  const { number, shards } = segments.at(-1)!
+  const { end, timestamp } = await stream.tail({ fresh: false, signal })
+
+  return {
+    ...summary,
+    state: locked ? 'locked' : 'open',
+    end,
+    copies: shards.length,
+    segment: number,
+    ...await stream.size(signal),
+    lastTimestamp: timestamp
   }
 }
 
-function isUnavailable (err: unknown): boolean {
-  return err instanceof CatenaryError && err.retryable
-}
-
 export async function listRemoved (client: Client, terminal: Terminal, output: Output): Promise<void> {
-  const streams = await client.listRemoved({ signal: terminal.interrupt })
+  const streams = (await client.listRemoved({ signal: terminal.interrupt })).toSorted((a, b) =>
+    compareNames(a.name, b.name)
+  )
   const table = makeTable(['name', 'stream', 'restorable until'])
   for (const { name, stream, purgeAt } of streams) {
     table.push([name, stream, formatTime(purgeAt)])

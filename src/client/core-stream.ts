@@ -43,6 +43,7 @@ import type {
 import type { Tail } from './read/stream-reads.js'
 import type { ReadBatch } from './read/survivor-batch.js'
 import type { VerifyResult } from './read/verify.js'
+import type { StreamSize } from './stream-size.js'
 import type { BlockToErase, From } from './validators.js'
 import type { CheckedAppend } from './write/appender.js'
 import type { BlockData } from './write/block-data.js'
@@ -343,6 +344,14 @@ export class CoreStream {
     const partitions = await this.parts.eachCurrent(signal, async (stream, signal) => stream.info({ last, signal }))
 
     return { ...partitions[0]!, locked: partitions.every(({ locked }) => locked), partitions }
+  }
+
+  /** Returns the blocks and the bytes that the stream keeps now, in all partitions and in the archive. */
+  async size (options?: CallOptions): Promise<StreamSize> {
+    const { signal } = CALL_OPTIONS.size.of(options)
+    const sizes = await this.parts.eachCurrent(signal, async (stream, signal) => stream.size(signal))
+
+    return sizes.reduce((a, b) => ({ blocks: a.blocks + b.blocks, bytes: a.bytes + b.bytes }))
   }
 
   /** Returns the stream's recoveries, the oldest first, as its seals prove them. */

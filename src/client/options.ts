@@ -453,6 +453,7 @@ export const CALL_OPTIONS = {
   heightAt: new Options('heightAt', CALL_TABLE),
   heightOf: new Options('heightOf', CALL_TABLE),
   info: new Options('info', { ...CALL_TABLE, last: whole(1) } satisfies OptionTable<InfoOptions>),
+  size: new Options('size', CALL_TABLE),
   recoveries: new Options('recoveries', CALL_TABLE),
   alter: new Options('alter', CALL_TABLE),
   compact: new Options('compact', CALL_TABLE),

@@ -51,6 +51,8 @@ import { RecordReads } from './read/record-reads.js'
 import { GenerationReader } from './read/generation-reader.js'
 import { proveSurvivor } from './read/survivor-proof.js'
 import { lastSequenceOf } from './write/sequence-writer.js'
+import { newestSegment, sizeUpTo } from './stream-size.js'
+import type { NewestSegment, StreamSize } from './stream-size.js'
 import type {
   CatalogChange,
   CertifiedSeal,
@@ -428,6 +430,17 @@ export class Partition {
 
       return { name: this.name, stream: this.id, settings: this.settings, locked, master, epoch, segments }
     })
+  }
+
+  /** Returns what the partition keeps. @param known - its newest segment, if a node has already reported it */
+  async size (signal: AbortSignal | undefined, known?: NewestSegment): Promise<StreamSize> {
+    return this.#ask(signal, async signal =>
+      await sizeUpTo(
+        this.#context,
+        known ??
+          { ...await newestSegment(this.#context, signal), end: (await this.tail({ fresh: false, signal })).end },
+        signal
+      ))
   }
 
   /** Returns the stream's recoveries, the oldest first, as its seals prove them. */

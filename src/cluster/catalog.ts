@@ -243,6 +243,17 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
     return this.isPurged(stream) || (named?.hasReturned === true && recoveredAt < named.height)
   }
 
+  /**
+   * Returns true if a stream is older than the cluster's last restore, or has returned after a purge, and has had no
+   * recovery since. A locked stream never gets one.
+   */
+  predatesRestore (stream: StreamId): boolean {
+    const { restoredAt = 0 } = partOf(this.state, members)
+    const recoveredAt = partOf(this.state, recoveries).get(stream)?.all.at(-1)?.height ?? 0
+
+    return this.wasPurged(stream) || Math.max(this.byStream(stream)?.height ?? Infinity, recoveredAt) < restoredAt
+  }
+
   isBeforeReturn (stream: StreamId, baseHeight: Height): boolean {
     return this.byStream(stream)?.hasReturned === true &&
       (this.wasPurged(stream) || baseHeight < this.lastRecoveryOf(stream)!.recovery.resumeAt)

@@ -406,6 +406,7 @@ export class ShardWorld {
         partitionsOf: () => [],
         archivedBelow: () => 0,
         listsOf: () => undefined,
+        predatesRestore: () => false,
         removedAt: () => undefined
       },
       members: {
@@ -413,6 +414,8 @@ export class ShardWorld {
         all: () => this.members.map(member => ({ ...member, addresses: [] })),
         asOf: this.membersAsOf
       },
+      self: '',
+      peers: { isUp: () => true },
       addressesOf: () => [],
       catalogStream: { catchUp: async () => {} },
       clock: patientClock,

@@ -5,6 +5,8 @@ import { expect } from 'chai'
 import { hashToId, receiptToJson } from '../../src/chain/index.js'
 import { withDefaults } from '../../src/node/options.js'
 import { FakeShell } from './support.js'
+import type { Listed } from '../../src/cli/stream-list.js'
+import type { FakeLog } from '../client/fake-log.js'
 
 const PEER = '12D3KooWLEAPL8WzEpCfnFPwNC74SZM6gL2xcYwkxhuKSTj972Vq'
 
@@ -251,8 +253,8 @@ describe('the command line', () => {
         end: 0,
         copies: 2,
         segment: 0,
-        bytes: 0,
-        bytesMax: 0
+        blocks: 0,
+        bytes: 0
       })
       expect(JSON.parse((await shell.run('stream list --json')).stdout)).to.have.length(2)
       expect((await shell.run('stream info other')).stdout).to.contain('open').and.contain(stream)
@@ -272,23 +274,38 @@ describe('the command line', () => {
       )
     })
 
-    it('lists the real bytes of a locked stream of one segment, and the most that a longer one can have', async () => {
-      await shell.run('append orders', 'one\ntwo\n')
-      const log = [...shell.cluster.logs.values()][0]!
-      await shell.run('stream lock orders')
-      const bytes = log.tail.frames.reduce((sum, frame) => sum + frame.length, 0)
-      expect(JSON.parse((await shell.run('stream list --json')).stdout)[0]).to.include({
-        state: 'locked',
-        bytes,
-        bytesMax: bytes
-      })
-      expect((await shell.run('stream list')).stdout).to.match(new RegExp(`^orders +locked +\\d+ +${bytes} B `, 'm'))
+    it('lists streams by name, with the blocks and bytes of all their segments', async () => {
+      for (const name of ['part-10', 'locked', 'part-9']) {
+        await shell.run(`stream create ${name}`)
+      }
+      const [orders, , locked] = [...shell.cluster.logs.values()]
+      for (const [name, log] of [['orders', orders!], ['locked', locked!]] as const) {
+        await shell.run(`append ${name}`, 'one\ntwo\n')
+        log.seal(shell.cluster.shards)
+        await shell.run(`append ${name}`, 'three\n')
+      }
+      await shell.run('stream lock locked')
+      // a descriptor's total leaves out the seal that contains it
+      const bytesOf = ({ segments: [first, last] }: FakeLog): number =>
+        [...first!.frames.slice(0, -1), ...last!.frames].reduce((sum, { length }) => sum + length, 0)
 
-      await shell.run('stream create longer --segment-size 1MiB')
-      await shell.run('append longer', 'one\n')
-      ;[...shell.cluster.logs.values()][1]!.seal(shell.cluster.shards)
-      await shell.run('append longer', 'two\n')
-      expect((await shell.run('stream list')).stdout).to.match(/^longer +open +\d+ +\S+ 1\.0 MiB /m)
+      const listed = JSON.parse((await shell.run('stream list --json')).stdout) as Listed[]
+      expect(listed.map(({ name, state, blocks, bytes }) => [name, state, blocks, bytes])).to.deep.equal([
+        ['locked', 'locked', 5, bytesOf(locked!)],
+        ['orders', 'open', 4, bytesOf(orders!)],
+        ['part-9', 'open', 0, 0],
+        ['part-10', 'open', 0, 0]
+      ])
+      expect((await shell.run('stream list')).stdout).to.match(
+        new RegExp(`^orders +open +4 +${bytesOf(orders!)} B `, 'm')
+      )
+    })
+
+    it("doesn't count the gap of a recovery as blocks", async () => {
+      await shell.run('append orders', 'one\ntwo\n')
+      const { end, resumeAt } = await [...shell.cluster.logs.values()][0]!.recover(2)
+
+      expect(JSON.parse((await shell.run('stream list --json')).stdout)[0]).to.include({ blocks: end, end: resumeAt })
     })
 
     it('creates a key once, and prints the peer id of an existing one', async () => {

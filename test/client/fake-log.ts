@@ -211,6 +211,7 @@ export class FakeLog {
         number: tail.descriptor.number + 1,
         predecessor: tail.id,
         baseHeight: this.end + 1,
+        baseBytes: tail.frames.reduce((sum, { length }) => sum + length, tail.descriptor.baseBytes ?? 0),
         baseTimestamp: this.clock,
         firstEpoch: tail.descriptor.firstEpoch + 1,
         shards,

@@ -33,6 +33,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       byStream: id => named.find(({ stream }) => stream === id),
       archivedBelow: () => 0,
       listsOf: () => undefined,
+      predatesRestore: () => false,
       removedAt: () => undefined
     }
     const catchUp = async (): Promise<void> => {
@@ -48,6 +49,8 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       catalog,
       members: { has: peer => peer === 'a node', all: () => [], asOf: 0 },
       clock: systemClock,
+      self: '',
+      peers: { isUp: () => true },
       addressesOf: () => [],
       catalogStream: { catchUp },
       existence: new StreamExistenceCache({

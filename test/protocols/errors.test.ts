@@ -82,6 +82,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.InvalidLogError('tile 0 is missing'),
   new errors.NotPublishedYetError(12, 10),
   new errors.WitnessError('example.org', 'it is unreachable'),
+  new errors.NotRestoredError('orders'),
   new errors.HistoryMismatchError(stream, [peer], [`${peer} doesn't have it`], 12, stream)
 ]
 

@@ -529,7 +529,7 @@ async function showPartitions (
     listed,
     ASKED_AT_ONCE,
     async ({ stream, state }) =>
-      state === 'unavailable'
+      state !== 'open' && state !== 'locked'
         ? undefined
         : await (await openPartitionById(client, stream, signal)).info({ last: 1, signal })
   )
@@ -584,10 +584,11 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   const { partitions: _, ...info } = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
+  const size = await stream.size({ signal })
   const recoveries = await stream.recoveries({ signal })
   const compaction = info.settings.content === 'records' ? await stream.compaction({ signal }) : undefined
   if (output.isJson) {
-    await output.result({ ...info, tail, compaction, recoveries: recoveries.map(recoveryJson) }, '')
+    await output.result({ ...info, tail, size, compaction, recoveries: recoveries.map(recoveryJson) }, '')
     return
   }
 
@@ -599,6 +600,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     { state: info.locked ? 'locked' : 'open' },
     { master: info.locked ? '' : info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output) },
     { epoch: info.epoch },
+    { size: `${formatCount(size.blocks, 'block')}, ${formatSize(size.bytes)}` },
     { end: tail.end },
     { 'last block': tail.token ?? 'none' },
     ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),

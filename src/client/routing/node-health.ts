@@ -7,6 +7,7 @@ import {
   ClosedError,
   ClusterUnavailableError,
   DeadlineError,
+  NotRestoredError,
   ProtocolError,
   QuorumLostError,
   StreamUnavailableError,
@@ -34,6 +35,8 @@ export class NodeHealth {
   readonly #answeredMs = lruCache<string, number>(NODES_MAX)
   /** number of each node's pending requests */
   readonly #waiting = new Map<string, number>()
+  /** the last answer that a stream isn't restored yet */
+  notRestored: NotRestoredError | undefined
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -144,8 +147,13 @@ export class NodeHealth {
     shards: readonly Shard[] = [],
     cause: unknown = [...this.#troubles.values()][0]
   ): StreamUnavailableError {
+    const all = new Map(failures)
+    const notRestored = [cause, ...all.values()].find(err => err instanceof NotRestoredError)
+    if (notRestored != null) {
+      return this.notRestored = notRestored
+    }
     const missing = shards.map(({ peerId }) => peerId).filter(peerId => this.#troubles.has(peerId))
-    const explained = this.explain(failures)
+    const explained = this.explain(all)
     const [tried, reasons] = [[...explained.keys()], [...explained.values()]]
 
     return shards.length > 0 && missing.length >= shards.length / 2

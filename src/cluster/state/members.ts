@@ -78,6 +78,8 @@ export interface MembersState {
   readonly tickets: Map<string, Ticket>
   /** height after the last command that changed the assignment of segments */
   changedAt: Height
+  /** height of the seal with which the last restore replaced all nodes */
+  restoredAt?: Height | undefined
 }
 
 export const members: CatalogModule<MembersState> = {
@@ -332,7 +334,7 @@ export const members: CatalogModule<MembersState> = {
     }
   },
 
-  encode: ({ members, removed, formerNames, forgotten, tickets, changedAt }) => PbMembersPart.encode({
+  encode: ({ members, removed, formerNames, forgotten, tickets, changedAt, restoredAt }) => PbMembersPart.encode({
     members: sorted([...members].map(([peerId, member]) => [peerId, {
       ...member,
       incarnation: fromHex(member.incarnation),
@@ -344,11 +346,13 @@ export const members: CatalogModule<MembersState> = {
     formerNames: [...removed.keys()].sort().map(peerId => formerNames.get(peerId) ?? ''),
     forgotten: [...forgotten].sort(),
     tickets: sorted(tickets),
-    changedAt
+    changedAt,
+    restoredAt
   }),
 
   decode: bytes => {
-    const { members, removed, removedAt, formerNames, forgotten, tickets, changedAt } = PbMembersPart.decode(bytes)
+    const { members, removed, removedAt, formerNames, forgotten, tickets, changedAt, restoredAt } = PbMembersPart
+      .decode(bytes)
     if (members.some(({ number }) => number === 0)) {
       throw new InvalidArgumentError('it was written by an earlier build of Catenary, whose nodes had no names')
     }
@@ -363,7 +367,8 @@ export const members: CatalogModule<MembersState> = {
       formerNames: new Map(formerNames.flatMap((name, index) => name === '' ? [] : [[removed[index]!, name]])),
       forgotten: new Set(forgotten),
       tickets: new Map(tickets.map(ticket => [ticket.key, ticket])),
-      changedAt
+      changedAt,
+      ...restoredAt == null ? {} : { restoredAt }
     }
   }
 }
@@ -396,6 +401,7 @@ export function replaceMembers (
     part.tickets.set(joinKey, { key: joinKey, ...JOIN_SECRET })
   }
   part.changedAt = height + 1
+  part.restoredAt = height
 }
 
 /** Returns the member with this name. */

@@ -2,6 +2,7 @@ import {
   BlockNotFoundError,
   CorruptSegmentError,
   NotAllowedError,
+  NotRestoredError,
   StreamNotFoundError,
   StreamUnavailableError,
   UnknownSegmentError
@@ -51,13 +52,15 @@ export interface NodeDirectoryServiceOptions {
   readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
   readonly catalog: Pick<
     CatalogActor,
-    'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt' | 'archivedBelow'
+    'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt' | 'archivedBelow' | 'predatesRestore'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>
   }
   readonly members: Pick<Members, 'has' | 'all' | 'asOf'>
+  readonly self: string
+  readonly peers: { isUp(peer: string): boolean }
   readonly addressesOf: (peer: string) => readonly string[]
   readonly clock: Pick<Clock, 'timeout' | 'nowMicros'>
   readonly existence: Pick<StreamExistenceCache, 'lookFor' | 'demand'>
@@ -175,7 +178,8 @@ export class NodeDirectoryService implements DirectoryService {
     const { catalog, addressesOf, clock } = this.#options
     const named = catalog.byStream(stream)
     if (
-      named?.genesis.descriptor.settings.partitions == null || clock.nowMicros() > named.genesis.createdAt + NEW_MICROS
+      named?.genesis.descriptor.settings.partitions == null ||
+      clock.nowMicros() > named.genesis.createdAt + NEW_MICROS || catalog.predatesRestore(stream)
     ) {
       return undefined
     }
@@ -206,12 +210,25 @@ export class NodeDirectoryService implements DirectoryService {
         { signal: this.#options.clock.timeout(LOOKUP_TIMEOUT_MS) }
       )
     } catch (err) {
+      if (stream != null && this.#isNotRestored(stream, err)) {
+        throw new NotRestoredError(
+          'name' in request.key ? request.key.name : this.#options.catalog.byStream(stream)!.name
+        )
+      }
       // the stream is named, but no node has reported its shards yet: they open at about the time when the name is read
       if (err instanceof StreamNotFoundError && stream != null && await this.#isNamed(stream)) {
         throw new StreamUnavailableError(err.stream, [], [], { cause: err })
       }
       throw err
     }
+  }
+
+  /** Returns true if a lookup has failed for this reason. A node that is down may have a restored, locked stream. */
+  #isNotRestored (stream: StreamId, err: unknown): boolean {
+    const { catalog, members, peers, self } = this.#options
+
+    return (err instanceof StreamNotFoundError || err instanceof StreamUnavailableError) &&
+      catalog.predatesRestore(stream) && members.all().every(({ peerId }) => peerId === self || peers.isUp(peerId))
   }
 
   async seals ({ stream, from, limit }: SealsRequest): Promise<CertifiedSeal[]> {

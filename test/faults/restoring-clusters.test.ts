@@ -4,13 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
-import { verifyProof } from '../../src/chain/index.js'
-import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { BlockKind, verifyProof } from '../../src/chain/index.js'
+import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { runCommand } from '../cluster/run-command.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import type { Listed } from '../../src/cli/stream-list.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 
@@ -79,6 +80,59 @@ describe('a restore of a whole cluster', () => {
       }
     }
     expect((await verifyBackup(folder)).errors).to.deep.equal([])
+  })
+
+  it("says which streams aren't restored yet, prints one line for each, and keeps their sizes", async () => {
+    const flights = await client.createStream('flights', { ...SETTINGS, partitions: 3 })
+    await flights.group('billing').create()
+    await write(flights, 6)
+    const prices = await client.createStream('prices', { compact: true })
+    for (const price of ['1', '2']) {
+      await prices.table().put('apple', price)
+      await prices.compact()
+    }
+    const trimmed = await client.createStream('trimmed', SETTINGS)
+    await write(trimmed, 25)
+    await trimmed.trim({ before: (await trimmed.info()).segments[1]!.baseHeight })
+    await trimmed.lock()
+    const kept = await collect(trimmed.frames())
+    const { blocks, bytes } = await trimmed.size()
+    expect(blocks).to.equal(kept.at(-1)!.to - kept[0]!.from)
+    const frames = kept.flatMap(({ frames }) => frames)
+    expect(bytes).to.equal(
+      frames.filter(frame => frame.kind !== BlockKind.seal || frame === frames.at(-1))
+        .reduce((sum, { length }) => sum + length, 0)
+    )
+    const listed = async (): Promise<Listed[]> =>
+      JSON.parse((await runCommand(cluster, ['stream', 'list', '--json'])).stdout)
+    const before = await listed()
+    expect(before[1]!.bytes).to.be.within(1, 4096)
+    expect(await backup(client, folder)).to.include({ streams: 3, groups: 1 })
+    await lose(3)
+
+    const privateKey = await loadKey(join(home, OPERATOR_KEY_FILE))
+    const connect = async (): Promise<Client> => await cluster.connect(undefined, { privateKey, deadlineMs: 3_000 })
+    await eventually(
+      'all nodes are connected',
+      async () => (await client.cluster.nodes()).every(node => node.connected)
+    )
+    expect((await listed()).map(({ state }) => state)).to.deep.equal(Array(3).fill('not restored'))
+    for (const name of ['flights', 'trimmed']) {
+      expect((await runCommand(cluster, ['read', name], { connect })).stderr)
+        .to.match(new RegExp(`^catenary: NotRestored: Stream ${name} is not restored yet: .*: catenary restore `, 'm'))
+    }
+    const { stderr, code } = await runCommand(cluster, ['restore', folder, '--yes'])
+    expect(code, stderr).to.equal(0)
+    expect(stderr.match(/^  .*|^restored \d+ \w+/gm)).to.deep.equal([
+      '  flights: restore 3 partitions',
+      `  prices: restore the blocks below height ${before[1]!.end}`,
+      '  trimmed: restore the segments that no node has',
+      'restored 3 streams'
+    ])
+    const after = await listed()
+    expect(after[2]).to.include({ name: 'trimmed', state: 'locked', blocks, bytes })
+    // each partition has got a recovery's seal, and perhaps a block of producers
+    expect(after[0]!.blocks! - before[0]!.blocks!).to.be.within(3, 6)
   })
 
   it('has no staged records, and continues with empty coordinators of transactions', async () => {

@@ -86,13 +86,13 @@ describe('a restore in a living cluster', () => {
 
     const { code, stderr } = await runCommand(cluster, ['restore', folder, '--stream', 'orders'])
     expect(code, stderr).to.equal(0)
-    expect(stderr).to.include(`orders: bring back with its blocks below height ${lost.height}\n`)
+    expect(stderr).to.include(`orders: restore the blocks below height ${lost.height}\n`)
     const restored = await client.openStream('orders')
     const [recovery, ...others] = await restored.recoveries()
     expect([restored.id, others]).to.deep.equal([orders.id, []])
-    expect(stderr).to.include(`orders: recovery ${recovery!.id}`)
-      .and.include(`orders has no readers of its own now. It had ${reader.peerId}`)
-      .and.include('restored 3 streams').and.include('backed up the result as run 2')
+    expect((await runCommand(cluster, ['stream', 'info', 'orders'])).stdout).to.include(recovery!.id)
+    expect(stderr).to.include(`orders has no readers of its own now. It had ${reader.peerId}`)
+      .and.include('restored 1 stream as').and.include('backed up the result as run 2')
 
     expect(await blocksOf(restored)).to.deep.equal(kept.toSpliced(12, 1))
     expect(await filesWith(cluster.dir, 'orders 12 ')).to.deep.equal([])

@@ -16,5 +16,6 @@ export type {
   RestorePlan,
   RestoreProgress,
   RestoreReport,
-  SkippedStream
+  SkippedStream,
+  StreamPart
 } from './restore/types.js'

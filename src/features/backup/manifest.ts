@@ -8,6 +8,7 @@ import {
   hashToId,
   idToHash,
   kindOf,
+  parentOf,
   sha256,
   toHex,
   toText
@@ -111,11 +112,14 @@ export function isInHole ({ holes = [] }: Pick<BackedUpStream, 'holes'>, height:
   return holes.some(([from, to]) => from <= height && height < to)
 }
 
-/** Counts a run's streams without the internal ones, and its groups. */
+/** Counts a run's streams without the internal ones, and its groups: each once, however many partitions it has. */
 export function countsOf ({ streams }: Manifest): { readonly streams: number, readonly groups: number } {
+  const later = new Set(streams.filter(({ settings }) => settings.partition != null).map(({ name }) => name))
+  const kinds = streams.filter(({ name }) => !later.has(parentOf(name) ?? name)).map(({ name }) => kindOf(name))
+
   return {
-    streams: streams.filter(({ name }) => kindOf(name).backup === 'copy').length,
-    groups: streams.filter(({ name }) => kindOf(name).name === 'group').length
+    streams: kinds.filter(({ backup }) => backup === 'copy').length,
+    groups: kinds.filter(({ name }) => name === 'group').length
   }
 }
 

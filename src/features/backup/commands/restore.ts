@@ -2,19 +2,19 @@ import { resolveLocation } from '../../archive/store/open-store.js'
 import { restore } from '../index.js'
 import { textOption } from '../../../cli/arguments.js'
 import { countOf } from '../../../chain/heights.js'
-import { kindOf } from '../../../chain/index.js'
+import { compareNames, kindOf, parentOf } from '../../../chain/index.js'
 import { defineCommand } from '../../../cli/command.js'
 import { isConfirmed } from '../../../cli/confirm.js'
 import { Progress } from '../../../cli/progress.js'
-import { describeRecovery, recoveryJson, recoveryKeyOf, skipOption } from '../../../cli/recoveries.js'
+import { recoveryJson, recoveryKeyOf, skipOption } from '../../../cli/recoveries.js'
 import { formatCount, formatSize } from '../../../cli/sizes.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
-import type { PlannedStream, RestoredStream, RestorePlan, RestoreReport } from '../index.js'
+import type { PlannedStream, RestoredStream, RestorePlan, RestoreReport, StreamPart } from '../index.js'
 
 export const command = defineCommand(
   'restore <directory>',
-  "recover this cluster's streams from its backup, with their ids, tokens and times",
+  "restore this cluster's streams from its backup, with their ids, tokens and times",
   {
     options: cli =>
       directoryArgument(cli)
@@ -54,7 +54,7 @@ export const command = defineCommand(
         .option('keep-all', {
           type: 'boolean',
           default: false,
-          describe: 'remove the retention of the recovered streams, which would trim what is too old by now'
+          describe: 'remove the retention of the restored streams, which would trim what is too old by now'
         })
         .option('skip', skipOption)
         .option('yes', {
@@ -89,7 +89,8 @@ export const command = defineCommand(
         throw new UsageError(`${takeOver ? '--take-over' : '--accept-erased'} needs --archive`)
       }
       return async ({ client, terminal, output }) => {
-        const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
+        const progress = new Progress(terminal, output, '{bar} {percentage}%, {read}', 0)
+        const planned = new Set<string>()
         const report = await restore(client, resolveLocation(terminal.cwd, directory), {
           run,
           streams,
@@ -105,6 +106,7 @@ export const command = defineCommand(
           bytesPerSecond,
           signal: terminal.interrupt,
           onPlan: async plan => {
+            plan.streams.forEach(({ partOf }) => planned.add(partOf))
             output.say({ plan }, describePlan(plan, archive))
             if (!yes && !await isConfirmed('Restore them?', terminal)) {
               throw new Error('nothing was restored: it was not confirmed')
@@ -122,32 +124,54 @@ export const command = defineCommand(
             ...stream,
             recovery: recovery == null ? undefined : recoveryJson(recovery)
           }))
-        }, describeReport(report, prefix != null))
+        }, describeReport(report, prefix != null, planned))
         checkComplete(report, prefix != null)
       }
     }
   }
 )
 
+/** Groups partitions and internal streams by the user's stream, and leaves out those of the whole cluster. */
+function byStream<Part extends StreamPart> (parts: readonly Part[]): Array<[name: string, parts: Part[]]> {
+  const groups = new Map<string, Part[]>()
+  for (const part of parts.filter(({ partOf }) => partOf !== '')) {
+    groups.set(part.partOf, groups.get(part.partOf) ?? []).get(part.partOf)!.push(part)
+  }
+
+  return [...groups].sort(([a], [b]) => compareNames(a, b))
+}
+
+function isPartition ({ name }: StreamPart): boolean {
+  return parentOf(name) == null
+}
+
 function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: string | undefined): string[] {
-  const line = ({ name, action, run: from, cut, trimmedBytes, archived, erased }: PlannedStream): string =>
-    [
-      `  ${name}: ${
-        action === 'complete'
-          ? 'provide the segments that no node has'
-          : `${action === 'return' ? 'bring back' : 'recover'} with its blocks below height ${cut}`
-      }`,
-      ...from === run
-        ? []
-        : [from == null ? kindOf(name).backup === 'omit' ? 'it starts empty' : 'no run has it' : `from run ${from}`],
+  const line = ([name, parts]: [string, PlannedStream[]]): string => {
+    const sum = (of: (part: PlannedStream) => number): number => parts.reduce((sum, part) => sum + of(part), 0)
+    const [archived, trimmed] = [sum(({ archived }) => archived), sum(({ trimmedBytes }) => trimmedBytes)]
+    const erased = sum(({ erased }) => countOf(erased))
+    const [first, ...others] = parts.filter(part => isPartition(part) && part.action !== 'complete')
+    const what = first == null
+      ? parts.some(isPartition) ? 'the segments that no node has' : 'the state of its groups, pipelines or compactions'
+      : others.length > 0
+      ? formatCount(others.length + 1, 'partition')
+      : `the blocks ${first.name === name ? '' : `of ${first.name} `}below height ${first.cut}`
+    const runs = new Set(parts.map(({ run }) => run))
+
+    return [
+      `  ${name}: restore ${what}`,
+      ...[...runs].filter(from => from !== run).map(from =>
+        `${runs.size > 1 ? 'a part is ' : ''}${from == null ? 'in no run' : `from run ${from}`}`
+      ),
       ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
-      ...erased.length === 0 ? [] : [`erase ${formatCount(countOf(erased), 'block')} again`],
-      ...trimmedBytes === 0 ? [] : [`its retention will trim ${formatSize(trimmedBytes)} unless you pass --keep-all`]
+      ...erased === 0 ? [] : [`erase ${formatCount(erased, 'block')} again`],
+      ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)} unless you pass --keep-all`]
     ].join('; ')
+  }
 
   return [
     `The plan for run ${run}, which has everything from before ${moment.toISOString()}:`,
-    ...streams.map(line),
+    ...byStream(streams).map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
     ...archive == null
       ? []
@@ -163,20 +187,28 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: 
   ]
 }
 
-function describeReport ({ run, moment, streams, backup }: RestoreReport, areCopies: boolean): string[] {
-  const lines = ({ name, recovery, formerLists }: RestoredStream): string[] => {
-    const lists = Object.entries<readonly string[]>(formerLists ?? {}).filter(([, peers]) => peers.length > 0)
-    return [
-      ...recovery == null ? [] : [`${name}: recovery ${describeRecovery(recovery)}`],
-      ...lists.map(([list, peers]) => `${name} has no ${list} of its own now. It had ${peers.join(', ')}`)
-    ]
-  }
+/** @param planned - the streams that already have their line in the plan */
+function describeReport (
+  { run, moment, streams, backup }: RestoreReport,
+  areCopies: boolean,
+  planned: ReadonlySet<string>
+): string[] {
+  const all = byStream(streams)
+  const lines = ([name, parts]: [string, RestoredStream[]]): string[] => [
+    ...planned.has(name) ? [] : [`  ${name}: ${areCopies ? 'copied' : 'already restored'}`],
+    ...Object.entries<readonly string[]>(parts.find(part => part.name === name)?.formerLists ?? {})
+      .filter(([, peers]) => peers.length > 0)
+      .map(([list, peers]) => `${name} has no ${list} of its own now. It had ${peers.join(', ')}`)
+  ]
 
   return [
-    ...streams.flatMap(lines),
+    ...all.flatMap(lines),
     `${areCopies ? 'copied' : 'restored'} ${
-      formatCount(streams.length, 'stream')
+      formatCount(all.length, 'stream')
     } as of ${moment.toISOString()}, from run ${run}`,
+    ...streams.some(({ recovery }) => recovery != null)
+      ? ['Verifiers of proofs need the ids of the recoveries, which catenary stream info shows.']
+      : [],
     ...backup == null ? [] : [
       'run' in backup ? `backed up the result as run ${backup.run}` : `back up the cluster soon: ${backup.omitted}`
     ]
@@ -185,10 +217,15 @@ function describeReport ({ run, moment, streams, backup }: RestoreReport, areCop
 
 /** @throws {Error} with everything that wasn't restored */
 function checkComplete ({ streams, skipped, damage }: RestoreReport, areCopies: boolean): void {
+  const divided = new Set(
+    streams.filter(part => isPartition(part) && part.name !== part.partOf).map(part => part.partOf)
+  )
   const problems = [
     ...skipped.map(({ name, reason }) => `${name} was skipped: ${reason}`),
     ...damage,
-    ...streams.flatMap(({ name, missing }) =>
+    ...streams.map(part => divided.has(part.name) ? { ...part, name: `${part.name}/0` } : part).flatMap((
+      { name, missing }
+    ) =>
       missing.map(({ from, to }) =>
         areCopies
           ? `${name} lacks the blocks that its original had at the heights ${from} to ${

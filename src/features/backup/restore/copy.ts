@@ -96,9 +96,10 @@ export async function copyStreams (
   }
 
   return {
-    streams: copies.map(({ target: { name, id }, backedUp: { holes = [] } }) => ({
+    streams: copies.map(({ target: { name, id, settings }, backedUp: { holes = [] } }) => ({
       name,
       stream: id,
+      partOf: wholeNameOf(settings),
       recovery: undefined,
       missing: holes.map(([from, to]) => ({ from, to }))
     })),

@@ -1,7 +1,16 @@
 /** Finds out what a restore has to do for each stream. It changes nothing. */
 import { mayTrimBefore } from '../../../actors/maintenance/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../../base/errors.js'
-import { fromBase64, hashToId, kindOf, parentOf, partitionName, totalsAfter } from '../../../chain/index.js'
+import {
+  compareNames,
+  fromBase64,
+  hashToId,
+  kindOf,
+  parentOf,
+  partitionName,
+  totalsAfter,
+  wholeNameOf
+} from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
@@ -17,13 +26,11 @@ import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { Found } from './runs.js'
-import type { PlannedStream, RestoredStream, Restoring, SkippedStream } from './types.js'
+import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 
 /** A node answers 16 calls of a client at a time. */
 export const STREAMS_AT_ONCE = 8
 const RANGES_NAMED = 20
-/** puts a stream before those that belong to it, and its partitions in their order */
-const NAMES = new Intl.Collator('en', { numeric: true })
 
 export interface Step {
   readonly planned: PlannedStream
@@ -80,18 +87,22 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
       continue
     }
     const before = steps.length + repeated.length + skipped.length
+    const backedUp = new Map(family.map(({ name, found }) => [name, found?.backedUp.settings]))
     await inParallel(family, STREAMS_AT_ONCE, async candidate => {
       const { name, stream, isPurged } = candidate
+      const parent = parentOf(name) ?? name
+      const settings = backedUp.get(parent) ?? partOf(state, streams).byName.get(parent)?.genesis.descriptor.settings
+      const part = { name, stream, partOf: wholeNameOf({ ...settings, name: parent }) }
       if (isPurged) {
         purged.add(name)
       }
       try {
-        const { isNeeded, ...step } = await stepOf(restoring, candidate, state)
+        const { isNeeded, ...step } = await stepOf(restoring, { ...candidate, ...part }, state)
         const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
         if (isNeeded) {
           steps.push(step)
         } else if (recovery != null && recoverer.isRecent(recovery)) {
-          repeated.push({ name, stream, recovery, missing: [] })
+          repeated.push({ ...part, recovery, missing: [] })
         }
       } catch (err) {
         skipped.push(skippedBy(err, name, signal))
@@ -119,7 +130,7 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
     )
   }
 
-  return { steps: unique.sort((a, b) => NAMES.compare(a.planned.name, b.planned.name)), repeated, skipped, purged }
+  return { steps: unique.sort((a, b) => compareNames(a.planned.name, b.planned.name)), repeated, skipped, purged }
 }
 
 /** Names the first ranges. */
@@ -183,7 +194,7 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
 
 async function stepOf (
   restoring: Restoring,
-  candidate: Candidate,
+  candidate: Candidate & StreamPart,
   state: CatalogState
 ): Promise<Step & { readonly isNeeded: boolean }> {
   const { client, options: { keepAll = false, recoveryKeys = [] }, signal } = restoring
@@ -214,6 +225,7 @@ async function stepOf (
     planned: {
       name,
       stream,
+      partOf: candidate.partOf,
       action,
       run: found?.manifest.run,
       cut: plan.cut.height,

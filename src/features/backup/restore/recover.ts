@@ -54,7 +54,7 @@ export async function recoverStreams (
 
   let done = 0
   const streams = await forEach(writable, STREAMS_AT_ONCE, async step => {
-    const { planned: { name, stream, action, erased }, plan, found, backups, archive, lost, recovery } = step
+    const { planned: { name, stream, partOf, action, erased }, plan, found, backups, archive, lost, recovery } = step
     const { number, firstKept } = plan.cut.segment.descriptor
     const sources = backups.map(source =>
       servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
@@ -68,7 +68,7 @@ export async function recoverStreams (
     await opened.heightOf('end', { signal })
     await eraseAgain(opened, erased, signal)
     const missing = [...lost, ...await recoverer.missing(opened, signal)]
-    const restored: RestoredStream = { name, stream, recovery, missing }
+    const restored: RestoredStream = { name, stream, partOf, recovery, missing }
     onDone(++done, steps.length)
     if (action !== 'return') {
       return restored

@@ -52,9 +52,15 @@ export interface RestoreOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-export interface PlannedStream {
+/** A partition, or an internal stream. */
+export interface StreamPart {
   readonly name: string
   readonly stream: StreamId
+  /** the name of the user's stream that it is part of; empty if it serves the whole cluster, as for Kafka's groups */
+  readonly partOf: string
+}
+
+export interface PlannedStream extends StreamPart {
   /**
    * - `recover`: its last segment has lost its majority, and gets a recovery's seal;
    * - `return`: it is purged, and is named again before that;
@@ -88,16 +94,14 @@ export interface RestorePlan {
 }
 
 export interface RestoreProgress {
-  /** number of streams that are completely restored, and of all */
+  /** number of partitions and internal streams that are completely restored, and of all */
   readonly streams: number
   readonly of: number
   /** bytes that were read from the backup */
   readonly bytes: number
 }
 
-export interface RestoredStream {
-  readonly name: string
-  readonly stream: StreamId
+export interface RestoredStream extends StreamPart {
   /** its last recovery; undefined for a copy, and for a stream that needed none */
   readonly recovery: Recovery | undefined
   /** the heights of segments that neither a node, the archive nor the backup has intact. Reads of them fail */

@@ -12,7 +12,7 @@ import { WINDOW_BYTES } from '../../protocols/wire/window.js'
 import { BlockGenerator } from '../read/block-generator.js'
 import { recordKey } from '../validators.js'
 import { firstCountOf } from './partitions.js'
-import { isHeights, needsPartition, position } from './position.js'
+import { isHeights, position } from './position.js'
 import { checkedRange, checkStart, READ_TABLE as PARTITION_READ_TABLE } from '../read/read-options.js'
 import { SurvivorBatch } from '../read/survivor-batch.js'
 import { PARTITIONS_MAX } from '../../chain/index.js'
@@ -90,9 +90,6 @@ export class StreamReader {
     checkStart({ from, after, last })
     checkedRange({ from: isHeights(from) ? undefined : from, until: isHeights(until) ? undefined : until }, 'until')
     partitions.checkPlace(after ?? from ?? 'start')
-    if (last != null && partitions.count > 1) {
-      throw needsPartition(`${call}: last`)
-    }
     this.#call = call === 'frames' ? call : 'batches'
     this.#left = this.#options.limit === 0 ? Infinity : this.#options.limit
   }
@@ -216,15 +213,16 @@ export class StreamReader {
   }
 
   async #begin (signal: AbortSignal): Promise<void> {
-    const { from, until, horizon } = this.#options
+    const { from, until, last, horizon } = this.#options
     const partitions = this.#partitions
     await partitions.refresh(signal)
     const { all } = partitions
     const hasBegun = this.#cursors.length > 0
     const starts = hasBegun ? this.#heights() : await this.#starts(signal)
     const ends = until == null ? undefined : await partitions.heightsOf(until, signal)
-    // a time is resolved to a height, from which a read would count as one that resumes
-    const horizons = !hasBegun && from instanceof Date && partitions.first.settings.content === 'records'
+    // a time or `last` is resolved to a height, from which a read would count as one that resumes
+    const horizons = !hasBegun && (from instanceof Date || last != null) &&
+        partitions.first.settings.content === 'records'
       ? await partitions.each(async stream => (await stream.compaction({ signal }))?.horizon)
       : starts.horizons
     this.#cursors.length = 0
@@ -238,11 +236,40 @@ export class StreamReader {
     const { from = 'start', after, last } = this.#options
     const partitions = this.#partitions
     if (last != null) {
-      throw needsPartition('last')
+      return await this.#startsOfLast(last, signal)
     }
     const heights = await partitions.heightsOf(after ?? from, signal)
 
     return after == null ? heights : [heights[0]! + 1]
+  }
+
+  /** Returns the heights from which the partitions have the `last` newest blocks among them, by their times. */
+  async #startsOfLast (last: number, signal: AbortSignal): Promise<Heights> {
+    const { until = 'end', fresh, node, trust } = this.#options
+    const ends = await this.#partitions.heightsOf(until, signal)
+    const starts = ends.map(end => end ?? 0)
+    const runs = await this.#partitions.each(async (stream, partition) => {
+      const runs: Array<{ partition: number, timestamp: number, from: Height, to: Height }> = []
+      for await (const batch of stream[this.#call]({ last, until: starts[partition], fresh, node, trust, signal })) {
+        for (const { height, timestamp } of batch.blocks()) {
+          const run = runs.at(-1)
+          if (run?.timestamp === timestamp && run.to === height) {
+            run.to++
+          } else {
+            runs.push({ partition, timestamp, from: height, to: height + 1 })
+          }
+        }
+      }
+      return runs
+    })
+    let left = last
+    for (const { partition, from, to } of runs.flat().sort((a, b) => b.timestamp - a.timestamp || b.from - a.from)) {
+      const count = Math.min(left, to - from)
+      starts[partition] = count > 0 ? to - count : starts[partition]!
+      left -= count
+    }
+
+    return starts
   }
 
   #add (stream: Partition, height: Height | undefined, horizon: Height | undefined, until: Height | undefined): void {

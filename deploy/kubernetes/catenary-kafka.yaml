@@ -146,7 +146,7 @@ spec:
             - --join-secret=/secret/join-secret
             - --bootstrap=dns:catenary.$(NAMESPACE).svc.cluster.local
             - --zone=$(ZONE)
-            - --log=json
+            - --log-format=json
             - --log-level=info
           env:
             - name: NAMESPACE

@@ -77,7 +77,7 @@ function sectionsOf (command: SyntaxCommand, level: string): string[] {
     ])
   const usage = [
     `${command.synopsis}${command.isGroup ? ' <command>' : ''}`,
-    ...examples.flatMap(({ line, about }) => ['', `# ${about}`, line])
+    ...examples.flatMap(({ line, about }) => ['', ...about == null ? [] : [`# ${about}`], line])
   ]
 
   return [

@@ -88,7 +88,7 @@ export type {
   ConsumeOptions,
   FetchOptions,
   GroupOptions,
-  GroupUpdate
+  GroupChanges
 } from '../features/groups/client/group-options.js'
 export type { PipelineReport } from '../features/pipelines/client/pipeline-handle.js'
 export type { LineageReport } from '../features/pipelines/client/lineage.js'

@@ -96,7 +96,7 @@ export class MalformedRecordError extends CatenaryError {
     fields: { reason: 'text', at: 'number' }
   }
   constructor (readonly reason: string, readonly at: number) {
-    super(`Malformed record: ${reason} (at byte ${at})`)
+    super(`Malformed record: ${reason}${at === 0 ? '' : ` (at byte ${at})`}`)
   }
 }
 

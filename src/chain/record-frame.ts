@@ -9,16 +9,19 @@ export function checkRecordFrame (frame: Frame, isCompacted: boolean): void {
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     try {
       checkRecord(cursor.data)
-      if (isCompacted && keyRangeOfRecord(cursor.data) == null) {
-        throw new MalformedRecordError('it has no key, which a compacted stream requires', 0)
-      }
-      if (isCompacted && cursor.dataBytes > COMPACTED_RECORD_BYTES_MAX) {
-        throw new TooLargeError('A record of a compacted stream', cursor.dataBytes, COMPACTED_RECORD_BYTES_MAX)
-      }
     } catch (err) {
       throw err instanceof MalformedRecordError
         ? new MalformedRecordError(`block ${cursor.index} of the frame: ${err.reason}`, err.at)
         : err
+    }
+    if (isCompacted && keyRangeOfRecord(cursor.data) == null) {
+      throw new MalformedRecordError(
+        'it has no key, which a compacted stream requires. Give each record a key: on the command line, with --key-separator',
+        0
+      )
+    }
+    if (isCompacted && cursor.dataBytes > COMPACTED_RECORD_BYTES_MAX) {
+      throw new TooLargeError('A record of a compacted stream', cursor.dataBytes, COMPACTED_RECORD_BYTES_MAX)
     }
   }
 }

@@ -66,8 +66,8 @@ type Given<T> = T & { readonly json: boolean }
 export interface CommandOptions<T> {
   /** required options, for errors about missing arguments */
   readonly required?: string
-  /** another name for the command */
-  readonly alias?: string
+  /** the arguments of an example for the help, if the options have none with an explanation */
+  readonly example?: string
   readonly commands?: readonly Definition[]
   readonly options?: (cli: Syntax) => Syntax<T>
   /** Checks the arguments, and returns the function that runs the command. @throws {UsageError} */
@@ -78,9 +78,9 @@ export interface CommandOptions<T> {
 }
 
 export interface Definition {
-  /** the name and the required arguments, as in `trim <name> --before <position>` */
+  /** the name and the required arguments, as in `trim <stream> --before <position>` */
   readonly words: string
-  readonly alias?: string | undefined
+  readonly example?: string | undefined
   readonly describe: string
   readonly commands: readonly Definition[]
   readonly syntax: () => Syntax
@@ -92,7 +92,7 @@ export interface Definition {
 export function defineCommand<T = object> (
   words: string,
   describe: string,
-  { required, alias, commands = [], options, run, needs, runLocally }: CommandOptions<T>
+  { required, example, commands = [], options, run, needs, runLocally }: CommandOptions<T>
 ): Definition {
   const choose = (values: Given<object>): Command => {
     const given = values as Given<T>
@@ -103,7 +103,7 @@ export function defineCommand<T = object> (
 
   return {
     words: required == null ? words : `${words} ${required}`,
-    alias,
+    example,
     describe,
     commands,
     syntax: () => (options?.(new Syntax()) ?? new Syntax()) as Syntax,

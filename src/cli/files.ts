@@ -9,6 +9,10 @@ import { UsageError } from './usage-error.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { ClusterFile } from '../node/cluster-file.js'
 
+/** Kafka's tools use `--key` for the key of a record. */
+const NOT_A_RECORD_KEY =
+  '. This option names the file of your private key. For the keys of records, read with --record-key, and append with --key-separator'
+
 /** Reads the private key that a flag names. @throws {UsageError} naming the problem */
 export async function keyOf (file: string, cwd: string, flag = '--key'): Promise<Ed25519PrivateKey> {
   const path = await existing(flag, file, cwd)
@@ -65,7 +69,7 @@ async function existing (option: string, file: string, cwd: string): Promise<str
     throw new UsageError(
       `${option}: ${file} ${
         (err as NodeJS.ErrnoException).code === 'ENOENT'
-          ? 'does not exist'
+          ? `does not exist${option === '--key' ? NOT_A_RECORD_KEY : ''}`
           : `could not be read: ${(err as Error).message}`
       }`,
       { cause: err }

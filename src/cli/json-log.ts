@@ -1,19 +1,19 @@
 /**
- * A node with `--log json` writes nothing else to standard error, whatever ends it: a collector would lose other lines.
+ * A node with `--log-format json` writes nothing else to standard error, whatever ends it: a collector would lose other lines.
  */
 import { logLines } from '../observe/log-lines.js'
 import type { Writable } from 'node:stream'
 import type { LogSink } from '../observe/log-lines.js'
 
-/** Returns whether a command line or its variables ask for `--log json`, also if the rest can't be parsed. */
+/** Returns whether a command line or its variables ask for `--log-format json`, also if the rest can't be parsed. */
 export function asksForJsonLog (args: readonly string[], env: Readonly<Record<string, string | undefined>>): boolean {
-  const at = args.findIndex(arg => arg === '--log' || arg.startsWith('--log='))
+  const at = args.findIndex(arg => arg === '--log-format' || arg.startsWith('--log-format='))
   if (at !== -1) {
-    return args[at] === '--log=json' || (args[at] === '--log' && args[at + 1] === 'json')
+    return args[at] === '--log-format=json' || (args[at] === '--log-format' && args[at + 1] === 'json')
   }
 
   // The variable applies to a node, but not to commands such as `node list`.
-  return env.CATENARY_LOG === 'json' && args[0] === 'node' && (args[1] ?? '-').startsWith('-')
+  return env.CATENARY_LOG_FORMAT === 'json' && args[0] === 'node' && (args[1] ?? '-').startsWith('-')
 }
 
 /** Returns a log that writes every line, whatever `--log-level` is: it is for what a person would see in any case. */

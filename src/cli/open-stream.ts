@@ -1,12 +1,12 @@
 /** Opens the stream that a command names, which may have partitions, or be one. */
 import { InvalidArgumentError } from '../base/errors.js'
-import { ownNameOf, PARTITIONS_MAX } from '../chain/index.js'
+import { PARTITIONS_MAX } from '../chain/index.js'
 import { numberOption } from './arguments.js'
 import type { Client, Stream } from '../api/surface.js'
 
 export const partitionOption = numberOption(
   { min: 0, max: PARTITIONS_MAX - 1, whole: true },
-  'use only this partition, like the name <name>/<number>'
+  'use only this partition, like the name <stream>/<number>'
 )
 
 /** Opens a whole stream, or one partition if `partition` or the name selects one, such as `orders/3`. */
@@ -47,9 +47,4 @@ export function onePartition (stream: Stream, what: string): Stream {
   }
 
   return stream
-}
-
-/** Returns the name that opens the stream again: `orders/0` for the first of several partitions. */
-export function nameOf ({ name, parts, settings }: Stream): string {
-  return parts.isFixed ? ownNameOf(settings) : name
 }

@@ -1,8 +1,9 @@
 /** Parses command lines, without running anything. */
 import { durationOption, textOption } from './arguments.js'
-import { commandsNamedIn } from './commands/index.js'
+import { commandsNamedIn, OVERVIEW } from './commands/index.js'
+import { commandsFor } from './other-names.js'
 import { Syntax } from './syntax.js'
-import { camelCase, HelpRequested, SyntaxCommand } from './syntax-command.js'
+import { camelCase, COMMON_HEADING, HelpRequested, SyntaxCommand, UnknownCommandError } from './syntax-command.js'
 import { UsageError } from './usage-error.js'
 import type { Command, CommonOptions, Definition } from './command.js'
 import type { Environment } from './syntax-command.js'
@@ -87,6 +88,10 @@ export async function parse (args: readonly string[], env: Environment = {}): Pr
       const help = err.message
       return { command: { run: async ({ output }) => await output.write(`${help}\n`) }, options, help }
     }
+    if (err instanceof UnknownCommandError) {
+      const instead = commandsFor(await commandTree(), err.words)
+      throw instead == null ? err : new UsageError(`${err.problem}: use ${instead}`, { cause: err })
+    }
     throw err
   }
 
@@ -104,10 +109,9 @@ export async function commandTree (
   onChosen?: (command: SyntaxCommand, definition: Definition) => void
 ): Promise<SyntaxCommand> {
   const build = (definition: Definition): SyntaxCommand => {
-    const command = new SyntaxCommand(definition.words, definition.describe, definition.syntax())
-    command.aliases(definition.alias == null ? [] : [definition.alias])
-    command.addFlags(COMMON, 'Common options:')
-    addVersion(command, 'Common options:')
+    const command = new SyntaxCommand(definition.words, definition.describe, definition.syntax(), definition.example)
+    command.addFlags(COMMON, COMMON_HEADING)
+    addVersion(command)
     definition.commands.forEach(each => command.addCommand(build(each)))
     command.hook('preSubcommand', () => {
       rejectOwnOptions(command)
@@ -117,8 +121,8 @@ export async function commandTree (
   }
   const program = new SyntaxCommand('catenary', 'A distributed, append-only, hash-chained log.', new Syntax())
   program.addFlags(COMMON)
-  addVersion(program, 'Options:')
-  program.addHelpText('after', '\nExit codes: 0 success, 1 failure, 2 invalid usage.')
+  addVersion(program)
+  program.helpInformation = () => OVERVIEW
   for (const definition of await commandsNamedIn(args)) {
     program.addCommand(build(definition))
   }
@@ -126,11 +130,14 @@ export async function commandTree (
   return program
 }
 
-function addVersion (command: SyntaxCommand, heading: string): void {
+function addVersion (command: SyntaxCommand): void {
   const describe = 'show the versions of Catenary, Node.js and the protocols'
-  command.addOption(command.createOption('-v, --version', describe).helpGroup(heading)).on('option:version', () => {
-    throw new VersionRequested()
-  })
+  command.addOption(command.createOption('-v, --version', describe).helpGroup(COMMON_HEADING)).on(
+    'option:version',
+    () => {
+      throw new VersionRequested()
+    }
+  )
 }
 
 /** A subcommand ignores the options of its parent: in `node --cluster c list`, it would seem to select a cluster. */

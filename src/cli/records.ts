@@ -1,5 +1,5 @@
 /** Records on the command line: how lines are converted to records, and how records are printed. */
-import { InvalidArgumentError } from '../base/errors.js'
+import { InvalidArgumentError, MalformedRecordError } from '../base/errors.js'
 import { decodeRecord, encodeRecord } from '../chain/index.js'
 import { textOption } from './arguments.js'
 import { UsageError } from './usage-error.js'
@@ -14,6 +14,9 @@ export interface RecordOptions {
   /** an empty value is written as a tombstone */
   readonly tombstones: boolean
 }
+
+/** how much of a line an error quotes */
+const QUOTED_BYTES = 60
 
 /** the options that turn lines into records */
 export const recordOptions = {
@@ -35,10 +38,10 @@ export const recordOptions = {
 
 /**
  * Returns the function that converts a line or input record to a block. @throws {InvalidArgumentError} if the options
- * require a stream of records, and it isn't one
+ * require a stream of records, and it isn't one; the function throws a {@link MalformedRecordError} if a key is missing
  */
 export function recordMaker (
-  { name, content }: Pick<Settings, 'name' | 'content'>,
+  { name, content, compact }: Pick<Settings, 'name' | 'content' | 'compact'>,
   { keySeparator, headers, tombstones }: RecordOptions
 ): (data: Uint8Array) => Uint8Array {
   if (content !== 'records') {
@@ -57,6 +60,16 @@ export function recordMaker (
   return data => {
     const line = Buffer.from(data.buffer, data.byteOffset, data.byteLength)
     const at = separator == null ? -1 : line.indexOf(separator)
+    if (at === -1 && compact != null) {
+      const quoted = JSON.stringify(line.subarray(0, QUOTED_BYTES).toString())
+      const remedy = keySeparator == null
+        ? "Write lines such as KEY:VALUE, and pass --key-separator ':'"
+        : `Put a key and the --key-separator '${keySeparator}' before its value`
+      throw new MalformedRecordError(
+        `the line ${quoted} has no key, which ${name} needs as it is compacted. ${remedy}`,
+        0
+      )
+    }
     const value = at === -1 ? line : line.subarray(at + separator!.length)
 
     return encodeRecord({

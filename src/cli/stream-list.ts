@@ -194,9 +194,9 @@ export async function listRemoved (client: Client, terminal: Terminal, output: O
   const streams = (await client.listRemoved({ signal: terminal.interrupt })).toSorted((a, b) =>
     compareNames(a.name, b.name)
   )
-  const table = makeTable(['name', 'stream', 'restorable until'])
+  const table = makeTable(['name', 'stream', 'kept until'])
   for (const { name, stream, purgeAt } of streams) {
     table.push([name, stream, formatTime(purgeAt)])
   }
-  await output.result(streams, streams.length === 0 ? 'no removed streams to restore' : table.toString())
+  await output.result(streams, streams.length === 0 ? 'no removed streams to undelete' : table.toString())
 }

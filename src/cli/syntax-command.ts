@@ -1,6 +1,7 @@
 /** Turns a {@link Syntax} into a command of commander, which splits the command line and formats the help. */
-import { Argument, Command, Option } from 'commander'
+import { Argument, Command, Help, Option } from 'commander'
 import { named } from './arguments.js'
+import { optionsFor } from './other-names.js'
 import { UsageError } from './usage-error.js'
 import type { CommanderError } from 'commander'
 import type { ArgumentSpec, OptionSpec, Syntax } from './syntax.js'
@@ -8,30 +9,49 @@ import type { ArgumentSpec, OptionSpec, Syntax } from './syntax.js'
 export type Environment = Readonly<Record<string, string | undefined>>
 
 const HELP_COLUMNS = 100
+export const COMMON_HEADING = 'Common options:'
+/** The last sections of a help, in order. Commander would list the commands after all options. */
+const LATER_HEADINGS = ['Commands:', 'Options:', COMMON_HEADING]
 /** Separates the values in a variable. The comma before a URL is part of an etcd's address. */
 const LIST_SEPARATOR = /\s+|,(?!https?:)/
 
 /** Thrown in place of printing the help. */
 export class HelpRequested extends Error {}
 
+/** No command has these words. The parser adds a suggestion, for which it has to load all commands. */
+export class UnknownCommandError extends UsageError {
+  /** @param words - the command's words up to the unknown one, and the arguments after it */
+  constructor (readonly words: readonly string[], readonly problem: string, suggestion: string) {
+    super(problem + suggestion)
+  }
+}
+
 export class SyntaxCommand<T = object> extends Command {
   readonly syntax: Syntax<T>
   /** The name and the required arguments, such as `create <name>`. */
   readonly #words: string
+  readonly #example: string | undefined
 
-  constructor (words: string, describe: string, syntax: Syntax<T>) {
+  /** @param example - the arguments of an example */
+  constructor (words: string, describe: string, syntax: Syntax<T>, example?: string) {
     super(words.split(' ')[0])
     this.syntax = syntax
     this.#words = words
+    this.#example = example
     let help = ''
     this.description(describe)
       .enablePositionalOptions()
       .helpCommand(false)
-      .helpOption('-h, --help', 'show help')
+      .addHelpOption(new Option('-h, --help', 'show help').helpGroup(COMMON_HEADING))
       .configureHelp({
         commandUsage: () => `${this.synopsis}${this.isGroup ? ' <command>' : ''} [options]`,
         subcommandTerm: command => (command as SyntaxCommand).synopsis.replace(/ --.*/, ''),
         optionDescription: ({ description }) => description,
+        formatHelp: (command, helper) => {
+          const sections = Help.prototype.formatHelp.call(helper, command, helper).trimEnd().split('\n\n')
+          const rank = (section: string): number => LATER_HEADINGS.findIndex(heading => section.startsWith(heading))
+          return `${sections.sort((a, b) => rank(a) - rank(b)).join('\n\n')}\n`
+        },
         minWidthToWrap: 20
       })
       .configureOutput({
@@ -49,12 +69,14 @@ export class SyntaxCommand<T = object> extends Command {
       this.addArgument(new Argument(spec.demandOption === true ? `<${word}>` : `[${word}]`, describeSpec(spec)))
     }
     this.addFlags(syntax)
-    if (syntax.examples.length > 0) {
-      this.addHelpText('after', () => {
-        const lines = this.examples.map(({ line, about }) => `  # ${about}\n  ${line}`)
-        return `\nExamples:\n${lines.join('\n')}`
-      })
-    }
+    this.addHelpText('after', () => {
+      // a group shows the first example of its first commands
+      const examples = this.isGroup
+        ? this.subcommands.slice(0, 3).flatMap(({ examples }) => examples[0] ?? [])
+        : this.examples
+      const lines = examples.map(({ line, about }) => `${about == null ? '' : `  # ${about}\n`}  ${line}`)
+      return this.parent == null ? '' : `\nExamples:\n${lines.join('\n')}`
+    })
   }
 
   /** The words that lead to this command, such as `catenary stream create`. */
@@ -77,10 +99,10 @@ export class SyntaxCommand<T = object> extends Command {
   }
 
   get examples (): Syntax['examples'] {
-    return this.syntax.examples.map(({ line, about }) => ({
-      line: line.replace('$0', this.path.split(' ')[0]!),
-      about
-    }))
+    return [
+      ...this.#example == null ? [] : [{ line: `${this.path} ${this.#example}`.trimEnd() }],
+      ...this.syntax.examples.map(({ line, about }) => ({ line: line.replace('$0', this.path.split(' ')[0]!), about }))
+    ]
   }
 
   /** Adds options. Commander only collects their texts, which {@link valuesOf} converts. */
@@ -93,8 +115,7 @@ export class SyntaxCommand<T = object> extends Command {
         add(new Option(`--${name}`, describeSpec(spec)))
         add(new Option(`--no-${name}`, `the opposite of --${name}`).hideHelp(spec.default === false))
       } else {
-        const names = [spec.alias ?? [], name].flat().map(each => `--${each}`).join(', ')
-        const option = new Option(`${names} <${spec.value ?? 'value'}>`, describeSpec(spec))
+        const option = new Option(`--${name} <${spec.value ?? 'value'}>`, describeSpec(spec))
         add(option.argParser((text, before?: string[]) => [...before ?? [], text]))
       }
     }
@@ -147,18 +168,25 @@ export class SyntaxCommand<T = object> extends Command {
     const [flag] = quoted.split(/[ =]/, 1) as [string]
     const suggestion = hint == null ? '' : `; d${hint.slice(2, -1)}`
     const excess = this.args.slice(this.registeredArguments.length).join(' ')
-    const unknownCommand = `unknown command ${[...this.path.split(' ').slice(1), this.args[0]].join(' ')}${suggestion}`
+    const isCommand = err.code === 'commander.excessArguments' && this.commands.length > 0 &&
+      this.registeredArguments.length === 0
+    if (err.code === 'commander.unknownCommand' || isCommand) {
+      const path = this.path.split(' ').slice(1)
+      return new UnknownCommandError(
+        [...path, ...this.args],
+        `unknown command ${[...path, this.args[0]].join(' ')}`,
+        suggestion
+      )
+    }
+    const instead = optionsFor(this, flag)
     const messages: Readonly<Record<string, string>> = {
       'commander.help': `a command is missing: ${this.path} --help lists them`,
-      'commander.unknownCommand': unknownCommand,
       'commander.unknownOption': this.options.some(({ long }) => long === flag)
         ? `${flag} takes no value`
-        : `unknown option ${flag}${suggestion}`,
+        : `unknown option ${flag}${instead == null ? suggestion : `: use ${instead}`}`,
       'commander.missingArgument': `<${quoted}> is missing: ${this.synopsis}`,
-      'commander.optionMissingArgument': `${flag.replace(/,$/, '')} requires a value`,
-      'commander.excessArguments': this.commands.length > 0 && this.registeredArguments.length === 0
-        ? unknownCommand
-        : `unexpected argument ${excess}: ${this.synopsis}`
+      'commander.optionMissingArgument': `${flag} requires a value`,
+      'commander.excessArguments': `unexpected argument ${excess}: ${this.synopsis}`
     }
 
     return new UsageError(messages[err.code] ?? message.replaceAll(/'| <\w+>/g, ''), { cause: err })

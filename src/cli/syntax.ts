@@ -18,8 +18,6 @@ export interface OptionSpec extends ArgumentSpec {
   readonly value?: string
   /** Describes a default that the command applies itself. */
   readonly defaultDescription?: string
-  /** Another long name. */
-  readonly alias?: string
   /** The environment variable that is used if the option isn't given. */
   readonly variable?: string
   /**
@@ -56,7 +54,7 @@ export class Syntax<T = object> {
   readonly conflicting = new Map<string, readonly string[]>()
   /** Pairs of an option and one that it requires. */
   readonly required: Array<readonly [string, string]> = []
-  readonly examples: Array<{ readonly line: string, readonly about: string }> = []
+  readonly examples: Array<{ readonly line: string, readonly about?: string }> = []
 
   positional<Name extends string, const Spec extends ArgumentSpec> (
     name: Name,

@@ -497,13 +497,13 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * Restores a removed stream with its name, its partitions and its groups.
    *
    * @param nameOrId - the id, if several removed streams had the same name
-   * @throws {StreamNotFoundError} if it can't be restored; {@link StreamExistsError} if another stream has its name
+   * @throws {StreamNotFoundError} if it can't be undeleted; {@link StreamExistsError} if another stream has its name
    * now; {@link NotAllowedError}
    */
-  async restoreStream (nameOrId: string, options: CallOptions = {}): Promise<S> {
-    const { signal } = CALL_OPTIONS.restoreStream.of(options)
+  async undeleteStream (nameOrId: string, options: CallOptions = {}): Promise<S> {
+    const { signal } = CALL_OPTIONS.undeleteStream.of(options)
     if (typeof nameOrId !== 'string' || nameOrId === '') {
-      throw new InvalidArgumentError(`restoreStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
+      throw new InvalidArgumentError(`undeleteStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
     }
     const streamId = isHashId(nameOrId) ? idToHash(nameOrId) : new Uint8Array(0)
     await this.#catalog.command(

@@ -81,7 +81,6 @@ const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
 export class CoreStream {
   /** the id of its first partition */
   readonly id: StreamId
-  readonly name: string
   /** requests to destroy the data of blocks, and what became of them */
   readonly erasures: StreamErasures
   /** @internal */
@@ -94,7 +93,6 @@ export class CoreStream {
   constructor (parts: Partitions, lookups: StreamLookups) {
     const { first, context: { options } } = parts
     this.id = first.id
-    this.name = first.name
     this.parts = parts
     this.erasures = new StreamErasures(parts)
     this.#lookups = lookups
@@ -113,6 +111,11 @@ export class CoreStream {
       bytesFor(first.settings.content),
       { clock: options.clock, deadlineMs: options.appendDeadlineMs }
     )
+  }
+
+  /** the name that opens it again: `orders` for a whole stream, and `orders/0` for the first of several partitions */
+  get name (): string {
+    return this.parts.isFixed ? ownNameOf(this.settings) : this.parts.first.name
   }
 
   /** the partitions that this client knows, each as a stream of its own. Reads, writes and `refresh` find added ones */
@@ -343,7 +346,7 @@ export class CoreStream {
     const { last, signal } = CALL_OPTIONS.info.of(options)
     const partitions = await this.parts.eachCurrent(signal, async (stream, signal) => stream.info({ last, signal }))
 
-    return { ...partitions[0]!, locked: partitions.every(({ locked }) => locked), partitions }
+    return { ...partitions[0]!, name: this.name, locked: partitions.every(({ locked }) => locked), partitions }
   }
 
   /** Returns the blocks and the bytes that the stream keeps now, in all partitions and in the archive. */
@@ -556,7 +559,7 @@ export class CoreStream {
   /**
    * Removes the stream with its partitions, its groups and the checkpoints of pipelines that write to it. It can no
    * longer be read or written, and its name is free. Its blocks are deleted after `graceMs`; until then
-   * `Client.restoreStream` restores it.
+   * `Client.undeleteStream` brings it back.
    *
    * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already
    * removed
@@ -595,7 +598,7 @@ export class CoreStream {
     const { settings } = this
     if (this.parts.isFixed && partitionCountOf(settings) > 1) {
       throw new InvalidArgumentError(
-        `${ownNameOf(settings)} is one partition, and ${what} applies to all of them. Name the whole stream, ${
+        `${this.name} is one partition, and ${what} applies to all of them. Name the whole stream, ${
           wholeNameOf(settings)
         }`
       )

@@ -447,7 +447,7 @@ export const CALL_OPTIONS = {
   listStreams: new Options('listStreams', CALL_TABLE),
   copies: new Options('copies', CALL_TABLE),
   listRemoved: new Options('listRemoved', CALL_TABLE),
-  restoreStream: new Options('restoreStream', CALL_TABLE),
+  undeleteStream: new Options('undeleteStream', CALL_TABLE),
   status: new Options('status', CALL_TABLE),
   drained: new Options('drained', CALL_TABLE),
   heightAt: new Options('heightAt', CALL_TABLE),
@@ -477,12 +477,12 @@ export const TRIM_OPTIONS = new Options(
   { before: place.needed, signal: abortSignal } satisfies OptionTable<TrimOptions>
 )
 
-/** longest time in which a removed stream can be restored, which is also the default */
+/** longest time in which a removed stream can be undeleted, which is also the default */
 const GRACE_MS_MAX = 365 * 24 * 3_600_000
 export const GRACE_MS_DEFAULT = 24 * 3_600_000
 
 export interface RemoveStreamOptions extends CallOptions {
-  /** how long the stream can be restored, ms; then it is deleted @default a day */
+  /** how long the stream can be undeleted, ms; then it is deleted @default a day */
   readonly graceMs?: number | undefined
 }
 

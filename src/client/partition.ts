@@ -7,7 +7,8 @@ import {
   idToHash,
   parseToken,
   producerIdOf,
-  startHeightOf
+  startHeightOf,
+  ownNameOf
 } from '../chain/index.js'
 import {
   BlockNotFoundError,
@@ -428,7 +429,15 @@ export class Partition {
       }
       this.renew(currentSettingsOf(answer) ?? this.#known.settings)
 
-      return { name: this.name, stream: this.id, settings: this.settings, locked, master, epoch, segments }
+      return {
+        name: ownNameOf(this.settings),
+        stream: this.id,
+        settings: this.settings,
+        locked,
+        master,
+        epoch,
+        segments
+      }
     })
   }
 
@@ -734,7 +743,7 @@ export class Partition {
 
   /**
    * Removes the whole stream with its groups and the checkpoints of pipelines that write to it. It can no longer be
-   * read or written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.restoreStream`
+   * read or written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.undeleteStream`
    * restores it.
    *
    * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already

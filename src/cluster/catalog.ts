@@ -8,7 +8,7 @@ import {
   StorageError,
   StreamRemovedError
 } from '../base/errors.js'
-import { bytesEqual, decodeCertificate, recoveryIdOf, streamIdOf } from '../chain/index.js'
+import { bytesEqual, decodeCertificate, ownNameOf, recoveryIdOf, streamIdOf } from '../chain/index.js'
 import { listsFor } from '../access/rules.js'
 import { Actor } from '../actors/runtime/actor.js'
 import { commandOf, CatalogStore } from './catalog-store.js'
@@ -225,6 +225,13 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
 
   nameOf (stream: StreamId): string | undefined {
     return this.byStream(stream)?.name
+  }
+
+  /** Returns the name to show for this stream alone: `orders/0` for the first of several partitions. */
+  ownNameOf (stream: StreamId): string | undefined {
+    const { settings } = this.byStream(stream)?.genesis.descriptor ?? {}
+
+    return settings && ownNameOf({ ...settings, partitions: this.partitionCount(stream) })
   }
 
   genesisOf (stream: StreamId): Uint8Array | undefined {

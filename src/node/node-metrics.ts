@@ -27,7 +27,7 @@ export function registerMetrics (
   const elections = meter.counter('catenary_elections_total', 'Times that a shard of this node became master')
   events.on('master:elected', ({ stream, descriptor: { number }, epoch }) => {
     elections.add()
-    log('master of %s, segment %d, in epoch %d', catalog.nameOf(stream) ?? stream, number, epoch)
+    log('master of %s, segment %d, in epoch %d', catalog.ownNameOf(stream) ?? stream, number, epoch)
   })
   const mastered = (): Lag[] =>
     [...shards.owners].filter(({ role }) => role === 'master').map(({ status }) => lagOf(status.lag))

@@ -381,7 +381,7 @@ export const COMMAND_OPTIONS = {
     }
   ),
   log: choice(['text', 'json'], {
-    flag: 'log',
+    flag: 'log-format',
     help: 'format of the log on standard error: text, or one JSON object per line'
   }),
   logLevel: choice<LogLevel>(['warn', 'error', 'info', 'debug'], {

@@ -32,8 +32,8 @@ const GOLDEN: ReadonlyArray<readonly [what: string, hex: string, record: StreamR
 ]
 
 const WRONG: ReadonlyArray<readonly [hex: string, message: string]> = [
-  ['', 'it is empty (at byte 0)'],
-  ['04', 'attributes 0x4 that are not known (at byte 0)'],
+  ['', 'it is empty'],
+  ['04', 'attributes 0x4 that are not known'],
   ['00', 'it ends within the length of the key (at byte 1)'],
   ['02 00 00 00 00 00', 'the time has 6 bytes, and 5 are left (at byte 1)'],
   ['00 05 61', 'the key has 4 bytes, and 1 are left (at byte 2)'],

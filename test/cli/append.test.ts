@@ -174,10 +174,10 @@ describe('catenary append', () => {
 
       expect(code).to.equal(1)
       expect(stderr).to.match(
-        /^catenary: Protocol: the input ends within record 3\nappended 2 blocks .*, up to record 2 of standard input; .*\n.* --skip-records 2\n$/
+        /^catenary: Protocol: the input ends within record 3\nappended 2 blocks .*, up to record 2 of standard input; .*\n.* --skip-lines 2\n$/
       )
       expect(await lines()).to.deep.equal(['one', 'two'])
-      expect(await shell.run('append orders --binary --skip-records 2', input)).to.include({ code: 0 })
+      expect(await shell.run('append orders --binary --skip-lines 2', input)).to.include({ code: 0 })
       expect(await lines()).to.deep.equal(['one', 'two', 'three'])
     })
 
@@ -262,7 +262,7 @@ describe('catenary append', () => {
         ['the input after skipped lines', '--skip-lines 1', 'one\ntwo\nthree\n'],
         [
           'the input after skipped records',
-          '--binary --skip-records 2',
+          '--binary --skip-lines 2',
           Buffer.concat(['one', 'two', 'three'].map(record))
         ]
       ] as const
@@ -272,9 +272,9 @@ describe('catenary append', () => {
         expect(await shell.run(`append orders data --proof r.json ${options}`)).to.include({ code: 0 })
         const skip = /--skip-\S+ \d+/.exec(options)?.[0] ?? ''
 
-        expect(await holds(`--data data ${skip}`)).to.equal('holds')
+        expect(await holds(`--input data ${skip}`)).to.equal('holds')
         await write('other', Buffer.concat([Buffer.from(data), Buffer.from([4, 0, 0, 0, 10, 10, 10, 10])]))
-        expect(await holds(`--data other ${skip}`)).to.match(/^catenary: InvalidProof: .*(line|record) \d of other/)
+        expect(await holds(`--input other ${skip}`)).to.match(/^catenary: InvalidProof: .*(line|record) \d of other/)
       })
     }
 
@@ -283,10 +283,10 @@ describe('catenary append', () => {
       await write('b', 'three\n')
       await shell.run('append orders a b --proof r.json')
 
-      expect(await holds('--data a --data b')).to.equal('holds')
-      expect(await holds('--data b --data a')).to.contain('line 1 of b')
-      expect(await holds('--data a')).to.contain('height 2')
-      expect(await holds('--data a --data nothing')).to.contain('read nothing: ')
+      expect(await holds('--input a --input b')).to.equal('holds')
+      expect(await holds('--input b --input a')).to.contain('line 1 of b')
+      expect(await holds('--input a')).to.contain('height 2')
+      expect(await holds('--input a --input nothing')).to.contain('read nothing: ')
     })
 
     it('a large input in pieces, while other clients write', async () => {
@@ -297,7 +297,7 @@ describe('catenary append', () => {
       await shell.run('append much', 'of another\n')
 
       expect((await appending).stderr).to.match(/ to r\.json/)
-      expect(await holds('--data data')).to.equal('in 2 proofs')
+      expect(await holds('--input data')).to.equal('in 2 proofs')
     })
   })
 })

@@ -30,7 +30,7 @@ describe('a file on the command line', () => {
 
     for (
       const [file, message] of [
-        ['nothing', /^--key: nothing /],
+        ['nothing', /^--key: nothing .*--record-key.*--key-separator/],
         ['other', /^--key: other .*Ed25519/],
         ['.', /^--key: \. .*Ed25519/],
         ['other/key', /^--key: other\/key .*ENOTDIR/]

@@ -8,7 +8,9 @@ const parsed = (text: string): Array<Record<string, unknown>> =>
 describe('a node that logs JSON', () => {
   it('logs why it does not start, also if the command line is wrong', async () => {
     const shell = new FakeShell()
-    for (const line of ['node --log json --data d --bogus', 'node --data d --log=json --log-level much']) {
+    for (
+      const line of ['node --log-format json --data d --bogus', 'node --data d --log-format=json --log-level much']
+    ) {
       const { code, stderr } = await shell.run(line)
       expect(code).to.equal(2)
       expect(parsed(stderr)).to.have.length(1)

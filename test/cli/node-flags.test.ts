@@ -124,7 +124,7 @@ describe('the options of catenary node', () => {
   })
 
   it('report invalid arguments as JSON if a variable selects that log', async () => {
-    const reported = await started('--data d --nonsense', { CATENARY_LOG: 'json' }) as string
+    const reported = await started('--data d --nonsense', { CATENARY_LOG_FORMAT: 'json' }) as string
 
     expect(JSON.parse(reported.slice(2))).to.include({ level: 'error' })
   })

@@ -12,6 +12,15 @@ describe('catenary with a stream of records', () => {
     await shell.run('stream create users --content records')
   })
 
+  it('names --key-separator for a line without the key that a compacted stream needs', async () => {
+    await shell.run('stream create prices --compact')
+
+    expect((await shell.run('append prices', 'apple:1\n')).stderr)
+      .to.match(/the line "apple:1" has no key.* --key-separator ':'\nnothing was appended\n/)
+    expect((await shell.run('append prices --key-separator :', 'apple:1\npear\nplum:2\n')).stderr)
+      .to.match(/the line "pear" has no key.* --key-separator.*\nappended 1 block [^]* use --skip-lines 2\n$/)
+  })
+
   it('appends lines with keys, headers and tombstones, and prints what is asked for', async () => {
     expect(
       await shell.run(
@@ -70,8 +79,8 @@ describe('catenary with a stream of records', () => {
       await writeFile(join(shell.cwd, 'users'), 'ada:London\nalan:\n')
       const how = '--key-separator : --header source=import --tombstones'
       expect(await shell.run(`append users users --proof r.json ${how}`)).to.include({ code: 0 })
-      expect(await shell.run(`verify-proof r.json --data users ${how}`)).to.include({ code: 0 })
-      expect((await shell.run('verify-proof r.json --data users')).stderr).to.match(
+      expect(await shell.run(`verify-proof r.json --input users ${how}`)).to.include({ code: 0 })
+      expect((await shell.run('verify-proof r.json --input users')).stderr).to.match(
         /height 0 .*line 1 of users.*--key-separator/
       )
     } finally {
@@ -93,9 +102,9 @@ describe('catenary with a stream of records', () => {
     const input = Buffer.concat(blocks.flatMap(block => [Buffer.from([block.length, 0, 0, 0]), block]))
     const { code, stderr } = await shell.run('append users --binary', input)
     expect(code).to.equal(1)
-    expect(stderr).to.match(/appended 1 block at height 0, up to record 1 /).and.contain('--skip-records 2\n').and.not
+    expect(stderr).to.match(/appended 1 block at height 0, up to record 1 /).and.contain('--skip-lines 2\n').and.not
       .contain('may have been written')
-    expect((await shell.run('append users --binary --skip-records 2', input)).code).to.equal(0)
+    expect((await shell.run('append users --binary --skip-lines 2', input)).code).to.equal(0)
     expect((await shell.run('read users')).stdout).to.equal('v\nw\n')
   })
 

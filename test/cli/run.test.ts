@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { hashToId, receiptToJson } from '../../src/chain/index.js'
+import { commandTree } from '../../src/cli/parse.js'
 import { withDefaults } from '../../src/node/options.js'
 import { FakeShell } from './support.js'
 import type { Listed } from '../../src/cli/stream-list.js'
@@ -27,11 +28,11 @@ describe('the command line', () => {
         ['stream', 'catenary stream --help'],
         ['stream something', 'command stream something'],
         ['stream create', '<name> is missing: catenary stream create <name>'],
-        ['read', 'catenary read <name>'],
-        ['append', 'catenary append <name> [files..]'],
+        ['read', 'catenary read <stream>'],
+        ['append', 'catenary append <stream> [files..]'],
         ['fetch', 'catenary fetch <token>'],
         ['verify-proof', 'catenary verify-proof <file>'],
-        ['cluster init', 'catenary cluster init <dir>'],
+        ['cluster init', 'catenary cluster init <directory>'],
         ['cluster init d --host a b', 'argument b'],
         ['cluster init d --host /dns4/a/tcp/1', '--host: invalid host /dns4/a/tcp/1'],
         ['cluster init d --host 10.0.0.256', '--host: invalid host 10.0.0.256'],
@@ -55,7 +56,7 @@ describe('the command line', () => {
         ['testnet --num-partitions 2', 'require --kafka'],
         ['kafka defaults --num-partitions 1025', '--num-partitions: invalid value 1025'],
         ['node drain x', 'catenary node list'],
-        ['node remove', 'catenary node remove <id>'],
+        ['node remove', 'catenary node remove <node>'],
         ['node list --cluster c', 'option --cluster'],
         ['cluster ticket --uses 0', '--uses: invalid value 0'],
         ['node --cluster c --data d --repair-delay 0', '--repair-delay: invalid value 0'],
@@ -78,7 +79,7 @@ describe('the command line', () => {
         ['read x --tokens --binary', '--tokens'],
         ['grant * read x --until 45', '--until: invalid time 45'],
         ['grant * read x --until 2030-02-30', '--until: invalid date 2030-02-30'],
-        ['cluster ticket --expires 2030-02-30', '--expires: invalid date 2030-02-30'],
+        ['cluster ticket --until 2030-02-30', '--until: invalid date 2030-02-30'],
         ['stream trim x --before 2030-02-30T10:00', '--before: invalid date 2030-02-30'],
         ['group reset x g --to 2030-02-30', '--to: invalid date 2030-02-30'],
         ['read x --timeout 0', '--timeout: invalid value 0'],
@@ -99,6 +100,36 @@ describe('the command line', () => {
         ['prove x 1 --log l', '--log requires --out'],
         ['credential issue x --for p', '--rights and --until are missing'],
         ['node --cluster c list', 'option --cluster'],
+        ['topic list', 'unknown command topic: use catenary stream list\n'],
+        ['topics --list', 'use catenary stream list\n'],
+        ['kafka-topics.sh --describe', 'use catenary stream info\n'],
+        ['kafka topic delete users', 'use catenary stream remove\n'],
+        ['describe topic orders', 'use catenary stream info\n'],
+        ['topic', 'use catenary stream\n'],
+        ['topic produce orders', 'use catenary append\n'],
+        ['topic consume orders', 'use catenary consume\n'],
+        ['produce users', 'use catenary append\n'],
+        ['consumer-groups --describe', 'use catenary group info\n'],
+        ['group reset-offsets', 'use catenary group reset\n'],
+        ['brokers list', 'use catenary node list\n'],
+        ['offset', 'catenary group reset'],
+        ['get offsets', 'catenary group info'],
+        ['acl create', 'catenary grant'],
+        ['user create', 'catenary kafka login'],
+        ['partitions', 'catenary stream alter --partitions'],
+        ['erase orders', 'use catenary stream erase\n'],
+        ['stream restore x', 'use catenary stream undelete'],
+        ['stream settings x', 'use catenary stream alter or catenary stream info\n'],
+        ['group settings x g', 'use catenary group info or catenary group alter\n'],
+        ['read x --offset 5', 'unknown option --offset: use --from\n'],
+        ['group reset x g --offset 5', 'unknown option --offset: use --to\n'],
+        ['read --topic x', 'use the argument <stream>: catenary read <stream>'],
+        ['stream list --bootstrap-server h:9092', 'use --peer\n'],
+        ['append x --record-key k', 'use --key-separator\n'],
+        ['stream alter x --archive off', 'use --archiving or --no-archiving\n'],
+        ['stream alter x --tombstones 1d', 'use --keep-tombstones\n'],
+        ['node --data d --log json', 'use --log-format\n'],
+        ['pipe a b --name p --to h:1', 'use --target-peer\n'],
         ['node lsit', 'unknown command node lsit'],
         ['read x --from 1 --from 2', '--from'],
         ['read x --from 99999999999999999999', '--from: invalid height: 99999999999999999999'],
@@ -108,7 +139,7 @@ describe('the command line', () => {
         ['read x --nonsense', 'option --nonsense'],
         ['node --cluster c --data d --new-directories', 'option --new-directories'],
         ['read x -q', 'option -q'],
-        ['read x y', 'argument y: catenary read <name>'],
+        ['read x y', 'argument y: catenary read <stream>'],
         ['fetch abc', '<token>: invalid token abc'],
         ['testnet --nodes 0', '--nodes: invalid value 0'],
         ['testnet --input f', '--demo'],
@@ -147,21 +178,11 @@ describe('the command line', () => {
   it('lists commands and options, with descriptions and defaults', async () => {
     const { code, stdout } = await shell.run('--help')
     expect(code).to.equal(0)
-    for (const command of [
-      'testnet',
-      'cluster',
-      'node',
-      'status',
-      'stream',
-      'append',
-      'read',
-      'follow',
-      'fetch',
-      'group',
-      'consume'
-    ]) {
-      expect(stdout).to.contain(`catenary ${command}`)
-    }
+    expect(stdout.trimEnd().split('\n')).to.have.length.at.most(45)
+    const listed = [...stdout.matchAll(/^  (?!catenary|echo)([a-z][a-z, -]*?)  /gm)].flatMap(([, names]) =>
+      names!.split(', ')
+    )
+    expect(listed).to.have.members((await commandTree()).subcommands.map(command => command.name()))
 
     expect((await shell.run('-h')).stdout).to.equal(stdout)
     expect((await shell.run('help')).stdout).to.equal(stdout)
@@ -174,7 +195,7 @@ describe('the command line', () => {
   it('shows the default of an option', async () => {
     const help = async (line: string): Promise<string> => (await shell.run(line)).stdout.replaceAll(/\s+/g, ' ')
 
-    expect(await help('--help')).to.contain('[default: CATENARY_PEERS,').and.contain('[default: CATENARY_KEY,')
+    expect(await help('read --help')).to.contain('[default: CATENARY_PEERS,').and.contain('[default: CATENARY_KEY,')
     expect(await help('node --help')).to.contain('with --init, --join or --expect a free port of 127.0.0.1')
   })
 
@@ -489,13 +510,13 @@ describe('the command line', () => {
 
     it('changes settings, and shows them', async () => {
       await shell.run('append orders', 'one\n')
-      const changed = await shell.run('stream settings orders --retention 7d --durability interval --json')
+      const changed = await shell.run('stream alter orders --retention 7d --durability interval --json')
       expect(JSON.parse(changed.stdout)).to.have.property('settings').that.deep.includes({
         durability: 'interval',
         retention: { bytes: 0, ageMs: 604_800_000, segments: 0 }
       })
-      expect((await shell.run('stream settings orders')).stdout).to.match(/retention\s+1w/)
-      expect(await shell.run('stream settings orders --retention 7')).to.include({ code: 2 })
+      expect((await shell.run('stream info orders')).stdout).to.match(/retention\s+1w/)
+      expect(await shell.run('stream alter orders --retention 7')).to.include({ code: 2 })
     })
 
     it('trims before a position, which must be given', async () => {
@@ -567,7 +588,7 @@ describe('the command line', () => {
         await writeFile(join(shell.cwd, 'same'), 'one\ntwo\n')
         await writeFile(join(shell.cwd, 'other'), 'one\nthree\n')
         const [stream] = shell.cluster.logs.keys()
-        const checked = await shell.run(`verify-proof r.json --data same --stream ${stream}`)
+        const checked = await shell.run(`verify-proof r.json --input same --stream ${stream}`)
         expect(checked).to.include({ code: 0 })
         expect(checked.stdout).to.match(/^r\.json is valid: 2 blocks of orders, .* 2 of 3 shards/).and.contain(
           appended.stdout.split('\n')[1]
@@ -587,7 +608,7 @@ describe('the command line', () => {
         expect(unnamed).to.contain('r.json is consistent: 2 blocks of a stream that its creator named orders').and
           .contain('--stream <id>').and.not.contain('holds')
 
-        expect(await shell.run('verify-proof r.json --data other')).to.include({ code: 1 }).and.to.have.property(
+        expect(await shell.run('verify-proof r.json --input other')).to.include({ code: 1 }).and.to.have.property(
           'stderr'
         ).that.matches(/^catenary: InvalidProof: .*height 1 .*line 2 of other\n$/)
         expect((await shell.run('verify-proof r.json --stream nope')).stderr).to.match(
@@ -609,7 +630,9 @@ describe('the command line', () => {
       await shell.run('append orders', 'one\ntwo\n')
       for (const node of shell.cluster.nodes) {
         node.readAs = event =>
-          event.type === 'frames' ? { ...event, bytes: Buffer.from(event.bytes).fill(9, 132, 133) } : event
+          event.type === 'frames'
+            ? { ...event, bytes: Buffer.from(event.bytes).fill(~event.bytes[132]!, 132, 133) }
+            : event
       }
       const { code, stderr } = await shell.run('stream verify orders')
 

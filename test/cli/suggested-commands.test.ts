@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import ts from 'typescript'
-import { parse } from '../../src/cli/parse.js'
+import { commandTree, parse } from '../../src/cli/parse.js'
+import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const ID = `b${'a'.repeat(52)}`
@@ -95,6 +96,22 @@ async function faultsOf (commands: ReadonlyMap<string, string>, check: typeof fa
 describe('suggested commands', () => {
   it('are complete in the console, where a click copies them', async () => {
     expect(await faultsOf(await commandsIn('src/features/console/page'), faultOf)).to.deep.equal([])
+  })
+
+  it('are in the help of every command, as examples that the parser accepts', async () => {
+    const variables: Readonly<Record<string, string>> = { $TOKEN: `${ID}.${ID}`, $STREAM_ID: ID }
+    const all = (command: SyntaxCommand): SyntaxCommand[] => command.subcommands.flatMap(each => [each, ...all(each)])
+    for (const { path } of all(await commandTree())) {
+      const { help } = await parse([...path.split(' ').slice(1), '--help'])
+      const examples = help!.split('\nExamples:\n')[1]?.split('\n').filter(line => !line.startsWith('  #')) ?? []
+      expect(examples.filter(line => `${line} `.startsWith(`  ${path} `)), path).not.to.be.empty
+      for (const line of examples) {
+        const words = line.match(/'[^']*'|\S+/g)!.slice(1).map(word => word.replaceAll(/['"]/g, ''))
+        await parse(words.map(word => variables[word] ?? word)).catch((err: Error) => {
+          expect.fail(`${line}: ${err.message}`)
+        })
+      }
+    }
   })
 
   it('exist in all messages', async () => {

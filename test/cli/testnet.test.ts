@@ -102,8 +102,8 @@ describe("a testnet's folder", () => {
     }
   })
 
-  it('has an archive with --archive, which its nodes also get at later starts', async () => {
-    for (const flags of [['--nodes', '1', '--archive'], []]) {
+  it('has an archive with --archiving, which its nodes also get at later starts', async () => {
+    for (const flags of [['--nodes', '1', '--archiving'], []]) {
       const args = [MAIN, 'testnet', '--data', data, ...flags]
       const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'ignore'] })
       const exited = once(child, 'exit')

@@ -99,7 +99,7 @@ describe('watching on the command line', () => {
 
     expect(await completed('st')).to.deep.equal(['status', 'stream'])
     expect(await completed('stream', 'cre')).to.deep.equal(['create'])
-    expect(await completed('--json', 'append', 'orders', '--skip')).to.deep.equal(['--skip-lines', '--skip-records'])
+    expect(await completed('--json', 'append', 'orders', '--skip')).to.deep.equal(['--skip-lines'])
     // a folder and a stream that are called like commands
     expect(await completed('node', '--data', 'node', '--repair-r')).to.deep.equal(['--repair-rate'])
     expect(await completed('stream', 'create', 'node', '--repl')).to.deep.equal(['--replication'])

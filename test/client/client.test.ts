@@ -819,9 +819,9 @@ describe('a client', () => {
       }
     })
 
-    expect(await rejection(all.stream.group('billing').moveTo(0))).to.be.instanceOf(GroupDiffersError)
+    expect(await rejection(all.stream.group('billing').reset(0))).to.be.instanceOf(GroupDiffersError)
     expect(await rejection(all.stream.group('billing').delete())).to.be.instanceOf(GroupDiffersError)
-    await stream.group('billing').moveTo(7)
+    await stream.group('billing').reset(7)
     expect(moved).to.deep.equal([7])
     expect(connector.commands).to.deep.equal([])
   })

@@ -56,11 +56,11 @@ describe('the commands for the archive', () => {
   it('set the options of a cluster and of streams, with their partitions', async () => {
     await catenary('archive enable --keep-local 2h')
     await catenary('stream create orders --partitions 2 --segment-size 64KiB --keep-local 0s')
-    await catenary('stream create scratch --archive off')
+    await catenary('stream create scratch --no-archiving')
     await catenary('stream create prices --keep-local 30d')
     await catenary('stream lock prices')
     await catenary('stream alter prices --keep-local cluster')
-    expect(await catenary('stream alter orders/1 --archive off', 1)).to.contain('--archive')
+    expect(await catenary('stream alter orders/1 --no-archiving', 1)).to.contain('--archiving')
 
     expect((await status()).streams.map(({ name, mode, keepLocalMs }) => [name, mode, keepLocalMs])).to.deep.equal([
       ['orders', 'on', 0],

@@ -95,13 +95,13 @@ describe('dead letters', function () {
     const group = jobs.group('workers', { from: 'start', maxDeliveries: 1 })
     await group.create()
     // the last ones first, so that the next ones come after them
-    await group.moveTo(9)
+    await group.reset(9)
     await Promise.all([consume(jobs, 'jobs.dead', failing), consume(jobs, 'jobs.dead', failing)])
     const dead = await client.openStream('jobs.dead')
     expect(await heightsOf(dead)).to.deep.equal([9])
     expect(Buffer.from((await blocksOf(dead))[0]!.record().value!).toString()).to.equal('job 9')
 
-    await group.moveTo('start')
+    await group.reset('start')
     await Promise.all([
       consume(jobs, 'jobs.dead', failing),
       consume(jobs, 'jobs.dead', failing),

@@ -141,7 +141,7 @@ describe('a consumer group', () => {
     const { value: first } = await deliveries.next()
     await group.pause('a look at it')
     expect(await group.info()).to.include({ paused: 'a look at it', leased: 1 })
-    await group.moveTo(0)
+    await group.reset(0)
     expect(await (first as Delivery).ack().catch((err: unknown) => err)).to.be.instanceOf(LeaseLostError)
     expect((first as Delivery).signal.aborted).to.equal(true)
     await group.resume()
@@ -150,7 +150,7 @@ describe('a consumer group', () => {
     await (next as Delivery).ack()
     await deliveries.return()
     expect(await group.info()).to.include({ floor: 1, leased: 0 })
-    await group.moveTo(3)
+    await group.reset(3)
     expect(await group.info()).to.include({ floor: 3, leased: 0 })
   })
 
@@ -187,7 +187,7 @@ describe('a consumer group', () => {
     }
     // a block that doesn't exist can't be missed
     const { lost } = await group.info()
-    await group.moveTo(0)
+    await group.reset(0)
     expect(await group.info()).to.include({ lost, next: kept })
   })
 
@@ -312,7 +312,7 @@ describe('a consumer group', () => {
     expect(Math.max(...sizes)).to.be.within(2, 10)
     expect(await group.info()).to.include({ lagBlocks: 0, deadLetters: 0 })
 
-    await group.moveTo(0)
+    await group.reset(0)
     const first = await group.next()
     const more = await group.fetch(5)
     expect([first!, ...more].map(text)).to.deep.equal(Array.from({ length: 1 + more.length }, (_, n) => `${n}`))
@@ -479,7 +479,7 @@ describe('a consumer group', () => {
     expect(warnings).to.have.length(1)
     expect(warnings[0]).to.match(/order .*strict.*maxDeliveries .*5.*sessionTimeoutMs .*30000/)
 
-    await deployed.update({ maxDeliveries: 10 })
+    await deployed.alter({ maxDeliveries: 10 })
     await delivery!.ack()
     await deployed.close()
     expect(await deployed.info()).to.include({
@@ -488,7 +488,7 @@ describe('a consumer group', () => {
       sessionTimeoutMs: 30_000,
       lagBlocks: 0
     })
-    await deployed.update({ maxDeliveries: 0, sessionTimeoutMs: 20_000 })
+    await deployed.alter({ maxDeliveries: 0, sessionTimeoutMs: 20_000 })
     await deployed.create()
     expect(await deployed.info()).to.include({ order: 'strict', maxDeliveries: 0, sessionTimeoutMs: 20_000 })
   })
@@ -502,7 +502,7 @@ describe('a consumer group', () => {
     await stream.group('any').create()
     expect(await refused(stream.group('any', { order: 'strict' }).create())).to.be.instanceOf(GroupDiffersError)
       .with.property('message').that.contains('delete the group and make it again')
-    expect(await refused(stream.group('any').update({ sessionTimeoutMs: 5 }))).to.be.instanceOf(InvalidArgumentError)
+    expect(await refused(stream.group('any').alter({ sessionTimeoutMs: 5 }))).to.be.instanceOf(InvalidArgumentError)
     expect(await refused(client.createStream('bytes/groups/mine'))).to.have.property('name', 'NotAllowedError')
     expect(await refused((await client.openStream('bytes/groups/any')).append('forged'))).to.have.property(
       'name',

@@ -230,7 +230,7 @@ describe('partitions on nodes', () => {
 
     await (await client.openStream('scratch')).remove()
     await haveSizes(4 / 1024, 264 / 1024) // a header; and a frame with zeros after it
-    await client.restoreStream(ids[0]!)
+    await client.undeleteStream(ids[0]!)
     await haveSizes(8, 8)
 
     await second.alter({ erasable: false })

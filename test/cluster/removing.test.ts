@@ -59,7 +59,7 @@ describe('a removed stream', () => {
     expect((await alice.listRemoved()).map(({ name }) => name)).to.include('orders')
     expect(await (await cluster.connect()).listRemoved().catch((err: unknown) => err)).to.be.instanceOf(NotAllowedError)
 
-    const again = await alice.restoreStream('orders')
+    const again = await alice.undeleteStream('orders')
     expect(again.id).to.equal(orders.id)
     await again.append('second')
     expect(texts(await again.poll({ fresh: true }))).to.deep.equal(['first', 'second'])
@@ -76,10 +76,10 @@ describe('a removed stream', () => {
     expect(after.id).to.not.equal(before.id)
     expect(texts(await (await operator.openStream('reused')).poll({ fresh: true }))).to.deep.equal(['new'])
     expect(await refusalOf(async () => await before.poll({ fresh: true }))).to.be.instanceOf(StreamRemovedError)
-    expect(await failureOf(alice.restoreStream('reused'))).to.be.instanceOf(StreamExistsError)
+    expect(await failureOf(alice.undeleteStream('reused'))).to.be.instanceOf(StreamExistsError)
     await after.remove()
-    expect(await failureOf(alice.restoreStream('reused'))).to.have.property('message').that.includes('by its id')
-    expect(texts(await (await alice.restoreStream(before.id)).poll({ fresh: true }))).to.deep.equal(['old'])
+    expect(await failureOf(alice.undeleteStream('reused'))).to.have.property('message').that.includes('by its id')
+    expect(texts(await (await alice.undeleteStream(before.id)).poll({ fresh: true }))).to.deep.equal(['old'])
   })
 
   it('is deleted on all nodes after its grace period, also on one that was away', async () => {
@@ -100,7 +100,7 @@ describe('a removed stream', () => {
     await cluster.startNode(2)
     await eventually('no node has files of it', async () => (await filesOf(gone.id)).length === 0)
 
-    expect(await failureOf(alice.restoreStream(gone.id))).to.be.instanceOf(StreamNotFoundError)
+    expect(await failureOf(alice.undeleteStream(gone.id))).to.be.instanceOf(StreamNotFoundError)
     expect(
       (await alice.status()).flatMap(({ status }) => status?.shards ?? []).filter(({ stream }) => stream === gone.id)
     ).to.deep.equal([])

@@ -225,9 +225,9 @@ describe('the commands of groups and pipelines', () => {
   })
 
   it("change a group's settings, and show them", async () => {
-    const changed = await catenary(['group', 'settings', 'jobs', 'workers', '--max-deliveries', '10', '--json'])
+    const changed = await catenary(['group', 'alter', 'jobs', 'workers', '--max-deliveries', '10', '--json'])
     expect(JSON.parse(changed.stdout)).to.include({ order: 'key', maxDeliveries: 10 })
-    expect((await catenary(['group', 'settings', 'jobs', 'workers'])).stdout).to.match(/max-deliveries +10/)
+    expect((await catenary(['group', 'alter', 'jobs', 'workers'])).stdout).to.match(/max-deliveries +10/)
   })
 
   it('erase the records of a person in all partitions of a topic, with what pipelines made of them', async () => {

@@ -81,23 +81,50 @@ describe('the commands, for a stream with partitions', () => {
       .to.deep.equal(['1 block of visits/1', '1 block of visits/2'])
 
     await catenary('stream alter visits --retention 3d')
-    expect(await catenary('stream settings visits/2')).to.match(/retention +3d/)
+    expect(await catenary('stream alter visits/2')).to.match(/retention +3d/)
     await catenary('stream trim visits --before end')
     expect(await catenary('read visits')).to.equal('')
     await catenary('stream lock visits')
     expect(JSON.parse(await catenary('stream info visits --json'))).to.include({ locked: true })
     await catenary('stream remove visits')
-    await catenary('stream restore visits')
+    await catenary('stream undelete visits')
   })
 
   it('fail an erasure by key that reaches only some partitions, and report each of the others', async () => {
     await fill('people')
-    await catenary('stream settings people/2 --no-erasable')
+    await catenary('stream alter people/2 --no-erasable')
     await catenary('append people --partition 2 --key-separator :', 'a:misplaced\n')
     const { code, stderr } = await run('stream erase people --record-key a')
 
     expect(code).to.equal(1)
     expect(stderr).to.match(/stream erase people\/1 --cancel \d+\n[^]*incomplete\. people\/2 can't be erased/)
+  })
+
+  it('read the newest blocks of all partitions with --last, also below the horizon of a compaction', async () => {
+    await catenary('stream create rates --partitions 3 --compact')
+    for (const line of INPUT.trim().split('\n')) {
+      await catenary('append rates --key-separator :', `${line}\n`)
+    }
+
+    expect(await linesOf('read rates --last 0')).to.deep.equal([])
+    expect(await linesOf('read rates --last 3')).to.deep.equal(['3', '4', '5'])
+    expect(await linesOf('read rates --last 2 --until 0:1,1:1,2:1')).to.deep.equal(['2', '3'])
+    expect(await linesOf('follow rates --last 1 --limit 1')).to.deep.equal(['5'])
+    await catenary('table delete rates a')
+    await catenary('stream alter rates --keep-tombstones 0')
+    await catenary('stream compact rates')
+    await catenary('table put rates a 6')
+    await catenary('stream compact rates')
+    expect(await linesOf('read rates --last 2')).to.deep.equal(['5', '6'])
+    expect(await linesOf('read rates --last 9')).to.deep.equal(['2', '3', '5', '6'])
+  })
+
+  it('name the first of several partitions as they do the others', async () => {
+    await fill('legs')
+
+    expect([...new Set((await catenary('status')).match(/^legs\S*/gm))]).to.deep.equal(['legs/0', 'legs/1', 'legs/2'])
+    expect(JSON.parse(await catenary('stream info legs/0 --json'))).to.include({ name: 'legs/0' })
+    expect(JSON.parse(await catenary('stream info legs --json'))).to.include({ name: 'legs' })
   })
 
   it('ask for a partition, or for the whole stream', async () => {
@@ -107,7 +134,6 @@ describe('the commands, for a stream with partitions', () => {
       'read carts --from 1',
       `read carts --from ${token}`,
       `read carts --after ${token}`,
-      'follow carts --last 1',
       'append carts --proof proof.json',
       'prove carts 0',
       'publish carts log --origin example.com/carts --once',
@@ -120,8 +146,8 @@ describe('the commands, for a stream with partitions', () => {
     const forWhole = [
       'stream remove carts/0',
       'stream remove carts/1',
-      'stream settings carts/0 --readers *',
-      'stream settings carts/1 --partitions 4',
+      'stream alter carts/0 --readers *',
+      'stream alter carts/1 --partitions 4',
       'group delete carts/0 billing'
     ]
     for (const [lines, words] of [[forOne, /to one partition/], [forWhole, /Name the whole stream, carts/]] as const) {
@@ -131,7 +157,7 @@ describe('the commands, for a stream with partitions', () => {
       }
     }
     expect((await run('read carts --partition 3')).stderr).to.contain('its partitions are 0 to 2')
-    expect((await run('stream settings carts --partitions 2')).code).to.equal(1)
+    expect((await run('stream alter carts --partitions 2')).code).to.equal(1)
     expect((await run('stream create wide --partitions 1025')).code).to.equal(2)
   })
 
@@ -192,7 +218,7 @@ describe('the commands, for a stream with partitions', () => {
       })
     ]
     await eventually('the first line is read', () => stdout.text === '6\n')
-    await catenary('stream settings logs --partitions 7')
+    await catenary('stream alter logs --partitions 7')
     await writeFile(join(cluster.dir, 'app.log'), 'a:7\n', { flag: 'a' })
     await eventually('the second line is read', () => stdout.text === '6\n7\n')
     stop.abort(new ClosedError('interrupted'))

@@ -84,7 +84,7 @@ describe('a stream with partitions', () => {
         expect((await failureOf(partition.remove())).message).to.contain(orders.name)
       }
       await orders.remove()
-      const restored = await client.restoreStream(orders.name)
+      const restored = await client.undeleteStream(orders.name)
 
       expect(restored).to.equal(orders)
       expect(await eventually('all are back', async () => await collect(orders.stream()).catch(() => undefined)))
@@ -199,7 +199,6 @@ describe('a stream with partitions', () => {
         () => orders.stream({ from: 3 }),
         () => orders.stream({ from: token }),
         () => orders.stream({ after: token }),
-        () => orders.frames({ last: 1 }),
         async () => orders.append({ value: 'x' }, { expectTail: token }),
         async () => orders.trim({ before: 1 }),
         async () => orders.erase([0]),
@@ -430,7 +429,7 @@ describe('a stream with partitions', () => {
       await first.ack()
       expect(first.block).to.include({ partition: 1, height: 1 })
 
-      expect(await group.moveTo('0:1,1:2')).to.equal('0:1,1:2')
+      expect(await group.reset('0:1,1:2')).to.equal('0:1,1:2')
       expect((await group.next())!.block).to.include({ partition: 0, height: 1 })
       await group.close()
       await group.delete()

@@ -113,7 +113,7 @@ describe('a refused command', () => {
     await create('archived')
     const catalog = await client.openStream('catalog')
     const { end } = await catalog.tail()
-    const { code } = await run('stream alter archived --archive off --frame-size 1KiB')
+    const { code } = await run('stream alter archived --no-archiving --frame-size 1KiB')
 
     expect(code).to.equal(1)
     expect(await catalog.tail()).to.include({ end })
@@ -135,7 +135,7 @@ describe('a refused command', () => {
     )
     expect(await refusalOf(stream, async () => stream.compact())).to.be.instanceOf(InvalidArgumentError)
     expect(await refusalOf(stream, async () => stream.erase(blocks))).to.be.instanceOf(NotErasableError)
-    expect(await failureOf(group.moveTo('0:2,1:99'))).to.be.instanceOf(InvalidArgumentError)
+    expect(await failureOf(group.reset('0:2,1:99'))).to.be.instanceOf(InvalidArgumentError)
     expect((await group.info()).floor).to.equal(floor)
   })
 

@@ -168,7 +168,7 @@ describe('transactions', () => {
             tx.append(invoices, { value: 'late' })
             tx.ack(delivery)
             stop.abort()
-            await group.moveTo(1)
+            await group.reset(1)
           }))
         )
       }, { signal: stop.signal, concurrency: 1, onError: () => {} })

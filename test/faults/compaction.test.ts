@@ -346,7 +346,7 @@ describe('a compacted stream', () => {
     await write(stream, 'a=1', 'a=2')
     expect(await rejection(stream.compact())).to.be.instanceOf(InvalidArgumentError).with.property('message').that
       .contains('--compact')
-    await catenary('stream alter later --compact --tombstones 1h')
+    await catenary('stream alter later --compact --keep-tombstones 1h')
     expect(await catenary('stream compact later')).to.contain('to 2 records')
     const { horizon } = (await stream.compaction())!
     expect(await catenary('stream info later')).to.match(
@@ -427,7 +427,7 @@ describe('a compacted stream', () => {
     await stream.lock()
     await stream.remove()
     expect((await client.listStreams()).filter(({ name }) => name.startsWith(`${stream.name}/`))).to.deep.equal([])
-    expect(await texts(await client.restoreStream(stream.name))).to.deep.equal(['a=1'])
+    expect(await texts(await client.undeleteStream(stream.name))).to.deep.equal(['a=1'])
   })
 
   describe('with a node that was away', () => {

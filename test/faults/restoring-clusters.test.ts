@@ -223,7 +223,7 @@ describe('a restore of a whole cluster', () => {
     await backup(client, folder)
     await lose(1)
 
-    const { stderr } = await runCommand(cluster, ['stream', 'restore', 'removed'], {
+    const { stderr } = await runCommand(cluster, ['stream', 'undelete', 'removed'], {
       connect: async () =>
         await cluster.connect(undefined, { keyFile: join(home, OPERATOR_KEY_FILE), deadlineMs: 3_000 })
     })

@@ -319,7 +319,7 @@ describe('a restore in a living cluster', () => {
     expect(stderr).to.match(/healthy was skipped: it has a majority .* pass --prefix/)
       .and.match(/taken was skipped: another stream has its name.* catenary stream remove taken/)
       .and.include(
-        `removed was skipped: it is removed, and not yet purged. Undo that: catenary stream restore ${removed.id}`
+        `removed was skipped: it is removed, and not yet purged. Undo that: catenary stream undelete ${removed.id}`
       )
     expect(await failureOf(restore(client, folder, { streams: ['gone'], recoveryKeys: [keyOf(1)] })))
       .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes(client.peerId)

@@ -202,7 +202,7 @@ describe('the master of a stream of records', () => {
 
     expect(err).to.be.instanceOf(MalformedRecordError).with.property(
       'message',
-      'Malformed record: block 1 of the frame: attributes 0x74 that are not known (at byte 0)'
+      'Malformed record: block 1 of the frame: attributes 0x74 that are not known'
     )
     expect(appended).to.equal(0)
   })

@@ -85,7 +85,7 @@ describe('the check whether a node can be stopped now', () => {
         }))
     },
     sealedSegments: { serves: (segment: string) => sealed[Number(segment.slice(1))]!.copies.includes(self) },
-    catalog: { nameOf: () => 'orders' },
+    catalog: { ownNameOf: () => 'orders' },
     clock
   } as unknown as StopCheckOptions)
   const settled = async <T>(asked: Promise<T>): Promise<T> => {

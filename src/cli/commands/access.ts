@@ -8,6 +8,7 @@ import { makeTable } from '../table.js'
 import type { Entry } from '../../access/entries.js'
 
 export const command = defineCommand('access [about]', 'show effective permissions and their source', {
+  example: 'orders',
   options: cli =>
     cli
       .positional('about', {

@@ -29,10 +29,11 @@ import type { Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
-export const command = defineCommand('append <name> [files..]', 'append lines from files or standard input', {
+export const command = defineCommand('append <stream> [files..]', 'append lines from files or standard input', {
+  example: 'orders orders.txt --key-separator :',
   options: cli =>
     cli
-      .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
+      .positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
       .positional('files', { type: 'string', array: true, default: [] as string[], describe: 'files to read' })
       .option(
         'follow',
@@ -61,7 +62,6 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
           { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
           'lines, or records, to skip at the start'
         ),
-        alias: 'skip-records',
         default: 0
       })
       .options(recordOptions)
@@ -91,7 +91,7 @@ export const command = defineCommand('append <name> [files..]', 'append lines fr
       },
   run: (
     {
-      name,
+      stream: name,
       partition,
       files,
       follow,
@@ -303,10 +303,17 @@ async function write (
   pieces: ProofPieces | undefined
 ): Promise<void> {
   for await (const blocks of input.blocks()) {
-    for (const data of blocks) {
-      if (!writer.write(toData(data))) {
-        await writer.drained()
+    let left = blocks.length
+    try {
+      for (const line of blocks) {
+        const hasRoom = writer.write(toData(line))
+        left--
+        if (!hasRoom) {
+          await writer.drained()
+        }
       }
+    } finally {
+      input.taken -= left // these were never sent
     }
     await tally.room()
     await pieces?.wrote(blocks)
@@ -341,7 +348,6 @@ function whatIsLeft (
   failure: unknown
 ): { lines: string[], facts: object } {
   const what = binary ? 'record' : 'line'
-  const option = binary ? '--skip-records' : '--skip-lines'
   // a block is written even if some shards don't have it yet
   const there = failure instanceof AckTimeoutError ? input.taken : tally.blocks
   // other partitions may have accepted later blocks
@@ -381,13 +387,15 @@ function whatIsLeft (
       ? 'to continue,'
       : "a pipe can't be read again (to ship a log file without loss, use --follow <file>). If its program prints the same output again,"
     lines.push(
-      `${how} repeat the command with ${option} ${skip + there}${proof == null ? '' : ' and another file for --proof'}`
+      `${how} repeat the command with --skip-lines ${skip + there}${
+        proof == null ? '' : ' and another file for --proof'
+      }`
     )
   }
 
   if (failure instanceof TooLargeError || failure instanceof MalformedRecordError) {
     const before = failure instanceof TooLargeError ? input.taken : there
-    lines.push(`to skip that ${what} and all before it, use ${option} ${skip + before + 1}`)
+    lines.push(`to skip that ${what} and all before it, use --skip-lines ${skip + before + 1}`)
   }
 
   return {

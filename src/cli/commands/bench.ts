@@ -14,6 +14,7 @@ export const command = defineCommand(
   'bench',
   'measure throughput and latency with a new stream, which is locked afterwards',
   {
+    example: '--blocks 500000 --size 1KiB',
     options: cli =>
       cli
         .option('blocks', {

@@ -19,10 +19,10 @@ import type { Output, Terminal } from '../terminal.js'
 
 export const command = defineCommand('cluster', 'create a cluster, and admit nodes to it', {
   commands: [
-    defineCommand('init <dir>', 'create the files of a new cluster, or of one that continues a backup', {
+    defineCommand('init <directory>', 'create the files of a new cluster, or of one that continues a backup', {
       options: cli =>
         cli
-          .positional('dir', { type: 'string', demandOption: true, describe: 'directory to create them in' })
+          .positional('directory', { type: 'string', demandOption: true, describe: 'directory to create them in' })
           .option(
             'nodes',
             numberOption(
@@ -71,7 +71,7 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
             '$0 cluster init mycluster --host a.example --host b.example --host c.example --port 4001',
             'a node on each of three hosts'
           ),
-      runLocally: ({ dir: folder, nodes, host: hosts, port, zone: zones, restore: backup, ...signing }) => {
+      runLocally: ({ directory: folder, nodes, host: hosts, port, zone: zones, restore: backup, ...signing }) => {
         const { recoveryKey, newKey, joinSecret } = signing
         const layout = { folder, nodes, hosts, port, zones }
         layoutOf(layout)
@@ -93,20 +93,22 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
       }
     }),
     defineCommand('ticket', 'print a ticket that admits new nodes; it contains a secret', {
+      example: '--uses 2 --until 30min',
       options: cli =>
         cli
           .option(
             'uses',
             numberOption({ min: 1, max: PEERS_MAX, whole: true }, 'number of nodes that it admits [default: 1]')
           )
-          .option('expires', expiresOption),
-      run: ({ uses, expires: expiresMs }) => async context => {
+          .option('until', expiresOption),
+      run: ({ uses, until: expiresMs }) => async context => {
         await followContext(context)
         const ticket = await context.client.cluster.ticket({ uses, expiresMs, signal: context.terminal.interrupt })
         await context.output.result({ ticket }, ticket)
       }
     }),
     defineCommand('recovery-keys [keys..]', 'show or replace the keys that may sign recoveries', {
+      example: '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN',
       options: cli =>
         cli.positional('keys', {
           type: 'string',
@@ -132,6 +134,7 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
       }
     }),
     defineCommand('tickets', 'list active tickets', {
+      example: '',
       run: () => async context => {
         await followContext(context)
         const tickets = await context.client.cluster.tickets({ signal: context.terminal.interrupt })
@@ -148,6 +151,7 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
       }
     }),
     defineCommand('withdraw <ticket>', 'withdraw a ticket, so that it admits no more nodes', {
+      example: '12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN',
       options: cli =>
         cli.positional('ticket', {
           type: 'string',

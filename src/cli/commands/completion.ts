@@ -8,6 +8,7 @@ export const command = defineCommand(
   'completion <shell>',
   'print a completion script for a shell: source <(catenary completion bash)',
   {
+    example: 'bash',
     options: cli => cli.positional('shell', { choices: SHELLS, demandOption: true, describe: 'the shell' }),
     runLocally: ({ shell }) => async ({ commandTree, output }) => {
       const levels = levelsOf(await commandTree())
@@ -34,12 +35,8 @@ function levelsOf (command: SyntaxCommand): Level[] {
   const level = {
     path: command.path.split(' ').slice(1).join(' '),
     commands: command.subcommands.map(each => ({ name: each.name(), about: each.description() })),
-    options: command.createHelp().visibleOptions(command).flatMap(({ long, short, description }) =>
-      // commander stores an alias as the short name
-      [long, short].flatMap(name =>
-        name?.startsWith('--') === true ? [{ name, about: description.split(' [')[0]! }] : []
-      )
-    )
+    options: command.createHelp().visibleOptions(command)
+      .map(({ long, description }) => ({ name: long!, about: description.split(' [')[0]! }))
   }
 
   return [level, ...command.subcommands.flatMap(levelsOf)]

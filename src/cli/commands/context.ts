@@ -14,6 +14,7 @@ const withName = (cli: Syntax): Syntax<{ name: string }> =>
 export const command = defineCommand('context', 'save the addresses and keys of clusters under names', {
   commands: [
     defineCommand('add <name>', 'save a context: the nodes given by --peer, the key by --key', {
+      example: 'prod --peer node-1.example:4001 --key operator.key',
       required: '--peer <address>',
       options: withName,
       runLocally: ({ name }) => async ({ options: { peer, testnet, key }, terminal, output }) => {
@@ -33,6 +34,7 @@ export const command = defineCommand('context', 'save the addresses and keys of 
       }
     }),
     defineCommand('use <name>', 'make a context the default', {
+      example: 'prod',
       options: withName,
       runLocally: ({ name }) => async ({ terminal, output }) => {
         await writeContexts(terminal.env, { ...await contextsWith(name, terminal), used: name })
@@ -40,6 +42,7 @@ export const command = defineCommand('context', 'save the addresses and keys of 
       }
     }),
     defineCommand('list', 'list contexts', {
+      example: '',
       runLocally: () => async ({ terminal, output }) => {
         const known = await orUsageError(readContexts(terminal.env))
         const { used, contexts } = known
@@ -53,7 +56,8 @@ export const command = defineCommand('context', 'save the addresses and keys of 
         )
       }
     }),
-    defineCommand('remove <name>', 'delete a context', {
+    defineCommand('remove <name>', 'remove a context', {
+      example: 'prod',
       options: withName,
       runLocally: ({ name }) => async ({ terminal, output }) => {
         const { used, contexts: { [name]: _, ...others } } = await contextsWith(name, terminal)

@@ -20,7 +20,7 @@ export const command = defineCommand('credential', 'issue temporary credentials 
           })
           .option('until', { ...untilOption('when it expires, at most 30 days from now'), demandOption: true })
           .example(
-            "$0 credential issue 'orders.*' --for 12D3Koo… --rights read --until 1h",
+            "$0 credential issue 'orders.*' --for 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN --rights read --until 1h",
             'its holder sets CATENARY_CREDENTIAL, and uses the key'
           ),
       run: ({ streams, for: holder, rights, until }) => async ({ client, terminal, output }) => {

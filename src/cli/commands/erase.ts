@@ -11,7 +11,7 @@ import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
 import { findCopies, streamsWithCopies } from '../../features/pipelines/commands/erase-copies.js'
-import { nameOf, onePartition } from '../open-stream.js'
+import { onePartition } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { UsageError } from '../usage-error.js'
 import type { Height } from '../../chain/index.js'
@@ -24,7 +24,7 @@ import type { Output, Terminal } from '../terminal.js'
 const BLOCKS_AT_ONCE = 16_384
 
 interface EraseArguments {
-  readonly name: string
+  readonly stream: string
   readonly blocks?: readonly string[]
   readonly list?: string
   readonly recordKey?: string
@@ -40,12 +40,13 @@ interface EraseArguments {
 type NamedErasure = Erasure & { readonly name: string }
 
 export const eraseCommand = defineCommand<EraseArguments>(
-  'erase <name> [blocks..]',
+  'erase <stream> [blocks..]',
   'destroy the data of single blocks on all nodes',
   {
+    example: 'orders --record-key ada --derived',
     options: cli =>
       cli
-        .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
+        .positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
         .positional('blocks', { type: 'string', array: true, describe: 'tokens or heights of the blocks' })
         .option('list', textOption('file with tokens or heights, one per line'))
         .option(
@@ -86,7 +87,7 @@ export const eraseCommand = defineCommand<EraseArguments>(
           describe: 'erase without confirmation, which is only requested on a terminal'
         }),
     run: given => {
-      const { name, blocks = [], list, recordKey, cancel } = given
+      const { stream: name, blocks = [], list, recordKey, cancel } = given
       const ways = [blocks.length > 0, list != null, recordKey != null, cancel != null].filter(Boolean)
       if (ways.length !== 1) {
         throw new UsageError(
@@ -115,7 +116,7 @@ async function eraseBlocks (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const { name, now, derived, yes } = given
+  const { stream: name, now, derived, yes } = given
   const signal = terminal.interrupt
   const { copies, unsearched } = derived ? await findCopies(client, found, signal) : { copies: [], unsearched: [] }
   const left = [...unsearched]
@@ -138,7 +139,7 @@ async function eraseBlocks (
     throw new Error([`nothing to erase: ${name} has no such records`, ...superseded, ...left].join('. '))
   }
   for (const { stream, blocks } of wanted) {
-    output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${nameOf(stream)}`)
+    output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)
   }
   const withCopies = derived ? [] : await streamsWithCopies(wanted, signal)
   if (withCopies.length > 0) {
@@ -156,13 +157,13 @@ async function eraseBlocks (
   for (const part of wanted) {
     try {
       for (const [named, options] of requestsFor(part, given, signal)) {
-        requested.push({ ...await part.stream.parts.first.erase(named, options), name: nameOf(part.stream) })
+        requested.push({ ...await part.stream.parts.first.erase(named, options), name: part.stream.name })
       }
     } catch (err) {
       if (requested.length === 0 || !(err instanceof CatenaryError)) {
         throw err
       }
-      left.push(`${nameOf(part.stream)} can't be erased: ${err.message}`)
+      left.push(`${part.stream.name} can't be erased: ${err.message}`)
     }
   }
   await output.summary({ erasures: requested, withCopies, trimmed, left }, requested.map(nextStepOf))
@@ -187,7 +188,7 @@ async function deleteKey (
     try {
       const { height } = await stream.append({ key: given.recordKey }, { signal })
       output.note(
-        `deleted the key in ${nameOf(stream)}: its tombstone at height ${height} still contains the key itself`
+        `deleted the key in ${stream.name}: its tombstone at height ${height} still contains the key itself`
       )
     } catch (err) {
       if (err instanceof NotAllowedError) {
@@ -226,7 +227,7 @@ function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {
 /** Returns the blocks that the arguments name, which may be in several partitions. */
 async function blocksIn (
   client: Client,
-  { name, blocks = [], list, recordKey, backup, derived }: EraseArguments,
+  { stream: name, blocks = [], list, recordKey, backup, derived }: EraseArguments,
   { cwd, interrupt: signal }: Terminal
 ): Promise<FoundBlocks[]> {
   if (recordKey == null) {

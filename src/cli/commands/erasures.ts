@@ -4,7 +4,6 @@ import { resolve } from 'node:path'
 import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
 import { textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
-import { nameOf } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { makeTable } from '../table.js'
 import type { ErasureProgress, ErasureReport, Stream } from '../../api/surface.js'
@@ -18,12 +17,13 @@ interface StreamReport {
 }
 
 export const erasuresCommand = defineCommand(
-  'erasures <name>',
+  'erasures <stream>',
   "list a stream's erasures, and the nodes that have destroyed the data",
   {
+    example: 'orders --wait --statement erased.json',
     options: cli =>
       cli
-        .positional('name', {
+        .positional('stream', {
           type: 'string',
           demandOption: true,
           describe: "the stream's name or id"
@@ -34,7 +34,7 @@ export const erasuresCommand = defineCommand(
           describe: 'wait until all of them are due, and every node has destroyed the data'
         })
         .option('statement', textOption("write the nodes' signed statements to this file, which verify-proof checks")),
-    run: ({ name, wait, statement }) => async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
+    run: ({ stream: name, wait, statement }) => async ({ client, terminal: { cwd, interrupt: signal }, output }) => {
       const all: StreamReport[] = []
       const streams = (await client.openStream(name, { signal })).partitions
       for (const stream of streams) {
@@ -45,7 +45,7 @@ export const erasuresCommand = defineCommand(
       }
       await output.result(
         streams.length === 1 ? jsonOf(all[0]!) : { partitions: all.map(jsonOf) },
-        all.flatMap(one => [...all.length > 1 ? [`${nameOf(one.stream)}:`] : [], ...linesOf(one, output)]).join('\n')
+        all.flatMap(one => [...all.length > 1 ? [`${one.stream.name}:`] : [], ...linesOf(one, output)]).join('\n')
       )
       if (statement != null) {
         await writeStatement(resolve(cwd, statement), all, signal)
@@ -97,7 +97,7 @@ function stateOf ({ due, canceled }: Erasure, { statements, missing }: ErasureRe
 
 function linesOf ({ stream, erasures, report }: StreamReport, output: Output): string[] {
   if (erasures.length === 0) {
-    return [`no data of ${nameOf(stream)} was erased`]
+    return [`no data of ${stream.name} was erased`]
   }
   const table = makeTable(['erasure', 'state', 'blocks', 'requested', 'by', 'reference'])
   for (const erasure of erasures) {
@@ -119,7 +119,7 @@ function linesOf ({ stream, erasures, report }: StreamReport, output: Output): s
 
 function jsonOf ({ stream, erasures, report }: StreamReport): object {
   return {
-    name: nameOf(stream),
+    name: stream.name,
     erasures: erasures.map(erasure => ({ ...erasure, state: stateOf(erasure, report) })),
     statements: report.statements.map(statement => ({
       ...statement,

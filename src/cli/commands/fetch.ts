@@ -9,6 +9,7 @@ import type { Archive } from '../../features/backup/offline/index.js'
 import type { LocalContext } from '../command.js'
 
 export const command = defineCommand('fetch <token>', 'print one block', {
+  example: '"$TOKEN"',
   options: cli =>
     cli.positional('token', { type: 'string', demandOption: true, describe: "the block's token" })
       .options(archiveOptions).requires('accept-erased', 'archive'),

@@ -1,3 +1,3 @@
 import { readingCommand } from './read.js'
 
-export const command = readingCommand('follow <name>', 'print new blocks until Ctrl-C', true)
+export const command = readingCommand('follow <stream>', 'print new blocks until Ctrl-C', true)

@@ -46,10 +46,13 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
         )
       )
       .example(
-        "$0 grant 12D3Koo… create 'team.*' --room 50GiB --streams-max 100",
+        "$0 grant 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN create 'team.*' --room 50GiB --streams-max 100",
         'up to 100 streams, with 50 GiB in total'
       )
-      .example("$0 grant 12D3Koo… append,read 'orders.*' --until 90d", 'for 90 days'),
+      .example(
+        "$0 grant 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN append,read 'orders.*' --until 90d",
+        'for 90 days'
+      ),
   run: ({ subject, rights: text, streams, until, room, streamsMax, bytesPerSecond, blocksPerSecond }) => {
     const rights = named('<rights>', () => parseRights(text, GRANTED_RIGHTS))
     const options = {

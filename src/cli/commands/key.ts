@@ -9,6 +9,7 @@ import { formatCount } from '../sizes.js'
 export const command = defineCommand('key', 'create keys and key groups', {
   commands: [
     defineCommand('new [file]', 'create a private key, and print its peer id', {
+      example: 'shipper.key',
       options: cli =>
         cli.positional('file', {
           type: 'string',
@@ -30,6 +31,7 @@ export const command = defineCommand('key', 'create keys and key groups', {
       }
     }),
     defineCommand('group <name> [peers..]', 'set the members of a key group', {
+      example: '@team 12D3KooWDpJ7As7BWAwRMfu1VU2WCqNjvq387JEYKDBj4kx6nXTN',
       options: cli =>
         cli
           .positional('name', { type: 'string', demandOption: true, describe: 'name of the group, with its @: @team' })

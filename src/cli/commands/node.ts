@@ -16,48 +16,53 @@ import type { ClusterContext } from '../command.js'
 import type { Output } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
 
-const withNode = (cli: Syntax): Syntax<{ id: string }> =>
-  cli.positional('id', {
+const withNode = (cli: Syntax): Syntax<{ node: string }> =>
+  cli.positional('node', {
     type: 'string',
     demandOption: true,
     describe: "name or peer id of the node, or at least six characters of that id's start or end"
   })
 
 export const command = defineCommand('node', 'run a node until Ctrl-C, or manage nodes', {
+  example: '--data node-1 --init',
   required: '--data <directory>',
   commands: [
     defineCommand('list', 'list the nodes of the cluster', {
+      example: '',
       run: () => async ({ client, terminal, output }) => {
         await listNodes(client, terminal.interrupt, output)
         await introduceNodes(client, output)
       }
     }),
-    defineCommand('info <id>', 'show a node, and the segments that need it', {
+    defineCommand('info <node>', 'show a node, and the segments that need it', {
+      example: 'node-2',
       options: withNode,
-      run: ({ id }) =>
+      run: ({ node: id }) =>
         atNode(id, async (peerId, { client, terminal, output }) => {
           await showNode(client, peerId, terminal.interrupt, output)
         }, false)
     }),
     defineCommand(
-      'can-stop <id>',
+      'can-stop <node>',
       'check whether a node can be stopped now: exits with 0, or with 1 and the reasons why not',
       {
+        example: 'node-2',
         options: cli =>
           withNode(cli).option('dry-run', {
             type: 'boolean',
             default: false,
             describe: 'only check; otherwise a success keeps all other nodes from passing the check for a minute'
           }),
-        run: ({ id, dryRun }) =>
+        run: ({ node: id, dryRun }) =>
           atNode(id, async (peerId, { client, terminal, output }) => {
             await canStop(client, peerId, { reserve: !dryRun, signal: terminal.interrupt }, output)
           })
       }
     ),
-    defineCommand('drain <id>', "move a node's data to other nodes", {
+    defineCommand('drain <node>', "move a node's data to other nodes", {
+      example: 'node-2',
       options: withNode,
-      run: ({ id }) => atNode(id, async (peerId, { client, terminal, output }) => {
+      run: ({ node: id }) => atNode(id, async (peerId, { client, terminal, output }) => {
         await client.cluster.drain(peerId, { signal: terminal.interrupt })
         await output.result(
           { node: peerId, draining: true },
@@ -65,14 +70,16 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
         )
       })
     }),
-    defineCommand('resume <id>', 'cancel a drain', {
+    defineCommand('resume <node>', 'cancel a drain', {
+      example: 'node-2',
       options: withNode,
-      run: ({ id }) => atNode(id, async (peerId, { client, terminal, output }) => {
+      run: ({ node: id }) => atNode(id, async (peerId, { client, terminal, output }) => {
         await client.cluster.resume(peerId, { signal: terminal.interrupt })
         await output.result({ node: peerId, draining: false }, `cancelled the drain of ${output.named(peerId)}`)
       })
     }),
-    defineCommand('replace <id>', 'replace a node: prints a ticket for the new one', {
+    defineCommand('replace <node>', 'replace a node: prints a ticket for the new one', {
+      example: 'node-2',
       options: cli =>
         withNode(cli)
           .option('accept-loss', {
@@ -80,13 +87,14 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
             default: false,
             describe: 'replace the node even if data is permanently lost with it'
           })
-          .option('expires', expiresOption),
-      run: ({ id, acceptLoss, expires: expiresMs }) => atNode(id, async (peerId, { client, terminal, output }) => {
+          .option('until', expiresOption),
+      run: ({ node: id, acceptLoss, until: expiresMs }) => atNode(id, async (peerId, { client, terminal, output }) => {
         const ticket = await client.cluster.replace(peerId, { acceptLoss, expiresMs, signal: terminal.interrupt })
         await output.result({ ticket, replaces: peerId }, ticket)
       })
     }),
-    defineCommand('remove <id>', 'remove a node from the cluster, once no segment needs it', {
+    defineCommand('remove <node>', 'remove a node from the cluster, once no segment needs it', {
+      example: 'node-2',
       options: cli =>
         withNode(cli)
           .option('force', {
@@ -99,7 +107,7 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
             default: false,
             describe: 'remove the node even if data is permanently lost with it'
           }),
-      run: ({ id, force, acceptLoss }) => atNode(id, async (peerId, { client, terminal, output }) => {
+      run: ({ node: id, force, acceptLoss }) => atNode(id, async (peerId, { client, terminal, output }) => {
         await client.cluster.remove(peerId, { force, acceptLoss, signal: terminal.interrupt })
         await output.result(
           { node: peerId, removed: true },
@@ -107,10 +115,11 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
         )
       })
     }),
-    defineCommand('forget <id>', "confirm that a removed node's data directory was deleted", {
+    defineCommand('forget <node>', "confirm that a removed node's data directory was deleted", {
+      example: 'node-2',
       options: withNode,
-      run: ({ id }) => {
-        checkNodeArgument(id, '<id>')
+      run: ({ node: id }) => {
+        checkNodeArgument(id, '<node>')
 
         return async ({ client, terminal, output }) => {
           await client.cluster.forget(id, { signal: terminal.interrupt })
@@ -161,13 +170,13 @@ function atNode (
   work: (peerId: string, context: ClusterContext) => Promise<void>,
   followsCatalog = true
 ): (context: ClusterContext) => Promise<void> {
-  checkNodeArgument(id, '<id>')
+  checkNodeArgument(id, '<node>')
 
   return async context => {
     if (followsCatalog) {
       await followContext(context)
     }
-    await work(await findNode(context.client, id, '<id>', context.terminal.interrupt), context)
+    await work(await findNode(context.client, id, '<node>', context.terminal.interrupt), context)
   }
 }
 

@@ -14,6 +14,7 @@ export const command = defineCommand(
   'prove <stream> <block>',
   'print a proof of one block, which can be verified without a cluster',
   {
+    example: 'orders 42',
     options: cli =>
       cli
         .positional('stream', { type: 'string', demandOption: true, describe: 'name or id of the stream' })

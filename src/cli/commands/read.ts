@@ -17,7 +17,7 @@ import type { Definition } from '../command.js'
 import type { Syntax } from '../syntax.js'
 import type { Output, Terminal } from '../terminal.js'
 
-export const command = readingCommand('read <name>', 'print blocks up to the current end', false)
+export const command = readingCommand('read <stream>', 'print blocks up to the current end', false)
 
 function withArchiveOptions (cli: Syntax): Syntax<{ readonly archive?: string, readonly acceptErased?: boolean }> {
   return cli.options(archiveOptions).requires('accept-erased', 'archive').conflicts(
@@ -31,9 +31,10 @@ function withArchiveOptions (cli: Syntax): Syntax<{ readonly archive?: string, r
 /** Defines `read` or `follow`, which differ in where they start and whether they end. */
 export function readingCommand (words: string, describe: string, follow: boolean): Definition {
   return defineCommand(words, describe, {
+    example: follow ? 'orders --last 10' : "orders --from 1h --format '%k %v'",
     options: cli =>
       (follow ? cli as ReturnType<typeof withArchiveOptions> : withArchiveOptions(cli))
-        .positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
+        .positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
         .option('partition', partitionOption)
         .option(
           'record-key',
@@ -49,7 +50,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
           'last',
           numberOption(
             { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
-            'number of blocks before the end to start at'
+            'number of blocks before the end to start at; with partitions, the newest ones of all'
           )
         )
         .conflicts('after', 'from', 'last').conflicts('last', 'from')
@@ -74,14 +75,14 @@ export function readingCommand (words: string, describe: string, follow: boolean
     runLocally: given => {
       checkOutput(given)
       return withArchive(given, async (archive, { terminal, output }) => {
-        const { name, from, after, until, limit } = given
+        const { stream: name, from, after, until, limit } = given
         const { interrupt: signal } = terminal
         const stream = await archive.openStream(name, { signal })
         await print(stream.batches({ from, after, until, limit, signal }), stream.settings, given, terminal, output)
       })
     },
     run: given => async ({ client, terminal, output }) => {
-      await read(client, { ...given, follow }, terminal, output)
+      await read(client, { ...given, name: given.stream, follow }, terminal, output)
     }
   })
 }
@@ -141,11 +142,8 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       ? opened.partitions[partitionOfKey(Buffer.from(recordKey), opened.partitions.length)]!
       : opened
     // a position from the time when the stream had one partition stays valid
-    if (
-      last != null ||
-      (stream.parts.counts[0]! > 1 && (after != null || typeof from === 'number' || typeof until === 'number'))
-    ) {
-      onePartition(stream, after != null ? '--after' : last != null ? '--last' : 'A height')
+    if (stream.parts.counts[0]! > 1 && (after != null || typeof from === 'number' || typeof until === 'number')) {
+      onePartition(stream, after != null ? '--after' : 'A height')
     }
     const place = follow && from === 'end' ? await endAt(stream, terminal) : from
     if (follow) {

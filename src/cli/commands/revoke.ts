@@ -5,6 +5,7 @@ import type { Client, RevokeOptions } from '../../api/surface.js'
 import type { Output, Terminal } from '../terminal.js'
 
 export const command = defineCommand('revoke <subject> <streams>', 'revoke permissions', {
+  example: "@team 'orders.*' --rights append",
   options: cli =>
     cli
       .positional('subject', subject)

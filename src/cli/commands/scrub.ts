@@ -5,6 +5,7 @@ import { makeTable } from '../table.js'
 import type { ScrubReport } from '../../api/surface.js'
 
 export const command = defineCommand('scrub', 'verify all sealed segments on disk now', {
+  example: '--node node-2',
   options: cli =>
     cli
       .option('node', {

@@ -11,6 +11,7 @@ import type { NodeReport } from '../../api/surface.js'
 import type { Output } from '../terminal.js'
 
 export const command = defineCommand('status', 'show the state of nodes and shards', {
+  example: '--watch',
   options: cli =>
     cli
       .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })

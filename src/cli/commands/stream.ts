@@ -22,7 +22,7 @@ import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { isConfirmed } from '../confirm.js'
 import { placeWords } from '../../features/groups/commands/group-arguments.js'
-import { nameOf, onePartition, openPartitionById } from '../open-stream.js'
+import { onePartition, openPartitionById } from '../open-stream.js'
 import { logPlace } from '../place.js'
 import { Progress } from '../progress.js'
 import { describeRecovery, recoveryJson, recoveryKeyOf, recoveryKeyOption, skipOption } from '../recoveries.js'
@@ -50,8 +50,8 @@ import type { Syntax } from '../syntax.js'
 /** least bytes of a frame: a block of eight bytes */
 const FRAME_BYTES_MIN = FRAME_HEADER_BYTES + 8
 
-const withName = (cli: Syntax): Syntax<{ name: string }> =>
-  cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" })
+const withStream = (cli: Syntax): Syntax<{ stream: string }> =>
+  cli.positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
 const peers = (describe: string): { array: true, value: string, describe: string, coerce: typeof peerList } => ({
   array: true,
   value: 'peer',
@@ -68,9 +68,10 @@ const retention = {
   coerce: parseRetention
 }
 
-export const command = defineCommand('stream', 'create, list, change, trim, lock, remove and verify streams', {
+export const command = defineCommand('stream', 'create, list, alter, trim, erase, remove and verify streams', {
   commands: [
     defineCommand('create <name>', 'create a stream', {
+      example: 'orders --content records --partitions 4 --retention 7d',
       options: cli =>
         withCompact(cli)
           .positional('name', {
@@ -119,7 +120,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option('writers', peers('peer id that can append, or * for everyone; can be repeated'))
           .option('readers', peers('peer id that may read, or *'))
           .option('admins', peers('peer id that may change and lock it, or *'))
-          .option('archive', STREAM_ARCHIVE_OPTIONS.archive)
+          .option('archiving', STREAM_ARCHIVE_OPTIONS.archiving)
           .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
           .option('retention', retention),
       run: (
@@ -137,7 +138,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           readers,
           admins,
           retention,
-          archive,
+          archiving,
           keepLocal,
           ...given
         }
@@ -160,7 +161,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         return async ({ client, keyFile, terminal, output }) => {
           const options = { signal: terminal.interrupt }
           const stream = await client.createStream(name, { ...settings, partitions }, options)
-          await configureArchive(client, stream, { archive, keepLocal }, options.signal).catch((err: unknown) => {
+          await configureArchive(client, stream, { archiving, keepLocal }, options.signal).catch((err: unknown) => {
             output.note(
               `created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`
             )
@@ -187,10 +188,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         }
       }
     }),
-    defineCommand('settings <name>', "show a stream's settings, or change those that are given", {
-      alias: 'alter',
+    defineCommand('alter <stream>', "change a stream's settings, and print all of them", {
+      example: 'orders --retention 30d',
       options: cli =>
-        withCompact(withName(cli))
+        withCompact(withStream(cli))
           .option(
             'partitions',
             partitionsOption('number of partitions, which can only grow; most keys move to another one')
@@ -237,13 +238,13 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           )
           .option('readers', peers('peer id that may read, or *'))
           .option('admins', peers('peer id that may change and lock it, or *'))
-          .option('archive', STREAM_ARCHIVE_OPTIONS.archive)
+          .option('archiving', STREAM_ARCHIVE_OPTIONS.archiving)
           .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
           .option('retention', retention),
       run:
         (
           {
-            name,
+            stream: name,
             partitions,
             yes,
             replication,
@@ -256,7 +257,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             readers,
             admins,
             retention,
-            archive,
+            archiving,
             keepLocal,
             ...flags
           }
@@ -285,22 +286,23 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           if (partitions != null) {
             await confirmGrowth(stream, { partitions, yes }, terminal, output)
           }
-          if ((archive ?? keepLocal) != null && Object.keys(change).length > 0) {
+          if ((archiving ?? keepLocal) != null && Object.keys(change).length > 0) {
             await stream.checkAlter(change, signal)
           }
-          const archiving = await configureArchive(client, stream, { archive, keepLocal }, signal)
+          const rows = await configureArchive(client, stream, { archiving, keepLocal }, signal)
           const settings = Object.keys(change).length === 0
             ? (await stream.info({ last: 1, signal })).settings
             : await stream.alter(change, { signal })
           const facts = makeTable()
-          facts.push({ name: nameOf(stream) }, ...settingsRows(settings), ...archiving)
+          facts.push({ name: stream.name }, ...settingsRows(settings), ...rows)
           await output.result({ stream: stream.id, settings }, facts.toString())
         }
     }),
-    defineCommand('trim <name>', "delete a stream's oldest blocks permanently", {
-      required: '--before <place>',
+    defineCommand('trim <stream>', "delete a stream's oldest blocks permanently", {
+      example: 'orders --before 30d',
+      required: '--before <position>',
       options: cli =>
-        withName(cli)
+        withStream(cli)
           .option('before', {
             ...positionOption('all segments that end before it are deleted'),
             demandOption: true
@@ -310,7 +312,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             default: false,
             describe: 'delete without confirmation, which is only requested on a terminal'
           }),
-      run: ({ name, before, yes }) => async ({ client, terminal, output }) => {
+      run: ({ stream: name, before, yes }) => async ({ client, terminal, output }) => {
         await trimStream(client, { name, before, yes }, terminal, output)
       }
     }),
@@ -318,6 +320,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
     eraseCommand,
     erasuresCommand,
     defineCommand('list', 'list the streams of the cluster', {
+      example: '',
       options: cli =>
         cli
           .option('all', {
@@ -328,37 +331,40 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           .option('removed', {
             type: 'boolean',
             default: false,
-            describe: 'list removed streams that can be restored'
+            describe: 'list removed streams that can be undeleted'
           }),
       run: ({ all, removed }) => async ({ client, terminal, output }) => {
         await (removed ? listRemoved(client, terminal, output) : listStreams(client, all, terminal, output))
       }
     }),
-    defineCommand('info <name>', 'show a stream, its settings and its segments', {
-      options: withName,
-      run: ({ name }) => async ({ client, terminal, output }) => {
+    defineCommand('info <stream>', 'show a stream, its settings and its segments', {
+      example: 'orders',
+      options: withStream,
+      run: ({ stream: name }) => async ({ client, terminal, output }) => {
         await showStream(client, name, terminal, output)
       }
     }),
-    defineCommand('lock <name>', 'make a stream permanently read-only', {
-      options: withName,
-      run: ({ name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+    defineCommand('lock <stream>', 'make a stream permanently read-only', {
+      example: 'orders',
+      options: withStream,
+      run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const stream = await client.openStream(name, { signal })
         await stream.lock({ signal })
-        await output.summary({ name: nameOf(stream), stream: stream.id, locked: true }, [`locked ${nameOf(stream)}`])
+        await output.summary({ name: stream.name, stream: stream.id, locked: true }, [`locked ${stream.name}`])
       }
     }),
-    defineCommand('remove <name>', 'remove a stream: its name is free immediately, its blocks are deleted later', {
+    defineCommand('remove <stream>', 'remove a stream: its name is free immediately, its blocks are deleted later', {
+      example: 'orders --grace 7d',
       options: cli =>
-        withName(cli)
+        withStream(cli)
           .option('grace', {
             ...durationOption(
               { min: '0s', max: '365d', unit: 'h' },
-              'how long it can be restored, e.g. 24h or 7d; 0: not at all'
+              'how long it can be undeleted, e.g. 24h or 7d; 0: not at all'
             ),
             default: '24h'
           }),
-      run: ({ name, grace: graceMs }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+      run: ({ stream: name, grace: graceMs }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const stream = await client.openStream(name, { signal }).then(async stream => {
           stream.checkWhole('a removal')
           await stream.remove({ graceMs, signal })
@@ -373,17 +379,18 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           `removed ${stream.name}${
             graceMs === 0
               ? ''
-              : `. To restore it within ${
+              : `. To undo that within ${
                 formatRetention({ ageMs: graceMs, bytes: 0, segments: 0 })
-              }: catenary stream restore ${stream.name}`
+              }: catenary stream undelete ${stream.name}`
           }`
         ])
       }
     }),
-    defineCommand('restore <name>', 'restore a removed stream', {
-      options: withName,
-      run: ({ name }) => async ({ client, terminal, output }) => {
-        const stream = await client.restoreStream(name, { signal: terminal.interrupt }).catch((err: unknown) => {
+    defineCommand('undelete <stream>', 'undo the removal of a stream, within its grace period', {
+      example: 'orders',
+      options: withStream,
+      run: ({ stream: name }) => async ({ client, terminal, output }) => {
+        const stream = await client.undeleteStream(name, { signal: terminal.interrupt }).catch((err: unknown) => {
           if (err instanceof StreamUnavailableError) {
             output.note(
               `If the cluster was restored after ${name} was removed, continue with: catenary restore DIRECTORY --stream ${name}`
@@ -391,15 +398,16 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           }
           throw err
         })
-        await output.summary({ name: stream.name, stream: stream.id }, [`restored ${stream.name}`])
+        await output.summary({ name: stream.name, stream: stream.id }, [`undeleted ${stream.name}`])
       }
     }),
     defineCommand(
-      'recover <name>',
+      'recover <stream>',
       'continue a stream whose last segment has permanently lost most of its shards, with the remaining blocks',
       {
+        example: 'orders/2 --accept-loss',
         options: cli =>
-          withName(cli)
+          withStream(cli)
             .option('accept-loss', {
               type: 'boolean',
               default: false,
@@ -407,7 +415,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             })
             .option('recovery-key', recoveryKeyOption)
             .option('skip', skipOption),
-        run: ({ name, acceptLoss, recoveryKey: file, skip }) => async ({ client, terminal, output }) => {
+        run: ({ stream: name, acceptLoss, recoveryKey: file, skip }) => async ({ client, terminal, output }) => {
           const recoveryKey = file == null ? undefined : await recoveryKeyOf(file, terminal.cwd)
           const { stream, recovery, isNew, missing } = await client.recoverStream(name, {
             acceptLoss,
@@ -422,7 +430,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
             isNew,
             missing
           }, [
-            `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${nameOf(stream)}`,
+            `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${stream.name}`,
             `recovery ${describeRecovery(recovery)}`,
             `any blocks that were written from height ${recovery.cut} on are lost`,
             ...missing.map(({ from, to }) =>
@@ -432,9 +440,10 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
         }
       }
     ),
-    defineCommand('verify <name>', "verify a stream's whole chain, from its genesis", {
+    defineCommand('verify <stream>', "verify a stream's whole chain, from its genesis", {
+      example: 'orders',
       options: cli =>
-        withName(cli)
+        withStream(cli)
           .option('lineage', {
             type: 'boolean',
             default: false,
@@ -453,7 +462,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           throw new UsageError("--lineage can't be combined with --archive")
         }
         return withArchive(given, async (archive, { terminal, output }) => {
-          const stream = await archive.openStream(given.name, { signal: terminal.interrupt })
+          const stream = await archive.openStream(given.stream, { signal: terminal.interrupt })
           const { result, text } = await verifyStream(stream, stream.name, terminal, output)
           const last = result.token == null
             ? 'it has no data blocks'
@@ -461,7 +470,7 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
           await output.result(result, `${text}\n${last}`)
         })
       },
-      run: ({ name, lineage, log }) => async ({ client, terminal, output }) => {
+      run: ({ stream: name, lineage, log }) => async ({ client, terminal, output }) => {
         const stream = await client.openStream(name, { signal: terminal.interrupt })
         if (log != null) {
           onePartition(stream, 'A transparency log')
@@ -482,21 +491,21 @@ export const command = defineCommand('stream', 'create, list, change, trim, lock
 async function configureArchive (
   client: Client,
   stream: Stream,
-  { archive, keepLocal }: { readonly archive?: 'on' | 'off', readonly keepLocal?: number | 'cluster' },
+  { archiving, keepLocal }: { readonly archiving?: boolean, readonly keepLocal?: number | 'cluster' },
   signal: AbortSignal
 ): Promise<Array<Record<string, string>>> {
-  if (archive == null && keepLocal == null) {
+  if (archiving == null && keepLocal == null) {
     return []
   }
-  stream.checkWhole(archive == null ? '--keep-local' : '--archive')
+  stream.checkWhole(archiving == null ? '--keep-local' : '--archiving')
   await client.cluster.archive.configureStream(stream.id, {
-    archive: archive == null ? undefined : archive === 'on',
+    archive: archiving,
     keepLocalMs: keepLocal,
     signal
   })
 
   return [
-    ...archive == null ? [] : [{ archive }],
+    ...archiving == null ? [] : [{ archiving: archiving ? 'on' : 'off' }],
     ...keepLocal == null ? [] : [{ 'keep local': keepLocal === 'cluster' ? keepLocal : formatDuration(keepLocal) }]
   ]
 }
@@ -595,7 +604,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   await client.status({ signal }) // reports the names of the nodes
   const facts = makeTable()
   facts.push(
-    { name: nameOf(stream) },
+    { name: stream.name },
     { stream: info.stream },
     { state: info.locked ? 'locked' : 'open' },
     { master: info.locked ? '' : info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output) },
@@ -691,7 +700,7 @@ async function trimStream (
   const from = before instanceof Date ? describeTime(before) : placeWords(place)
   if (deleted.blocks > 0) {
     output.note(
-      `${nameOf(stream)} keeps all blocks since ${from}. Earlier ones are deleted permanently: ${
+      `${stream.name} keeps all blocks since ${from}. Earlier ones are deleted permanently: ${
         formatCount(deleted.blocks, 'block')
       } in ${formatCount(deleted.segments, 'segment')}, at most ${
         formatSize(deleted.segments * stream.settings.segmentBytes)
@@ -705,14 +714,14 @@ async function trimStream (
   }
   const keptFrom = await stream.trim({ before: place, signal })
   await output.summary({ name: stream.name, stream: stream.id, from: keptFrom, deleted }, [
-    `${nameOf(stream)} now starts at ${placeWords(keptFrom)}`
+    `${stream.name} now starts at ${placeWords(keptFrom)}`
   ])
 }
 
 async function verifyAll (stream: Stream, terminal: Terminal, output: Output): Promise<void> {
   const all = []
   for (const partition of stream.partitions) {
-    all.push(await verifyStream(partition, nameOf(partition), terminal, output))
+    all.push(await verifyStream(partition, partition.name, terminal, output))
   }
   await output.result(
     stream.partitions.length > 1 ? { partitions: all.map(({ result }) => result) } : all[0]!.result,

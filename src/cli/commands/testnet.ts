@@ -5,6 +5,7 @@ import { UsageError } from '../usage-error.js'
 import { KAFKA_DEFAULTS_OPTIONS } from '../../features/kafka/commands/kafka.js'
 
 export const command = defineCommand('testnet', 'run a cluster on this machine until Ctrl-C', {
+  example: '--kafka --console',
   options: cli =>
     cli
       .option(
@@ -27,7 +28,7 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
       })
       .option('num-partitions', KAFKA_DEFAULTS_OPTIONS.numPartitions)
       .option('auto-create-topics', KAFKA_DEFAULTS_OPTIONS.autoCreateTopics)
-      .option('archive', {
+      .option('archiving', {
         type: 'boolean',
         default: false,
         describe: 'move sealed segments to an archive, in the folder archive of the directory'
@@ -39,22 +40,28 @@ export const command = defineCommand('testnet', 'run a cluster on this machine u
         describe: 'also serve a web page that shows the cluster and verifies its streams'
       })
       .example('$0 testnet --demo', 'show that a killed node loses nothing'),
-  runLocally: ({ nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console, archive }) => {
+  runLocally: (
+    { nodes, data, demo, input, kafka, numPartitions: partitions, autoCreateTopics, console, archiving }
+  ) => {
     if (input != null && !demo) {
       throw new UsageError('--input requires --demo')
     }
     if (console && demo) {
       throw new UsageError("--console and --demo can't be combined: the demo stops its nodes when it is done")
     }
-    if ((kafka || archive) && demo) {
-      throw new UsageError(`--${kafka ? 'kafka' : 'archive'} and --demo can't be combined`)
+    if ((kafka || archiving) && demo) {
+      throw new UsageError(`--${kafka ? 'kafka' : 'archiving'} and --demo can't be combined`)
     }
     const kafkaDefaults = partitions == null && autoCreateTopics == null ? undefined : { partitions, autoCreateTopics }
     if (kafkaDefaults != null && !kafka) {
       throw new UsageError('--num-partitions and --auto-create-topics require --kafka')
     }
     return async ({ backend, terminal, output }) => {
-      await backend.testnet({ nodes, data, demo, input, kafka, kafkaDefaults, console, archive }, terminal, output)
+      await backend.testnet(
+        { nodes, data, demo, input, kafka, kafkaDefaults, console, archive: archiving },
+        terminal,
+        output
+      )
     }
   }
 })

@@ -7,10 +7,11 @@ import { eachLook } from '../watch.js'
 import type { NodeReport } from '../../api/surface.js'
 
 export const command = defineCommand('top', 'show the busiest streams until Ctrl-C', {
+  example: '--limit 5',
   options: cli =>
     cli
       .option('every', everyOption)
-      .option('count', {
+      .option('limit', {
         ...numberOption({ min: 1, max: 1_000, whole: true }, 'maximum number of streams to show'),
         default: 20
       })
@@ -21,7 +22,7 @@ export const command = defineCommand('top', 'show the busiest streams until Ctrl
         ),
         default: 0
       }),
-  run: ({ every, count, times }) => async ({ client, terminal, output }) => {
+  run: ({ every, limit, times }) => async ({ client, terminal, output }) => {
     let before: { readonly atMs: number, readonly streams: ReadonlyMap<string, Seen> } | undefined
 
     // the first look has nothing to compare with
@@ -30,7 +31,7 @@ export const command = defineCommand('top', 'show the busiest streams until Ctrl
       const atMs = performance.now()
       const busy = before == null
         ? undefined
-        : busiest(before.streams, streams, (atMs - before.atMs) / 1000).slice(0, count)
+        : busiest(before.streams, streams, (atMs - before.atMs) / 1000).slice(0, limit)
       before = { atMs, streams }
       if (busy == null) {
         return undefined

@@ -28,6 +28,7 @@ export const command = defineCommand(
   'verify-proof <file>',
   'verify a proof of prove or append --proof, or a statement of stream erasures, without a cluster',
   {
+    example: 'proof.json --stream "$STREAM_ID"',
     options: cli =>
       cli
         .positional('file', { type: 'string', demandOption: true, describe: 'file of the proof' })
@@ -35,7 +36,7 @@ export const command = defineCommand(
         .option('recovery', recoveryOption)
         .option('seals', { type: 'string', describe: 'file of seals, if the proof was made with --seals' })
         .option('out', textOption('file to save the data of the one proven block to; of a record, its value'))
-        .option('data', {
+        .option('input', {
           type: 'string',
           array: true,
           describe: 'appended file, which must match the blocks; repeat it for each file, in order'
@@ -45,12 +46,11 @@ export const command = defineCommand(
             { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
             'lines, or records, that append skipped at the start'
           ),
-          alias: 'skip-records',
           default: 0
         })
         .options(recordOptions),
     runLocally: (
-      { file, stream, recovery: recoveries, seals, out, data, skipLines: skip, keySeparator, header, tombstones }
+      { file, stream, recovery: recoveries, seals, out, input: data, skipLines: skip, keySeparator, header, tombstones }
     ) => {
       const options = {
         file,
@@ -170,7 +170,7 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   if (out != null) {
     if (count !== 1) {
       throw new InvalidArgumentError(
-        `--out saves one block, and ${file} proves ${count}. Compare them with --data instead`
+        `--out saves one block, and ${file} proves ${count}. Compare them with --input instead`
       )
     }
     await writeFile(resolve(terminal.cwd, out), valueOf(first[0]!, isRecord))

@@ -9,7 +9,7 @@ export interface NamedStream {
   readonly genesisBytes: Uint8Array
   /** height of its command in the catalog */
   readonly height: Height
-  /** set if the stream is removed: it can be restored until then, and may be purged afterwards */
+  /** set if the stream is removed: it can be undeleted until then, and may be purged afterwards */
   readonly purgeAt?: Timestamp
   /** storage charged to its creator's quota, for all copies together, if it is more than for the first segment */
   readonly roomBytes?: number

@@ -52,12 +52,12 @@ import type { ArchivingRecord } from '../../chain/pb/catalog.pb.js'
 import type { CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
-/** maximum number of streams, including those that can be restored, and of purged ids */
+/** maximum number of streams, including those that can be undeleted, and of purged ids */
 export const STREAMS_MAX = 65_536
 export const PURGED_MAX = 1_048_576
 /** maximum storage of a stream, so that sums remain exact */
 const ROOM_BYTES_MAX = 2 ** 52
-/** maximum time in which a removed stream can be restored */
+/** maximum time in which a removed stream can be undeleted */
 export const GRACE_MS_MAX = 365 * 24 * 3_600_000
 
 export type { NamedStream, Streams } from './named-stream.js'
@@ -165,12 +165,12 @@ export const streams: CatalogModule<Streams> = {
         ? [byHash(part, streamId)]
         : [...part.byId.values()].filter(removed => removed.purgeAt != null && removed.name === name)
       if (other != null) {
-        return new InvalidArgumentError(`Several removed streams had the name ${name}: restore one by its id`)
+        return new InvalidArgumentError(`Several removed streams had the name ${name}: undelete one by its id`)
       }
       if (named?.purgeAt == null) {
-        return new StreamNotFoundError(`${named?.name ?? name ?? 'that is to be restored'}, removed,`)
+        return new StreamNotFoundError(`${named?.name ?? name ?? 'that is to be undeleted'}, removed,`)
       }
-      const wrong = checkAdmin(named, 'restore', standing)
+      const wrong = checkAdmin(named, 'undelete', standing)
       if (wrong != null) {
         return name != null && !mayFind(named, standing) ? new StreamNotFoundError(`${name}, removed,`) : wrong
       }
@@ -178,7 +178,7 @@ export const streams: CatalogModule<Streams> = {
       if (holder != null) {
         return new StreamExistsError(named.name, holder.stream)
       }
-      const inTheWay = checkWhole(part, named, 'restore') ?? checkNotReserved(part, named) ??
+      const inTheWay = checkWhole(part, named, 'undelete') ?? checkNotReserved(part, named) ??
         checkNamesFree(part, named.name, 0, namedPartitionsOf(part, named).length)
       if (inTheWay != null) {
         return inTheWay
@@ -289,7 +289,7 @@ export const streams: CatalogModule<Streams> = {
     },
 
     /**
-     * Purges a stream and what was removed with it after the grace period, as a node reports; an earlier restore wins.
+     * Purges a stream and what was removed with it after the grace period, as a node reports; an earlier undelete wins.
      */
     streamPurged: (part, { streamId }, { author, cluster, isNode, timestamp, part: partOf }) => {
       const named = byHash(part, streamId)
@@ -488,7 +488,7 @@ function replace (part: Streams, named: NamedStream): void {
 }
 
 /**
- * Returns the streams that belong to this one, and are removed and restored with it: its further partitions, and the
+ * Returns the streams that belong to this one, and are removed and undeleted with it: its further partitions, and the
  * streams of their groups and of the pipelines that write to them. For a group, these are its other partitions'
  * streams.
  */

@@ -15,7 +15,7 @@ export interface HeldOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly members: Members
-  readonly catalog: Pick<CatalogActor, 'streams' | 'byStream'>
+  readonly catalog: Pick<CatalogActor, 'streams' | 'ownNameOf'>
   readonly storage: Pick<Storage, 'fileBytes' | 'shard'>
   /** peer id of this node */
   readonly self: string
@@ -89,7 +89,7 @@ export async function heldBy (
 
   return await Promise.all(page.map(async ({ stream, ...held }) => ({
     ...held,
-    name: catalog.byStream(stream)?.name ?? '',
+    name: catalog.ownNameOf(stream) ?? '',
     bytes: storage.fileBytes(held.segment) ?? 0,
     lacks: peer === self && await storage.shard(held.segment) == null
   })))

@@ -91,7 +91,7 @@ export class NodeStatusReader {
       shards: [],
       forks: forks.filter(({ first }) => this.mayFind(caller, first)).map(fork => ({
         ...fork,
-        name: catalog.byStream(fork.first.stream)?.name ?? ''
+        name: catalog.ownNameOf(fork.first.stream) ?? ''
       }))
     }
   }
@@ -112,7 +112,7 @@ export class NodeStatusReader {
       if (record.state !== 'sealed') {
         yield {
           stream: record.stream,
-          name: catalog.byStream(record.stream)?.name ?? '',
+          name: catalog.ownNameOf(record.stream) ?? '',
           segment: record.segment,
           number: record.number,
           state: record.state,
@@ -131,7 +131,7 @@ export class NodeStatusReader {
     for (const owner of shards.owners) {
       yield {
         stream: owner.stream,
-        name: catalog.byStream(owner.stream)?.name ?? '',
+        name: catalog.ownNameOf(owner.stream) ?? '',
         segment: owner.segment,
         number: owner.descriptor.number,
         state: 'opened',

@@ -30,7 +30,7 @@ export interface StopCheckOptions {
   readonly peers: Pick<NodePeers, 'isUp' | 'members' | 'askObstacles' | 'askHeld'>
   readonly segments: Pick<SegmentList, 'all' | 'isArchived'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
-  readonly catalog: Pick<CatalogActor, 'nameOf'>
+  readonly catalog: Pick<CatalogActor, 'ownNameOf'>
   readonly clock: Clock
 }
 
@@ -106,7 +106,7 @@ export class StopCheck {
       const { segment, stream, number } = listed
       const nodes = holdersOf(listed, members).map(({ peerId }) => peerId).filter(peer => peer !== self)
       if (nodes.length > 0 && sealedSegments.serves(segment) && !segments.isArchived(stream, number)) {
-        onlyHere.set(segment, { reason: 'last-copy', stream: catalog.nameOf(stream) ?? stream, number, nodes })
+        onlyHere.set(segment, { reason: 'last-copy', stream: catalog.ownNameOf(stream) ?? stream, number, nodes })
       }
     }
 
@@ -144,7 +144,7 @@ export class StopCheck {
     for (;;) {
       const obstacles = asked.flatMap(({ owner, end }): StopObstacle[] => {
         const nodes = isOpen(owner) ? this.#missing(owner, peer, away, end) : undefined
-        const stream = catalog.nameOf(owner.stream) ?? owner.stream
+        const stream = catalog.ownNameOf(owner.stream) ?? owner.stream
         return nodes == null ? [] : [{ reason: 'no-majority', stream, number: owner.descriptor.number, nodes }]
       })
       if (obstacles.length === 0 || clock.nowMs() >= untilMs) {

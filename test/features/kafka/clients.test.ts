@@ -415,7 +415,7 @@ describe('Kafka clients', function () {
   async function stopMasterOf (name: string): Promise<number> {
     const client = await cluster.connect()
     for (const { peerId, status } of await client.status()) {
-      if (status?.shards.some(shard => shard.name === name && shard.role === 'master') === true) {
+      if (status?.shards.some(shard => [name, `${name}/0`].includes(shard.name) && shard.role === 'master') === true) {
         await cluster.stopNode(cluster.indexOf(peerId))
         return cluster.indexOf(peerId)
       }

@@ -190,7 +190,7 @@ export class ArchiveSimulation extends ArchivingCluster {
 
     await this.#untilErased(orders)
     this.#removed.clear()
-    await this.until(this.operator.restoreStream('paused'))
+    await this.until(this.operator.undeleteStream('paused'))
     await this.#untilTidy([orders, paused], scratch.id)
     this.#checkErased()
     const texts = await this.until(this.textsOf('orders'))

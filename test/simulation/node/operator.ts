@@ -267,7 +267,7 @@ export class SimOperator {
       await stream.remove({ graceMs: GRACE_MS })
     })
     await this.#until(async () => {
-      await this.#client.restoreStream(name)
+      await this.#client.undeleteStream(name)
     })
     await this.#until(async () => {
       const restored = await this.#client.openStream(name).catch((err: unknown) => {

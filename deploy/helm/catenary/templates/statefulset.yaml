@@ -146,7 +146,7 @@ spec:
             - --archive={{ . }}
             {{- end }}
             - --zone=$(ZONE)
-            - --log={{ .Values.log.format }}
+            - --log-format={{ .Values.log.format }}
             - --log-level={{ .Values.log.level }}
             {{- range .Values.extraArgs }}
             - {{ . | quote }}

@@ -10,9 +10,9 @@ const keepLocalOption = durationOption(KEEP_LOCAL, 'how long nodes keep archived
 
 /** the options of `stream create` and `stream alter` */
 export const STREAM_ARCHIVE_OPTIONS = {
-  archive: {
-    choices: ['on', 'off'] as const,
-    describe: "off: don't move this stream to the cluster's archive"
+  archiving: {
+    type: 'boolean' as const,
+    describe: "move sealed segments to the cluster's archive, if it has one [at first: on]"
   },
   keepLocal: {
     ...keepLocalOption,
@@ -46,6 +46,7 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
       }
     }),
     defineCommand('status', 'show what is archived, waiting or missing; exits with 1 if there is a problem', {
+      example: '',
       options: cli =>
         cli.option('inspect', {
           type: 'boolean',
@@ -62,6 +63,7 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
       }
     }),
     defineCommand('disable', 'stop uploads and deletions; archived segments are still read from the archive', {
+      example: '',
       run: () => async ({ client, terminal, output }) => {
         await client.cluster.archive.disable({ signal: terminal.interrupt })
         await output.summary({ enabled: false }, [

@@ -127,7 +127,7 @@ export class NodeArchive {
     const local = groupBy(sealedSegments.records, ({ stream }) => stream)
     const untilMs = clock.nowMs() + PAGE_MS
     for (const stream of withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()) {
-      const name = catalog.nameOf(stream)
+      const name = catalog.ownNameOf(stream)
       if (name == null || !kindOf(name).isArchived) {
         continue
       }

@@ -34,8 +34,10 @@ export const command = defineCommand(
   'backup <directory>',
   'back up all streams, groups and permissions of a running cluster: what changed since the last backup there',
   {
+    example: 's3://bucket/backups --keep 7',
     commands: [
       defineCommand('list <directory>', 'list the runs of a backup, which needs no cluster', {
+        example: 's3://bucket/backups',
         options: directoryArgument,
         runLocally: ({ directory }) => async ({ terminal, output }) => {
           const runs = await listBackupRuns(resolveLocation(terminal.cwd, directory))
@@ -52,6 +54,7 @@ export const command = defineCommand(
         'verify <directory>',
         'verify a backup, which needs no cluster; with --key also that this key can restore it',
         {
+          example: 's3://bucket/backups --key operator.key',
           options: cli => directoryArgument(cli).option('run', runOption),
           runLocally: ({ directory, run: chosen }) => async ({ options: { key, trustKey }, terminal, output }) => {
             const recoveryKey = key == null ? undefined : peerIdOf(await keyOf(key, terminal.cwd))

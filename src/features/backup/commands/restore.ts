@@ -16,6 +16,7 @@ export const command = defineCommand(
   'restore <directory>',
   "restore this cluster's streams from its backup, with their ids, tokens and times",
   {
+    example: 's3://bucket/backups --stream orders',
     options: cli =>
       directoryArgument(cli)
         .option('run', runOption)

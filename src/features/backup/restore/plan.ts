@@ -169,7 +169,7 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
     return `another stream has its name. Pass --prefix, or first: catenary stream remove ${name}`
   }
   if (named?.purgeAt != null) {
-    return `it is removed, and not yet purged. Undo that: catenary stream restore ${id}`
+    return `it is removed, and not yet purged. Undo that: catenary stream undelete ${id}`
   }
   const later = [
     ...manifest.streams,

@@ -112,7 +112,7 @@ export class GroupMembership implements Membership {
     if (differences !== '' && differences !== this.#warned) {
       this.#warned = differences
       warn(
-        `group ${this.name} has other settings than this program asked for, and keeps them: ${differences}. To order them, call group.update() or run: catenary group settings ${this.#source.name} ${this.name}`,
+        `group ${this.name} has other settings than this program asked for, and keeps them: ${differences}. To change them, call group.alter() or add them as options to: catenary group alter ${this.#source.name} ${this.name}`,
         'CATENARY_GROUP_SETTINGS'
       )
     }

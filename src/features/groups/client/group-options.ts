@@ -38,7 +38,7 @@ export interface GroupOptions {
   readonly from?: From | undefined
 }
 
-export interface GroupUpdate {
+export interface GroupChanges {
   /** as in {@link GroupOptions}, at least 1,000 */
   readonly sessionTimeoutMs?: number | undefined
   /** @deprecated Use `sessionTimeoutMs`. */
@@ -63,12 +63,12 @@ export const GROUP_OPTIONS = new Options(
 )
 
 export const UPDATE_OPTIONS = new Options(
-  'update',
+  'alter',
   {
     sessionTimeoutMs: milliseconds(1_000),
     leaseMs: milliseconds(1_000),
     maxDeliveries: whole(0, 1_000)
-  } satisfies OptionTable<GroupUpdate>
+  } satisfies OptionTable<GroupChanges>
 )
 
 export interface ConsumeOptions {

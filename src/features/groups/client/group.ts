@@ -9,7 +9,7 @@ import { PartitionGroup } from './partition-group.js'
 import type { Height } from '../../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
 import type { MemberPlan, Membership, Supply } from './group-membership.js'
-import type { GroupOptions, GroupUpdate } from './group-options.js'
+import type { GroupOptions, GroupChanges } from './group-options.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { CallLimits } from '../../../client/routing/router.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
@@ -169,13 +169,13 @@ export class Group extends GroupConsumer {
   }
 
   /**
-   * Changes settings of the group for all members, and leaves the others as they are. The latest update counts. The
+   * Changes settings of the group for all members, and leaves the others as they are. The latest change counts. The
    * order can't change: delete the group and create it again. If it fails for some partitions, repeat it.
    *
    * @throws {NotAllowedError} unless the caller is an admin of the stream
    */
-  async update (settings: GroupUpdate, options: CallOptions = {}): Promise<void> {
-    await this.#each(options, async (group, options) => group.update(settings, options))
+  async alter (settings: GroupChanges, options: CallOptions = {}): Promise<void> {
+    await this.#each(options, async (group, options) => group.alter(settings, options))
   }
 
   /** Stops deliveries until `resume`. Members keep the blocks that they have. */
@@ -192,8 +192,8 @@ export class Group extends GroupConsumer {
    * partitions were ever added, it pauses the group meanwhile,
    * so that no key gets ahead in its later partition. If it fails, repeat it: the group stays paused.
    */
-  async moveTo (to: Position, options: CallOptions = {}): Promise<ExactPosition> {
-    const place = position.needed.check(to, 'moveTo: position')
+  async reset (to: Position, options: CallOptions = {}): Promise<ExactPosition> {
+    const place = position.needed.check(to, 'reset: position')
     const { signal } = CALL_OPTIONS.group.of(options)
     const partitions = this.#partitions
     const heights = await partitions.context.calls.run(signal, async signal => {
@@ -219,7 +219,7 @@ export class Group extends GroupConsumer {
     })
     const moved = await this.#each(
       options,
-      async (group, options, partition) => group.moveTo(heights[partition] ?? 0, options)
+      async (group, options, partition) => group.reset(heights[partition] ?? 0, options)
     )
     if (paused.length > 0) {
       await this.#each(

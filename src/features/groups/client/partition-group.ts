@@ -13,7 +13,7 @@ import type { ControlRequest, DeadLetter, GroupMember, GroupReport } from '../pr
 import type { CallOptions } from '../../../client/options.js'
 import type { ReaderContext } from '../../../client/read/read-plan.js'
 import type { From } from '../../../client/validators.js'
-import type { GroupUpdate } from './group-options.js'
+import type { GroupChanges } from './group-options.js'
 import type { Partition } from '../../../client/partition.js'
 
 const heightList = listOf(whole(0), DEAD_LETTERS_MAX).or([])
@@ -106,7 +106,7 @@ export class PartitionGroup {
    *
    * @throws {NotAllowedError} unless the caller is an admin of the stream
    */
-  async update (settings: GroupUpdate, options: CallOptions = {}): Promise<void> {
+  async alter (settings: GroupChanges, options: CallOptions = {}): Promise<void> {
     const { leaseMs, sessionTimeoutMs = leaseMs, maxDeliveries } = UPDATE_OPTIONS.of(settings)
     await this.#control({
       change: {
@@ -129,8 +129,8 @@ export class PartitionGroup {
    * Moves the group to another position, forwards or back, and resolves with its height. Deliveries in progress are
    * cancelled.
    */
-  async moveTo (position: From, options: CallOptions = {}): Promise<Height> {
-    const to = place.needed.check(position, 'moveTo: position')
+  async reset (position: From, options: CallOptions = {}): Promise<Height> {
+    const to = place.needed.check(position, 'reset: position')
     const { signal } = CALL_OPTIONS.group.of(options)
     const moveTo = to === 'start'
       ? 0

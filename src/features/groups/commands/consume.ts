@@ -31,6 +31,7 @@ const WAIT_MS = 60_000
 const ALIVE_MS = 30_000
 
 export const command = defineCommand('consume <stream>', 'process blocks as a member of a group, until Ctrl-C', {
+  example: 'orders --group billing --from start --exec ./bill.sh',
   required: '--group <group>',
   options: cli =>
     withGroupOptions(

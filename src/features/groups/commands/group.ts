@@ -14,7 +14,7 @@ import {
   whyPaused,
   withGroupOptions
 } from './group-arguments.js'
-import { nameOf, onePartition, openSelected } from '../../../cli/open-stream.js'
+import { onePartition, openSelected } from '../../../cli/open-stream.js'
 import { formatCount, formatDuration, formatSize } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
 import { UsageError } from '../../../cli/usage-error.js'
@@ -66,6 +66,7 @@ const withHeights = (cli: Syntax): Syntax<{ stream: string, group: string, heigh
 export const command = defineCommand('group', 'create, show and manage consumer groups', {
   commands: [
     defineCommand('create <stream> <group>', 'create a group, whose members share the blocks of a stream', {
+      example: 'orders billing --from start --order key',
       options: cli => withGroupOptions(withGroup(cli)),
       run: ({ stream, group, ...settings }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const made = (await client.openStream(stream, { signal })).group(group, groupOptionsOf(settings))
@@ -77,10 +78,11 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       }
     }),
     defineCommand('list <stream>', 'list the groups of a stream', {
+      example: 'orders',
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const source = await client.openStream(name, { signal })
-        const prefix = groupStreamName(source.name, '')
+        const prefix = groupStreamName(source.settings.name, '')
         const names = await client.listStreams({ signal })
         const groups: Array<{ readonly group: string, readonly stream: string, readonly committed?: Height | string }> =
           names
@@ -99,7 +101,8 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         }
       }
     }),
-    defineCommand('info <stream> <group>', "show a group's position, lag and state", {
+    defineCommand('info <stream> <group>', "show a group's position, lag, state and settings", {
+      example: 'orders billing',
       options: cli =>
         withGroup(cli)
           .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })
@@ -118,6 +121,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       }
     }),
     defineCommand('members <stream> <group>', 'list the members of a group', {
+      example: 'orders billing',
       options: withGroup,
       run: ({ stream, group }) => async context => {
         const { terminal: { interrupt: signal }, output } = context
@@ -151,6 +155,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       'dead-letters <stream> <group>',
       "list a group's dead letters: height or partition:height, deliveries, token and reason",
       {
+        example: 'orders billing',
         options: withGroup,
         run: ({ stream, group }) => async context => {
           const { terminal: { interrupt: signal }, output } = context
@@ -171,14 +176,17 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       }
     ),
     defineCommand('retry <stream> <group> [heights..]', 'redeliver dead letters', {
+      example: 'orders billing --all',
       options: withHeights,
       run: ({ stream, group, heights, all }) => settleDeadLetters('retry', stream, group, heightsOf(heights, all))
     }),
     defineCommand('skip <stream> <group> [heights..]', 'discard dead letters, or skip other blocks', {
+      example: 'orders billing 42',
       options: withHeights,
       run: ({ stream, group, heights, all }) => settleDeadLetters('skip', stream, group, heightsOf(heights, all))
     }),
     defineCommand('reset <stream> <group>', "move a group's position; blocks that members hold are taken from them", {
+      example: 'orders billing --to 24h',
       options: cli =>
         withGroup(cli)
           .option('to', { ...positionOption('where the group continues'), demandOption: true })
@@ -189,7 +197,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         const { floor, leased } = await handle.info({ signal })
         const height = await placeToMoveTo(stream, group, to, signal)
         if (!dryRun) {
-          await handle.moveTo(height, { signal })
+          await handle.reset(height, { signal })
         }
         const words = `from ${placeWords(floor)} to ${height}${
           leased > 0 ? `, cancelling ${formatCount(leased, 'block')} in flight` : ''
@@ -199,7 +207,8 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         ])
       }
     }),
-    defineCommand('settings <stream> <group>', "show a group's settings, or change those that are given", {
+    defineCommand('alter <stream> <group>', "change a group's settings, and print all of them", {
+      example: 'orders billing --max-deliveries 5',
       options: cli =>
         withGroup(cli)
           .option('max-deliveries', maxDeliveriesOption(0, '; 0: no limit'))
@@ -208,7 +217,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
         const { terminal: { interrupt: signal }, output } = context
         const handle = await openGroup(context, stream, group)
         if (maxDeliveries != null || sessionTimeout != null) {
-          await handle.update(
+          await handle.alter(
             { maxDeliveries, sessionTimeoutMs: sessionTimeout },
             { signal }
           )
@@ -224,6 +233,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       }
     }),
     defineCommand('pause <stream> <group>', 'stop delivering blocks until the group is resumed', {
+      example: 'orders billing',
       options: withGroup,
       run: ({ stream, group }) => async context => {
         await (await openGroup(context, stream, group)).pause(undefined, { signal: context.terminal.interrupt })
@@ -231,6 +241,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       }
     }),
     defineCommand('resume <stream> <group>', 'deliver blocks again', {
+      example: 'orders billing',
       options: withGroup,
       run: ({ stream, group }) => async context => {
         await (await openGroup(context, stream, group)).resume({ signal: context.terminal.interrupt })
@@ -238,6 +249,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       }
     }),
     defineCommand('delete <stream> <group>', 'delete a group permanently', {
+      example: 'orders billing',
       options: withGroup,
       run: ({ stream, group }) => async context => {
         const signal = context.terminal.interrupt
@@ -271,7 +283,7 @@ async function placeToMoveTo (
     const [height = 0, { end }] = [heights[index], await partition.tail({ signal })]
     if (height > end) {
       throw new InvalidArgumentError(
-        `can't move group ${group} to height ${height}: ${nameOf(partition)} ends at ${end}`
+        `can't move group ${group} to height ${height}: ${partition.name} ends at ${end}`
       )
     }
   }

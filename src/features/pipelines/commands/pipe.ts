@@ -16,6 +16,7 @@ export const command = defineCommand(
   'pipe <source> <target>',
   'transform a stream into another, exactly once, until Ctrl-C',
   {
+    example: 'orders invoices --name billing --map invoice.js',
     required: '--name <name>',
     options: cli =>
       cli
@@ -35,15 +36,15 @@ export const command = defineCommand(
         .conflicts('map', 'exec')
         .option('from', { ...positionOption('where a new pipeline starts'), default: 'start' as const })
         .option(
-          'to',
+          'target-peer',
           textOption(
             "nodes of the target's cluster, if it is another one: HOST:PORT or multiaddrs, separated by commas"
           )
         ),
     run:
-      ({ source: from, target: to, name, map, exec, from: start, to: peers }) =>
+      ({ source: from, target: to, name, map, exec, from: start, targetPeer: peers }) =>
       async ({ client, withOther, terminal, output }) => {
-        await withOther(peers, '--to', async other => {
+        await withOther(peers, '--target-peer', async other => {
           const signal = terminal.interrupt
           const source = await client.openStream(from, { signal })
           const target = await (other ?? client).openStream(to, { signal })

@@ -17,6 +17,7 @@ const withPipeline = (cli: Syntax): Syntax<{ stream: string, pipeline: string }>
 export const command = defineCommand('pipeline', 'list, verify and delete pipelines', {
   commands: [
     defineCommand('list <stream>', 'list the pipelines that write to a stream, with their positions', {
+      example: 'invoices',
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal, output }) => {
         const signal = terminal.interrupt
@@ -54,17 +55,18 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
       'verify <stream> <pipeline>',
       'verify that each block comes from one block of the source, in order and without duplicates',
       {
+        example: 'invoices billing --map invoice.js',
         options: cli =>
           withPipeline(cli)
             .option('map', mapOption)
             .option(
-              'of',
+              'source-peer',
               textOption(
                 "nodes of the source's cluster, if it is another one: HOST:PORT or multiaddrs, separated by commas"
               )
             ),
-        run: ({ stream, pipeline, map, of }) => async ({ client, withOther, terminal, output }) => {
-          await withOther(of, '--of', async other => {
+        run: ({ stream, pipeline, map, sourcePeer }) => async ({ client, withOther, terminal, output }) => {
+          await withOther(sourcePeer, '--source-peer', async other => {
             await verifyPipeline(client, { stream, pipeline, map }, other, terminal, output)
           })
         }
@@ -74,6 +76,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
       'delete <stream> <pipeline>',
       'delete a pipeline and its position; the blocks that it wrote are kept',
       {
+        example: 'invoices billing',
         options: withPipeline,
         run: ({ stream, pipeline }) => async ({ client, terminal: { interrupt: signal }, output }) => {
           await (await client.openStream(stream, { signal })).pipeline(pipeline).delete({ signal })
@@ -157,7 +160,7 @@ export async function verifyPipelines (
       }
       unchecked.push(pipeline)
       output.note(
-        `not verified: ${err.message}. If the source is in another cluster: catenary pipeline verify ${stream} ${pipeline} --of <its nodes>`
+        `not verified: ${err.message}. If the source is in another cluster: catenary pipeline verify ${stream} ${pipeline} --source-peer <its nodes>`
       )
     }
   }

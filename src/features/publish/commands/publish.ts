@@ -13,6 +13,7 @@ export const command = defineCommand(
   'publish <stream> <directory>',
   'publish a stream as a transparency log, which others can verify with their own tools, until Ctrl-C',
   {
+    example: 'orders public --origin example.com/orders',
     required: '--origin <name>',
     options: cli =>
       cli

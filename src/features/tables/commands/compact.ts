@@ -2,7 +2,6 @@
 import { formatRetention } from '../../../cli/retention.js'
 import { durationOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
-import { nameOf } from '../../../cli/open-stream.js'
 import { formatCount, formatSize, formatTime } from '../../../cli/sizes.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import type { Compact } from '../../../chain/index.js'
@@ -13,19 +12,21 @@ export interface CompactArguments {
   readonly compact?: boolean | undefined
   readonly minLag?: number | undefined
   readonly maxLag?: number | undefined
-  readonly tombstones?: number | undefined
+  readonly keepTombstones?: number | undefined
 }
 
 export const compactCommand = defineCommand(
-  'compact <name>',
+  'compact <stream>',
   'compact a stream now: keep only the latest record of each key',
   {
-    options: cli => cli.positional('name', { type: 'string', demandOption: true, describe: "the stream's name or id" }),
-    run: ({ name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+    example: 'prices',
+    options: cli =>
+      cli.positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" }),
+    run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
       const stream = await client.openStream(name, { signal })
       const { bytesBefore, bytesAfter, records } = await stream.compact({ signal })
-      await output.summary({ name: nameOf(stream), stream: stream.id, bytesBefore, bytesAfter, records }, [
-        `compacted ${nameOf(stream)} to ${formatCount(records, 'record')}: ${formatSize(bytesBefore)} before, ${
+      await output.summary({ name: stream.name, stream: stream.id, bytesBefore, bytesAfter, records }, [
+        `compacted ${stream.name} to ${formatCount(records, 'record')}: ${formatSize(bytesBefore)} before, ${
           formatSize(bytesAfter)
         } now`
       ])
@@ -42,7 +43,7 @@ export function withCompact<T> (cli: Syntax<T>): Syntax<T & CompactArguments> {
     .option('min-lag', durationOption(lag, "with compaction: younger records aren't compacted. The default is 2m"))
     .option('max-lag', durationOption(lag, 'with compaction: the longest wait for it. The default is 7d'))
     .option(
-      'tombstones',
+      'keep-tombstones',
       durationOption(
         { ...lag, min: '0s' },
         'with compaction: how long tombstones stay after their first one. The default is 1d'
@@ -52,14 +53,14 @@ export function withCompact<T> (cli: Syntax<T>): Syntax<T & CompactArguments> {
 
 /** Returns the setting that the flags give; undefined without any. @param present - the stream's setting so far */
 export function compactOf (
-  { compact, minLag, maxLag, tombstones }: CompactArguments,
+  { compact, minLag, maxLag, keepTombstones }: CompactArguments,
   present?: Compact
 ): boolean | CompactOptions | undefined {
-  const given = Object.entries({ minLagMs: minLag, maxLagMs: maxLag, tombstoneMs: tombstones }).filter(([, ms]) =>
+  const given = Object.entries({ minLagMs: minLag, maxLagMs: maxLag, tombstoneMs: keepTombstones }).filter(([, ms]) =>
     ms != null
   )
   if (given.length > 0 && !(compact ?? present != null)) {
-    throw new UsageError('--min-lag, --max-lag and --tombstones need --compact')
+    throw new UsageError('--min-lag, --max-lag and --keep-tombstones need --compact')
   }
 
   return given.length > 0 || compact === true ? { ...present, ...Object.fromEntries(given) } : compact

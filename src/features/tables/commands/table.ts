@@ -23,18 +23,19 @@ const ifHeightOption = numberOption(
   "fail unless the key's latest record has this height"
 )
 
-function withKey (cli: Syntax): Syntax<{ name: string, recordKey: string }> {
+function withKey (cli: Syntax): Syntax<{ stream: string, recordKey: string }> {
   return cli
-    .positional('name', nameArgument)
+    .positional('stream', nameArgument)
     .positional('record-key', { type: 'string', demandOption: true, describe: 'the key' })
 }
 
 export const command = defineCommand('table', 'get, put and watch the latest value of each key', {
   commands: [
-    defineCommand('get <name> <record-key>', 'print the value of a key; fails if it has none', {
+    defineCommand('get <stream> <record-key>', 'print the value of a key; fails if it has none', {
+      example: 'prices apple',
       options: cli =>
         withKey(cli).option('proof', textOption('file for a proof that the record is in the stream, for verify-proof')),
-      run: ({ name, recordKey, proof: file }) => async context => {
+      run: ({ stream: name, recordKey, proof: file }) => async context => {
         const { terminal: { cwd, interrupt: signal }, output } = context
         const table = await openTable(context, name)
         const proven = file == null ? undefined : await table.get(recordKey, { proof: true, signal })
@@ -52,13 +53,14 @@ export const command = defineCommand('table', 'get, put and watch the latest val
         await output.write(output.isJson ? jsonLine(block) : Buffer.concat([valueOf(block, true), NEWLINE]))
       }
     }),
-    defineCommand('put <name> <record-key> <value>', 'set the value of a key', {
+    defineCommand('put <stream> <record-key> <value>', 'set the value of a key', {
+      example: 'prices apple 0.50',
       options: cli =>
         withKey(cli)
           .positional('value', { type: 'string', demandOption: true, describe: 'the value' })
           .option('if-absent', { type: 'boolean', default: false, describe: 'fail if the key has a value' })
           .option('if-height', ifHeightOption),
-      run: ({ name, recordKey, value, ifAbsent, ifHeight }) => {
+      run: ({ stream: name, recordKey, value, ifAbsent, ifHeight }) => {
         if (ifAbsent && ifHeight != null) {
           throw new UsageError("--if-absent can't be combined with --if-height")
         }
@@ -68,22 +70,24 @@ export const command = defineCommand('table', 'get, put and watch the latest val
         }
       }
     }),
-    defineCommand('delete <name> <record-key>', 'delete a key by writing a tombstone', {
+    defineCommand('delete <stream> <record-key>', 'delete a key by writing a tombstone', {
+      example: 'prices apple',
       options: cli => withKey(cli).option('if-height', ifHeightOption),
-      run: ({ name, recordKey, ifHeight }) => async context => {
+      run: ({ stream: name, recordKey, ifHeight }) => async context => {
         const options = { ...ifHeight == null ? {} : { ifHeight }, signal: context.terminal.interrupt }
         await report(await (await openTable(context, name)).delete(recordKey, options), context.output)
       }
     }),
-    defineCommand('list <name>', 'print all keys with their values, ordered by key', {
+    defineCommand('list <stream>', 'print all keys with their values, ordered by key', {
+      example: 'prices',
       options: cli =>
         cli
-          .positional('name', nameArgument)
+          .positional('stream', nameArgument)
           .option('format', {
             ...textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat),
             defaultDescription: '%k\\t%v'
           }),
-      run: ({ name, format, json }) => {
+      run: ({ stream: name, format, json }) => {
         if (format != null && json) {
           throw new UsageError("--format can't be combined with --json")
         }
@@ -92,9 +96,10 @@ export const command = defineCommand('table', 'get, put and watch the latest val
         }
       }
     }),
-    defineCommand('watch <name>', 'print the changes that lead to the table, then "ready", then each new change', {
-      options: cli => cli.positional('name', nameArgument),
-      run: ({ name }) => async context => {
+    defineCommand('watch <stream>', 'print the changes that lead to the table, then "ready", then each new change', {
+      example: 'prices',
+      options: cli => cli.positional('stream', nameArgument),
+      run: ({ stream: name }) => async context => {
         const { interrupt: signal } = context.terminal
         await watch(await openTable(context, name), context).catch((err: unknown) => {
           if (!signal.aborted) {

@@ -6,6 +6,7 @@ import { makeTable } from '../../../cli/table.js'
 export const command = defineCommand('transaction', 'list and abort unfinished transactions', {
   commands: [
     defineCommand('list', 'list the transactions that are open, or committed and still being written', {
+      example: '',
       run: () => async ({ client, terminal, output }) => {
         const transactions = await client.transactions.list({ signal: terminal.interrupt })
         const table = makeTable(['id', 'peer', 'state', 'age', 'staged', 'waits for'])

@@ -277,7 +277,7 @@ function SettingsOf ({ stream: { id, name, settings, compacted } }: { readonly s
         ))}
       </dl>
       <p class='actions'>
-        <Command text={id} /> <Command text={`catenary stream settings ${name}`} />
+        <Command text={id} /> <Command text={`catenary stream info ${name}`} />
       </p>
     </section>
   )

@@ -1,0 +1,116 @@
+/** Leads from the words of Kafka's tools, of other ones and of earlier builds to our commands and options. */
+import type { SyntaxCommand } from './syntax-command.js'
+
+/** Our words for commands, each with the other words for it. A plural needs no entry. */
+const WORDS: Readonly<Record<string, string>> = {
+  stream: 'topic log',
+  node: 'broker server',
+  group: 'consumer-group consumer',
+  table: 'kv',
+  transaction: 'txn',
+  append: 'produce producer console-producer pub send write',
+  read: 'cat console-consumer',
+  follow: 'tail sub subscribe',
+  bench: 'perf-test producer-perf-test consumer-perf-test benchmark',
+  context: 'profile',
+  create: 'add new',
+  add: 'create',
+  new: 'create add generate',
+  list: 'ls get',
+  info: 'describe show get settings config lag',
+  alter: 'settings config alter-config update edit set add-partition',
+  remove: 'delete rm decommission',
+  delete: 'remove rm del',
+  trim: 'delete-record trim-prefix purge truncate',
+  reset: 'reset-offset seek',
+  drain: 'decommission reassign reassign-partition',
+  status: 'health'
+}
+
+/** What no single command stands for, by the words that ask for it. */
+const SUBJECTS: ReadonlyArray<readonly [RegExp, string]> = [
+  [/^stream restore\b/, 'catenary stream undelete after a removal, or catenary restore for a backup'],
+  [/\b(acl|permission|quota)s?\b/, 'catenary grant, catenary revoke, or catenary access to list them'],
+  [/\b(user|login|sasl|scram)s?\b/, 'catenary key new for an identity, and catenary kafka login for its password'],
+  [
+    /\b(?<!reset-)offsets?\b/,
+    'catenary group info to see positions, catenary group reset to move them, or catenary read STREAM --from HEIGHT'
+  ],
+  [/(?<!-)\bpartitions?\b/, 'catenary stream info to see them, or catenary stream alter --partitions'],
+  [/^cluster (info|describe|health|status|metadata)\b/, 'catenary status, or catenary node list']
+]
+
+/** Our options, each with the other names for it. Only those of the command are suggested. */
+const OPTIONS: Readonly<Record<string, string>> = {
+  peer: 'bootstrap-server bootstrap-servers broker-list broker brokers server',
+  from: 'offset from-beginning beginning start since',
+  last: 'tail',
+  to: 'offset to-offset to-earliest to-latest to-datetime',
+  limit: 'count max-messages num',
+  replication: 'replication-factor replicas',
+  retention: 'retention-ms retention-bytes max-age',
+  compact: 'cleanup-policy',
+  ack: 'acks',
+  format: 'print-key key-separator property',
+  'key-separator': 'record-key parse-key property',
+  'skip-lines': 'skip-records',
+  archiving: 'archive',
+  'keep-tombstones': 'tombstones',
+  'log-format': 'log',
+  input: 'data',
+  until: 'expires',
+  'target-peer': 'to',
+  'source-peer': 'of'
+}
+
+/** Returns our names for a word: itself, and those of a table. */
+function namesFor (word: string, table: Readonly<Record<string, string>>): string[] {
+  const forms = [word, word.replace(/s$/, '')]
+
+  return [...forms, ...Object.keys(table).filter(ours => table[ours]!.split(' ').some(other => forms.includes(other)))]
+}
+
+/**
+ * Returns the commands to use instead of an unknown one; undefined if there are none.
+ *
+ * @param words - those of the unknown command and the next ones, such as `topic list`, `get topics` or `topics --list`
+ */
+export function commandsFor (program: SyntaxCommand, words: readonly string[]): string | undefined {
+  const plain = words.map(word => word.toLowerCase().replaceAll(/^(--|kafka-)|\.sh$/g, ''))
+  const [first = '', second = ''] = plain[0] === 'kafka' ? plain.slice(1) : plain
+  const [a, b] = [namesFor(first, WORDS), namesFor(second, WORDS)]
+  const top = program.subcommands
+  const named = (names: readonly string[], commands = top): SyntaxCommand[] =>
+    commands.filter(command => names.includes(command.name()))
+  const pairs = (outer: readonly string[], inner: readonly string[]): SyntaxCommand[] =>
+    named(outer).flatMap(({ subcommands }) => named(inner, subcommands))
+  const found = [
+    [...pairs(a, b), ...pairs(b, a)],
+    // as in `topic produce`
+    named(a).some(({ isGroup }) => isGroup) ? named(b) : [],
+    named(a).filter(command => command.name() !== words[0]),
+    named([first]).length > 0 ? [] : top.flatMap(({ subcommands }) => named(a, subcommands))
+  ].find(({ length }) => length > 0)
+  // an argument, such as a stream with the name `users`, must not decide
+  const asked =
+    found != null && named(a).every(({ isGroup }) => !isGroup) && !/^(get|list|describe|create|delete)$/.test(first)
+      ? first
+      : `${first} ${second}`
+
+  return SUBJECTS.find(([pattern]) => pattern.test(asked))?.[1] ?? found?.map(({ path }) => path).join(' or ')
+}
+
+/** Returns what to use instead of an unknown option, such as `--offset`; undefined if the command has nothing. */
+export function optionsFor (command: SyntaxCommand<unknown>, flag: string): string | undefined {
+  const name = flag.slice(2)
+  const argument = namesFor(name, WORDS).find(each => command.syntax.positionals.has(each))
+  const options = namesFor(name, OPTIONS).flatMap(ours =>
+    command.options.find(({ long }) => long === `--${ours}`) == null
+      ? []
+      : ours === 'archiving'
+      ? ['--archiving', '--no-archiving']
+      : [`--${ours}`]
+  )
+
+  return options.length > 0 ? options.join(' or ') : argument && `the argument <${argument}>: ${command.synopsis}`
+}

@@ -17,9 +17,9 @@ const race = {
     'Each race adds an entry to a pending promise, which keeps the result in memory. End a wait with an AbortSignal: use unlessAborted (src/base/abort.ts) or clock.delay.'
 }
 const skippedTest = {
-  selector: 'MemberExpression[object.name=/^(it|describe|context)$/][property.name="skip"]',
-  message:
-    'Skip a test only if the machine lacks something that it needs: call `this.skip()`, and name the reason in the title.'
+  selector:
+    'MemberExpression:matches([object.name=/^(it|describe|context)$/], [object.type="ThisExpression"])[property.name="skip"]',
+  message: 'Skip a test only if the machine lacks something that it needs: call `needs` or `lacks` of test/needs.ts.'
 }
 
 export default defineConfig({

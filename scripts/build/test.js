@@ -1,11 +1,12 @@
 // Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
 //
-//   node scripts/build/test.js [--faults | --checkout] [OPTION OF MOCHA ...]
+//   node scripts/build/test.js [--faults | --checkout] [--all-tools] [OPTION OF MOCHA ...]
 //
-// The folder of a test decides which command runs it: see SUITES.
+// The folder of a test decides which command runs it: see SUITES. The run ends with a list of what skipped tests lack.
+// With --all-tools, a test fails if it lacks a tool that can be installed.
 import { spawnSync } from 'node:child_process'
-import { readdirSync } from 'node:fs'
-import { availableParallelism } from 'node:os'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { availableParallelism, tmpdir } from 'node:os'
 import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
@@ -37,7 +38,7 @@ const V8 = [
   '--max-semi-space-size=32'
 ]
 
-const args = process.argv.slice(2)
+const args = process.argv.slice(2).filter(arg => arg !== '--all-tools')
 const suite = SUITES[args[0]]
 const folderOf = file => file.split('/')[0]
 const isSelected = folder => suite?.includes(folder) ?? !Object.values(SUITES).flat().includes(folder)
@@ -48,6 +49,18 @@ const files = readdirSync(join(root, 'test'), { recursive: true }).map(file => f
   .filter(file => isSelected(folderOf(file)))
   .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
 
+const folder = mkdtempSync(join(tmpdir(), 'catenary-test-'))
+/** test/needs.ts adds a line for each test that it skips */
+const skips = join(folder, 'skips')
+writeFileSync(skips, '')
+const env = {
+  ...process.env,
+  CATENARY_TEST_SKIPS: skips,
+  // from Node.js 22 on, the many processes of the tests then compile their code only once
+  NODE_COMPILE_CACHE: join(folder, 'code'),
+  ...process.argv.includes('--all-tools') ? { CATENARY_TEST_ALL_TOOLS: '1' } : {}
+}
+
 const { status, error } = spawnSync(process.execPath, [
   ...V8,
   join(root, 'node_modules/mocha/bin/mocha.js'),
@@ -57,7 +70,14 @@ const { status, error } = spawnSync(process.execPath, [
   ...suite == null ? [] : ['--timeout', SLOW_TIMEOUT_MS],
   ...args.slice(suite == null ? 0 : 1),
   ...files.map(file => join('dist/test', file.replace(/ts$/, 'js')))
-], { cwd: root, stdio: 'inherit' })
+], { cwd: root, env, stdio: 'inherit' })
+
+const missing = readFileSync(skips, 'utf8').split('\n').slice(0, -1).sort()
+rmSync(folder, { recursive: true })
+for (const need of new Set(missing)) {
+  const count = missing.filter(line => line === need).length
+  console.log(`  ${count} pending ${count === 1 ? 'test needs' : 'tests need'} ${need}`)
+}
 if (error != null) {
   throw error
 }

@@ -11,15 +11,15 @@ import { partLogger } from '../../src/observe/log.js'
 import { eventually } from '../cluster/eventually.js'
 import { somePeer } from '../protocols/world.js'
 import { giveUpSignal } from '../patience.js'
+import { needs } from '../needs.js'
 import type { ChildProcess } from 'node:child_process'
 import type { EtcdTlsOptions } from '../../src/bootstrap/etcd.js'
 import type { PeerSource } from '../../src/bootstrap/peer-source.js'
 
-const isInstalled = spawnSync('etcd', ['--version']).status === 0
 const addressOf = (peer: number, port = 4001): string => `/ip4/10.0.0.${peer}/tcp/${port}/p2p/${somePeer(peer)}`
 
 // a real one, as Debian's etcd-server has it
-describe(isInstalled ? 'nodes by etcd' : 'nodes by etcd (left out: no etcd is installed here)', function () {
+describe('nodes by etcd', function () {
   let folder: string
   let port: number
   let peerPort: number
@@ -89,9 +89,7 @@ describe(isInstalled ? 'nodes by etcd' : 'nodes by etcd (left out: no etcd is in
   }
 
   before(async function () {
-    if (!isInstalled) {
-      this.skip()
-    }
+    needs(this, 'etcd')
     folder = await mkdtemp(join(tmpdir(), 'catenary-etcd-'))
     ;[port, peerPort] = await freePorts(2) as [number, number]
   })

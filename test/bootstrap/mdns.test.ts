@@ -5,6 +5,7 @@ import { expect } from 'chai'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 import { mdnsSource } from '../../src/bootstrap/mdns.js'
 import { somePeer } from '../protocols/world.js'
+import { lacks } from '../needs.js'
 
 const PROGRAM = fileURLToPath(new URL('mdns-program.js', import.meta.url))
 /** a network of its own, with nothing but loopback, so that no other host receives its announcements */
@@ -17,9 +18,9 @@ const ALONE = [
 const isPossible = spawnSync('unshare', [...ALONE, 'true']).status === 0
 
 describe('nodes by multicast DNS', function () {
-  it(`are found, also at a new port, and those of other clusters are not${isPossible ? '' : ' (left out: no network can be made here)'}`, async function () {
+  it('are found, also at a new port, and those of other clusters are not', async function () {
     if (!isPossible) {
-      this.skip()
+      lacks(this, 'network namespaces')
     }
     const { stdout } = await promisify(execFile)('unshare', [...ALONE, process.execPath, PROGRAM])
     const { found, all } = JSON.parse(stdout) as { found: string[], all: string[] }

@@ -16,6 +16,7 @@ import { nativeChain } from '../../src/chain/native.js'
 import { PREFIX_WORDS, pureChain } from '../../src/chain/pure-chain.js'
 import { frames, place, producer, unplacedFrame, withErased } from './examples.js'
 import { hex, modelBlocks } from './model.js'
+import { lacks } from '../needs.js'
 import type { FrameChain } from '../../src/chain/native.js'
 import type { Frame } from '../../src/chain/index.js'
 
@@ -62,7 +63,7 @@ describe('the chain in another thread', () => {
   const { linkLater } = nativeChain ?? {}
   before(function () {
     if (linkLater == null) {
-      this.skip()
+      lacks(this, 'the addon')
     }
   })
 

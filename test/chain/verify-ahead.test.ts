@@ -2,12 +2,13 @@ import { expect } from 'chai'
 import { verifyAhead } from '../../src/chain/frame-chain.js'
 import { frameChain, KEPT_FRAMES } from '../../src/chain/frame-hashes.js'
 import { fillFrame, FrameBuilder, parseFrame, toHex, ZERO_HASH } from '../../src/chain/index.js'
+import { lacks } from '../needs.js'
 import type { Frame } from '../../src/chain/index.js'
 
 describe('a large frame that is verified in another thread', () => {
   it('keeps its whole hashes only while those of earlier frames were used', async function () {
     if (frameChain.linkLater == null) {
-      this.skip()
+      lacks(this, 'the addon')
     }
     const builder = new FrameBuilder()
     for (let index = 0; index < 100; index++) {

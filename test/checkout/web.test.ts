@@ -20,6 +20,7 @@ import { MemoryStore } from '../features/archive/memory-store.js'
 import { upload } from '../features/archive/objects.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { compile } from '../compiler.js'
+import { lacks } from '../needs.js'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
@@ -181,7 +182,7 @@ describe('the library without Node.js', () => {
   })
 
   it('reads, proves and verifies a public archive in Chromium (where that is installed)', async function () {
-    const browser = findBrowser() ?? this.skip()
+    const browser = findBrowser() ?? lacks(this, 'Chromium')
     const stream = new SignedStream()
     const bucket = new MemoryStore()
     await createMarker(bucket, { format: 'archive', cluster: stream.stream })

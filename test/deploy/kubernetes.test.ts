@@ -1,4 +1,4 @@
-import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -9,6 +9,7 @@ import { parseAllDocuments, parse as parseYaml } from 'yaml'
 import { parse } from '../../src/cli/parse.js'
 import { dnsSource } from '../../src/bootstrap/dns.js'
 import { somePeer } from '../protocols/world.js'
+import { needs } from '../needs.js'
 
 const fileOf = (path: string): string => fileURLToPath(new URL(`../../../deploy/${path}`, import.meta.url))
 const read = (path: string): string => readFileSync(fileOf(path), 'utf8')
@@ -159,9 +160,7 @@ describe("the chart's schema", () => {
 
 describe('the chart (where Helm is installed)', () => {
   before(function () {
-    if (spawnSync('helm', ['version']).status !== 0) {
-      this.skip()
-    }
+    needs(this, 'Helm')
   })
 
   for (const { file, what, steps, values, only = [] } of [

@@ -7,9 +7,9 @@ import { BlockKind, encodeRecord } from '../../src/chain/index.js'
 import { encodeSegmentHeader } from '../../src/storage/segments/segment-header.js'
 import { withErased } from '../chain/examples.js'
 import { frameAfter, segmentHeader, tipAfter, tipBefore } from '../storage/frames.js'
+import { needs } from '../needs.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
-const hasPython = spawnSync('python3', ['--version']).status === 0
 
 function read (...files: string[]): unknown[] {
   const { status, stdout, stderr } = spawnSync('python3', [join(ROOT, 'examples/read_segment.py'), ...files], {
@@ -26,9 +26,7 @@ function read (...files: string[]): unknown[] {
 describe('examples/read_segment.py, a reader written from formats.md (where Python is installed)', function () {
   let folder: string
   before(function () {
-    if (!hasPython) {
-      this.skip()
-    }
+    needs(this, 'Python')
     folder = mkdtempSync(join(tmpdir(), 'catenary-'))
   })
   after(() => {

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -11,6 +10,8 @@ import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { Postgres } from '../faults/postgres.js'
 import { outputOf, WITHOUT_ADDON } from '../docs/snippets.js'
+import {} from '../needs.js'
+import { lacks } from '../needs.js'
 
 const FOLDER = join(import.meta.dirname, '../../../examples')
 
@@ -70,9 +71,9 @@ describe('examples', () => {
   }
 
   it('orders/ books each order once, has the bad one as a dead letter, and invoices the others (where PostgreSQL and pg are installed)', async function () {
-    const postgres = existsSync(join(FOLDER, '../node_modules/pg')) ? await Postgres.start() : undefined
+    const postgres = await Postgres.start()
     if (postgres == null) {
-      this.skip()
+      lacks(this, 'PostgreSQL')
     }
     await postgres.query(await readFile(join(FOLDER, 'orders/schema.sql'), 'utf8'))
     const env = {

@@ -7,6 +7,7 @@ import { freePorts } from '../../src/node/free-ports.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { needs } from '../needs.js'
 import type { Recovery } from '../../src/chain/index.js'
 import type { Group, Stream, Writer } from '../../src/api/surface.js'
 
@@ -98,9 +99,7 @@ describe('across the gap of a recovery', () => {
 
   it('a Kafka consumer continues with the first new record (where kcat is installed)', async function () {
     const kcat = async (...args: string[]): Promise<string> => (await promisify(execFile)('kcat', args)).stdout
-    if (await kcat('-V').catch(() => undefined) == null) {
-      this.skip()
-    }
+    needs(this, 'kcat')
 
     for (const offset of ['beginning', '1', '3']) {
       expect(

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { Postgres } from './postgres.js'
+import { lacks } from '../needs.js'
 import type { Delivery } from '../../src/api/surface.js'
 
 const BLOCKS = 40
@@ -29,7 +30,7 @@ describe('the effects of a group in PostgreSQL', function () {
 
   it("occur once, if the token is a part of the transaction (where Debian's PostgreSQL is installed)", async function () {
     if (postgres == null) {
-      this.skip()
+      lacks(this, 'PostgreSQL')
     }
     const database = postgres
     await database.query(TABLES)

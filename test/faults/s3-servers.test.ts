@@ -24,6 +24,8 @@ import { bodyOf, keysIn, listed, rejectionOf, storeContract } from '../features/
 import { verifySignature } from '../chain/examples.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { collect } from '../client/support.js'
+import {} from '../needs.js'
+import { needs } from '../needs.js'
 import type { AddressInfo, Server } from 'node:net'
 import type { S3ServerKind } from '../features/archive/s3-server.js'
 
@@ -142,12 +144,13 @@ describeServer('rclone', server => {
 
     before(async function () {
       folder = await mkdtemp(join(tmpdir(), 'catenary-tls-'))
+      needs(this, 'OpenSSL')
       const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes'
       for (const rest of [
         '-subj /CN=authority -keyout ca.key -out ca.pem',
         '-subj /CN=bucket -addext subjectAltName=IP:127.0.0.1 -CA ca.pem -CAkey ca.key -keyout key.pem -out cert.pem'
       ]) {
-        await run('openssl', `${request} ${rest}`.split(' '), { cwd: folder }).catch(() => this.skip())
+        await run('openssl', `${request} ${rest}`.split(' '), { cwd: folder })
       }
       const [key, cert] = await Promise.all(
         ['key.pem', 'cert.pem'].map(async name => await readFile(join(folder, name)))

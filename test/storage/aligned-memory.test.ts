@@ -2,6 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { addon } from '../../src/base/addon.js'
 import { alignedMemory } from '../../src/storage/disk/aligned-memory.js'
+import { lacks } from '../needs.js'
 
 const KIB = 1024
 const MIB = 1024 * KIB
@@ -22,7 +23,7 @@ describe('memory for direct writes', () => {
 
   it('asks Linux for huge pages', function () {
     if (addon.maps == null || !existsSync('/sys/kernel/mm/transparent_hugepage/enabled')) {
-      this.skip()
+      lacks(this, 'transparent huge pages')
     }
     const memory = alignedMemory(50 * MIB)!
 

@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
 import { loadMaps, MAP_KINDS } from '../../src/storage/disk/maps.js'
-import { needs } from '../needs.js'
 import { eachMaps } from './each-maps.js'
+import { lacks, needs } from '../needs.js'
 
 const MODULE = new URL('../../src/storage/disk/maps.js', import.meta.url).href
 const PAGE_BYTES = 64 * 1024
@@ -178,7 +178,7 @@ describe('selecting maps', () => {
     try {
       loadMaps('mmap-io')
     } catch {
-      return this.skip()
+      lacks(this, 'the binary of mmap-io')
     }
     const script = `
       import { addon } from '${new URL('../../src/base/addon.js', import.meta.url).href}'

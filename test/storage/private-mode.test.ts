@@ -10,33 +10,35 @@ import { needs } from '../needs.js'
 const OTHER_USER = 65_534
 
 describe('a file that other users may read', () => {
-  it('is made private', async function () {
-    needs(this, 'file modes')
-    const folder = await mkdtemp(join(tmpdir(), 'catenary-mode-'))
-    const file = join(folder, 'key')
+  let folder: string
+  let file: string
+
+  beforeEach(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'catenary-mode-'))
+    file = join(folder, 'key')
     await writeFile(file, '')
     await chmod(file, 0o644)
-    await makePrivate(file, 0o600)
-
-    expect((await stat(file)).mode & 0o777).to.equal(0o600)
+  })
+  afterEach(async () => {
     await rm(folder, { recursive: true })
   })
 
-  it('is used with a warning if it belongs to another user, like a mounted secret or a restored volume', async function () {
+  it('is made private', async function () {
     needs(this, 'file modes')
-    // a file of root's, which this process can't change unless it is root's, too
-    const file = '/etc/passwd'
-    const isRoot = process.geteuid!() === 0
+    await makePrivate(file, 0o600)
+
+    expect((await stat(file)).mode & 0o777).to.equal(0o600)
+  })
+
+  it('is used with a warning if it belongs to another user, like a mounted secret or a restored volume', async function () {
+    needs(this, 'the user root')
+    await chmod(folder, 0o755)
     const warned = once(process, 'warning')
-    if (isRoot) {
-      process.seteuid!(OTHER_USER)
-    }
+    process.seteuid!(OTHER_USER)
     try {
       await makePrivate(file, 0o600)
     } finally {
-      if (isRoot) {
-        process.seteuid!(0)
-      }
+      process.seteuid!(0)
     }
 
     expect((await warned)[0]).to.include({ code: 'CATENARY_OPEN_TO_OTHERS' }).with.property('message').that.includes(
@@ -46,6 +48,9 @@ describe('a file that other users may read', () => {
   })
 
   it('must exist', async () => {
-    expect(await makePrivate('/nonexistent', 0o600).catch((err: unknown) => err)).to.have.property('code', 'ENOENT')
+    expect(await makePrivate(join(folder, 'missing'), 0o600).catch((err: unknown) => err)).to.have.property(
+      'code',
+      'ENOENT'
+    )
   })
 })

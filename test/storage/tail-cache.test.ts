@@ -13,6 +13,7 @@ import { MemoryStorage } from './memory-storage.js'
 import { PAGE_BYTES } from '../../src/storage/segments/segment-header.js'
 import { SegmentTail, TailCache } from '../../src/storage/segments/tail-cache.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
+import { lacks } from '../needs.js'
 import type { DiskFile } from '../../src/storage/disk/disk.js'
 import type { Handle } from '../../src/storage/disk/file-disk.js'
 import type { SegmentStore } from '../../src/storage/segment-store.js'
@@ -271,7 +272,7 @@ describe('direct writes to real files', () => {
     const disk = new FileDisk(folder)
     const pages = disk.alignedMemory(2 * PAGE_BYTES)?.fill(7)
     if (pages == null || !await acceptsDirectFlag(folder)) {
-      this.skip()
+      lacks(this, 'direct writes to files')
     }
     const file = await disk.open('file', 'make')
     try {

@@ -6,6 +6,7 @@ import { addon } from '../../src/base/addon.js'
 import { FileDisk, HandleFile } from '../../src/storage/disk/file-disk.js'
 import { WriteCombiner } from '../../src/storage/disk/write-combiner.js'
 import { rejection } from '../client/support.js'
+import { lacks } from '../needs.js'
 import type { WriteMany } from '../../src/storage/disk/write-combiner.js'
 
 describe('small writes of one turn', () => {
@@ -19,7 +20,7 @@ describe('small writes of one turn', () => {
   const textOf = async (name: string): Promise<string> => await readFile(join(folder, name), 'latin1')
 
   it('go to the system in calls of about 1 MiB, each to its file and position', async function () {
-    const { writeMany } = (addon.fileSystem ?? this.skip()) as { writeMany: WriteMany }
+    const { writeMany } = (addon.fileSystem ?? lacks(this, 'the addon')) as { writeMany: WriteMany }
     let calls = 0
     const combiner = new WriteCombiner(async rows => {
       calls++

@@ -9,6 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { AwsClient } from 'aws4fetch'
 import { openStore } from '../../../src/features/archive/store/open-store.js'
 import { freePorts } from '../../../src/node/free-ports.js'
+import { lacks } from '../../needs.js'
 import type { ChildProcess } from 'node:child_process'
 import type { ObjectStore } from '../../../src/features/archive/store/object-store.js'
 
@@ -172,8 +173,7 @@ export class S3Server {
 /** Starts a server for the current suite, from its `before` hook. Skips the suite if the program isn't installed. */
 export async function startOrSkip (running: Mocha.Context, kind: S3ServerKind): Promise<S3Server> {
   if (!S3Server.isInstalled(kind)) {
-    process.stderr.write(`\nskipped, because it needs ${kind}: ${running.test?.fullTitle()}\n`)
-    running.skip()
+    lacks(running, kind)
   }
 
   return await S3Server.start(kind)

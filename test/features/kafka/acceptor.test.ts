@@ -13,6 +13,8 @@ import { Acceptor, UNOPENED_MAX } from '../../../src/features/kafka/acceptor.js'
 import { DamagingProxy } from '../../damaging-proxy.js'
 import { ManualClock } from '../../manual-clock.js'
 import { giveUpSignal } from '../../patience.js'
+import {} from '../../needs.js'
+import { needs } from '../../needs.js'
 import type { Socket } from 'node:net'
 import type { AcceptorOptions } from '../../../src/features/kafka/acceptor.js'
 import type { CertificateFiles } from '../../../src/node/options.js'
@@ -103,12 +105,11 @@ describe('a port for Kafka clients', () => {
 
     before(async function () {
       folder = await mkdtemp(join(tmpdir(), 'catenary-tls-'))
+      needs(this, 'OpenSSL')
       certificate = { cert: join(folder, 'cert.pem'), key: join(folder, 'key.pem') }
       const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost ' +
         '-addext subjectAltName=DNS:localhost'
-      await run('openssl', [...request.split(' '), '-keyout', certificate.key, '-out', certificate.cert]).catch(() => {
-        this.skip()
-      })
+      await run('openssl', [...request.split(' '), '-keyout', certificate.key, '-out', certificate.cert])
     })
     after(async () => {
       await rm(folder, { recursive: true })

@@ -1,60 +1,18 @@
 import { spawn } from 'node:child_process'
 import { EventEmitter, once } from 'node:events'
-import { createRequire } from 'node:module'
 import { connect } from 'node:net'
 import { expect } from 'chai'
+import kafkajs from 'kafkajs'
 import { toText } from '../../../src/chain/index.js'
 import { freePorts } from '../../../src/node/free-ports.js'
 import { orIfMissing } from '../../../src/storage/disk/disk.js'
 import { eventually } from '../../cluster/eventually.js'
 import { LocalCluster } from '../../cluster/local-cluster.js'
 import { patienceMs } from '../../patience.js'
+import { lacks, needs } from '../../needs.js'
 import type { Socket } from 'node:net'
 
 const LINES = Array.from({ length: 500 }, (_, index) => `line ${index} of a text that is worth compressing`)
-
-/** The part of kafkajs that is used here: it needn't be installed. */
-interface KafkaJs {
-  readonly Kafka: new(options: object) => {
-    admin(): {
-      connect(): Promise<void>,
-      disconnect(): Promise<void>,
-      createTopics(options: object): Promise<boolean>,
-      createPartitions(options: object): Promise<boolean>,
-      deleteTopics(options: object): Promise<void>,
-      describeConfigs(
-        options: object
-      ): Promise<
-        {
-          readonly resources: ReadonlyArray<
-            { readonly configEntries: ReadonlyArray<{ readonly configName: string, readonly configValue: string }> }
-          >
-        }
-      >,
-      fetchTopicMetadata(
-        options: object
-      ): Promise<
-        { readonly topics: ReadonlyArray<{ readonly partitions: ReadonlyArray<{ readonly leader: number }> }> }
-      >,
-      listTopics(): Promise<string[]>
-    },
-    consumer(options: object): {
-      connect(): Promise<void>,
-      disconnect(): Promise<void>,
-      subscribe(options: object): Promise<void>,
-      run(
-        options: { readonly eachMessage: (message: { readonly message: { readonly value: Buffer } }) => Promise<void> }
-      ): Promise<void>
-    },
-    producer(
-      options: object
-    ): {
-      connect(): Promise<void>,
-      disconnect(): Promise<void>,
-      send(record: object): Promise<ReadonlyArray<{ readonly baseOffset: string }>>
-    }
-  }
-}
 
 /** Writes numbers once and in order, over two seconds or more. */
 const WRITE_IN_PYTHON = `
@@ -94,21 +52,12 @@ async function run (program: string, args: readonly string[], input = ''): Promi
   return isInstalled ? { ...text, code: child.exitCode ?? -1 } : undefined
 }
 
-function kafkaJs (): KafkaJs | undefined {
-  try {
-    return createRequire(import.meta.url)('kafkajs') as KafkaJs
-  } catch {
-    return undefined
-  }
-}
-
 describe('Kafka clients', function () {
   let cluster: LocalCluster
   let brokers: string
-  let hasKcat: boolean
   /** kafkajs doesn't close every socket when it disconnects while it is looking for a node */
   const sockets = new Set<Socket>()
-  const kafkaJsOptions = (): object => ({
+  const kafkaJsOptions = (): kafkajs.KafkaConfig => ({
     brokers: brokers.split(','),
     logLevel: 0,
     connectionTimeout: patienceMs(10_000),
@@ -123,7 +72,6 @@ describe('Kafka clients', function () {
     const kafkaPorts = await freePorts(3)
     cluster = await LocalCluster.start(3, { kafkaPorts })
     brokers = kafkaPorts.map(port => `127.0.0.1:${port}`).join()
-    hasKcat = await kcat(['-V']) != null
   })
   after(async () => {
     await cluster.stop()
@@ -141,9 +89,7 @@ describe('Kafka clients', function () {
 
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
     it(`write and read with librdkafka and the codec ${codec} (where kcat is installed)`, async function () {
-      if (!hasKcat) {
-        this.skip()
-      }
+      needs(this, 'kcat')
       const topic = `logs-${codec}`
       const written = await kcat([
         '-b',
@@ -179,9 +125,7 @@ describe('Kafka clients', function () {
   }
 
   it('and native clients read what the others have written (where kcat is installed)', async function () {
-    if (!hasKcat) {
-      this.skip()
-    }
+    needs(this, 'kcat')
     const client = await cluster.connect()
     const orders = await client.createStream('orders', { content: 'records' })
     await orders.append({ key: 'a', headers: { of: 'native' }, value: 'one' })
@@ -200,9 +144,7 @@ describe('Kafka clients', function () {
   })
 
   it('skip erased records, which they read before, and reach the end after them (where kcat is installed)', async function () {
-    if (!hasKcat) {
-      this.skip()
-    }
+    needs(this, 'kcat')
     const stream = await (await cluster.connect()).createStream('people')
     await Promise.all(['Alan', 'Ada', 'Grace'].map(async name => await stream.append(name)))
     await stream.append('Edsger')
@@ -222,9 +164,7 @@ describe('Kafka clients', function () {
   })
 
   it('find a stream of bytes, and offsets by time (where kcat is installed)', async function () {
-    if (!hasKcat) {
-      this.skip()
-    }
+    needs(this, 'kcat')
     const client = await cluster.connect()
     const stream = await client.createStream('plain')
     await stream.append('one')
@@ -239,12 +179,8 @@ describe('Kafka clients', function () {
     )
   })
 
-  it('write with kafkajs (where it is installed)', async function () {
-    const module = kafkaJs()
-    if (module == null) {
-      this.skip()
-    }
-    const kafka = new module.Kafka(kafkaJsOptions())
+  it('write with kafkajs', async function () {
+    const kafka = new kafkajs.Kafka(kafkaJsOptions())
     const producer = kafka.producer({ idempotent: true, maxInFlightRequests: 5 })
     await producer.connect()
     try {
@@ -265,14 +201,10 @@ describe('Kafka clients', function () {
     )
   })
 
-  it('count offsets up within a batch, in which no segment ends (where kafkajs is installed)', async function () {
-    const module = kafkaJs()
-    if (module == null) {
-      this.skip()
-    }
+  it('count offsets up within a batch, in which no segment ends', async function () {
     // a batch takes three frames, and a segment has space for eight
     const stream = await (await cluster.connect()).createStream('batches', { segmentBytes: 256 * 1024 })
-    const producer = new module.Kafka(kafkaJsOptions()).producer({})
+    const producer = new kafkajs.Kafka(kafkaJsOptions()).producer({})
     await producer.connect()
     const offsets: number[] = []
     try {
@@ -292,13 +224,10 @@ describe('Kafka clients', function () {
     expect(heights).to.deep.equal(offsets)
   })
 
-  it('share a topic in a group, and continue where it was (where kcat and kafkajs are installed)', async function () {
-    const module = kafkaJs()
-    if (module == null || !hasKcat) {
-      this.skip()
-    }
+  it('share a topic in a group, and continue where it was (where kcat is installed)', async function () {
+    needs(this, 'kcat')
     const client = await cluster.connect()
-    const admin = new module.Kafka(kafkaJsOptions()).admin()
+    const admin = new kafkajs.Kafka(kafkaJsOptions()).admin()
     await admin.connect()
     try {
       await admin.createTopics({ topics: [{ topic: 'jobs', numPartitions: 2 }] })
@@ -311,7 +240,7 @@ describe('Kafka clients', function () {
     }
     await write(0)
 
-    const kafka = new module.Kafka(kafkaJsOptions())
+    const kafka = new kafkajs.Kafka(kafkaJsOptions())
     const got: string[] = []
     const members = [kafka.consumer({ groupId: 'team' }), kafka.consumer({ groupId: 'team' })]
     const arrived = async (count: number): Promise<void> => {
@@ -325,7 +254,7 @@ describe('Kafka clients', function () {
         await member.subscribe({ topic: 'jobs', fromBeginning: true })
         await member.run({
           eachMessage: async ({ message }) => {
-            got.push(message.value.toString())
+            got.push(message.value!.toString())
           }
         })
       }))
@@ -340,12 +269,8 @@ describe('Kafka clients', function () {
     expect(got.sort()).to.deep.equal(['0', '1'])
     expect(next!.out.trim().split('\n').sort()).to.deep.equal(['2', '3'])
   })
-  it('create, describe and delete topics (where kafkajs is installed)', async function () {
-    const module = kafkaJs()
-    if (module == null) {
-      this.skip()
-    }
-    const admin = new module.Kafka({ ...kafkaJsOptions(), retry: { retries: 0 } }).admin()
+  it('create, describe and delete topics', async function () {
+    const admin = new kafkajs.Kafka({ ...kafkaJsOptions(), retry: { retries: 0 } }).admin()
     await admin.connect()
     try {
       const configEntries = [{ name: 'retention.ms', value: '3600000' }, { name: 'flush.ms', value: '1' }]
@@ -353,7 +278,10 @@ describe('Kafka clients', function () {
       const { topics: [wide] } = await admin.fetchTopicMetadata({ topics: ['wide'] })
       expect(wide!.partitions.every(({ leader }) => leader >= 0)).to.equal(true)
       expect(wide!.partitions).to.have.length(3)
-      const { resources: [described] } = await admin.describeConfigs({ resources: [{ type: 2, name: 'wide' }] })
+      const { resources: [described] } = await admin.describeConfigs({
+        resources: [{ type: 2, name: 'wide' }],
+        includeSynonyms: false
+      })
       const configs = new Map(described!.configEntries.map(({ configName, configValue }) => [configName, configValue]))
       expect([configs.get('retention.ms'), configs.get('cleanup.policy'), configs.get('min.insync.replicas')]).to.deep
         .equal(['3600000', 'delete', '2'])
@@ -371,13 +299,9 @@ describe('Kafka clients', function () {
     }
   })
 
-  it("add partitions, and get the cluster's defaults for new topics (where kafkajs is installed)", async function () {
-    const module = kafkaJs()
-    if (module == null) {
-      this.skip()
-    }
+  it("add partitions, and get the cluster's defaults for new topics", async function () {
     const { cluster: operated } = await cluster.operator()
-    const kafka = new module.Kafka({ ...kafkaJsOptions(), retry: { retries: 0 } })
+    const kafka = new kafkajs.Kafka({ ...kafkaJsOptions(), retry: { retries: 0 } })
     const [admin, producer] = [kafka.admin(), kafka.producer({})]
     const send = async (): Promise<unknown> =>
       await producer.send({ topic: 'named', messages: [{ value: 'a' }] })
@@ -430,7 +354,7 @@ describe('Kafka clients', function () {
     )
     const python = pythons[hasClient.indexOf(true)]
     if (python == null) {
-      this.skip()
+      lacks(this, 'confluent-kafka for Python')
     }
     const client = await cluster.connect()
     const stream = await client.createStream('counted', { content: 'records' })
@@ -446,22 +370,18 @@ describe('Kafka clients', function () {
     await cluster.startNode(stopped)
   })
 
-  it('continue in their group after its coordinator has stopped (where kafkajs is installed)', async function () {
-    const module = kafkaJs()
-    if (module == null) {
-      this.skip()
-    }
+  it('continue in their group after its coordinator has stopped', async function () {
     this.timeout(40_000) // with its defaults, kafkajs alone takes about 50 s to look for the next one
     const client = await cluster.connect()
     const stream = await client.createStream('lines', { content: 'records' })
-    const consumer = new module.Kafka(kafkaJsOptions()).consumer({ groupId: 'readers' })
+    const consumer = new kafkajs.Kafka(kafkaJsOptions()).consumer({ groupId: 'readers' })
     const got = new EventEmitter()
     await consumer.connect()
     try {
       await consumer.subscribe({ topic: 'lines', fromBeginning: true })
       await consumer.run({
         eachMessage: async ({ message }) => {
-          got.emit(message.value.toString())
+          got.emit(message.value!.toString())
         }
       })
       const first = once(got, 'before')

@@ -7,8 +7,8 @@ import { expect } from 'chai'
 import { FakeShell } from '../../cli/support.js'
 import { eventually } from '../../cluster/eventually.js'
 import { snippetsOf } from '../../docs/snippets.js'
-import { needs } from '../../needs.js'
 import { hasSigsum, sigsumOrigin, startSigsum } from './sigsum-witness.js'
+import { lacks, needs } from '../../needs.js'
 
 const ROOT = join(import.meta.dirname, '../../../..')
 
@@ -61,9 +61,7 @@ describe('a published log, for tools that know nothing of Catenary', () => {
 
     it(`has ${content} whose entries the commands in the guide compute (where OpenSSL is installed)`, async function () {
       needs(this, 'a Unix shell')
-      if (await runTool('openssl', ['version']) == null) {
-        this.skip()
-      }
+      needs(this, 'OpenSSL')
       const commands = (await prove()).replace(/^spicy-litetlog .*/m, '')
 
       expect(await runTool('sh', ['-ec', commands], { cwd: shell.cwd })).to.deep.equal({ code: 0, text: '' })
@@ -75,7 +73,7 @@ describe('a published log, for tools that know nothing of Catenary', () => {
 
     it(`has ${content} that the commands in the guide verify, unless one character is changed (where spicy-litetlog is installed)`, async function () {
       if (await runTool('spicy-litetlog', ['-h']) == null) {
-        this.skip()
+        lacks(this, 'spicy-litetlog')
       }
       const commands = await prove()
 
@@ -92,7 +90,7 @@ describe('a published log, for tools that know nothing of Catenary', () => {
     this.timeout(300_000) // Go may have to compile its standard library first
     const env = { GOPATH: '/usr/share/gocode', ...process.env, GO111MODULE: 'off', GOPROXY: 'off', GOFLAGS: '' }
     if ((await runTool('go', ['list', 'golang.org/x/mod/sumdb/tlog'], { env }))?.code !== 0) {
-      this.skip()
+      lacks(this, 'Go with golang.org/x/mod')
     }
     const program = join(shell.cwd, 'verify-log')
     expect(await runTool('go', ['build', '-o', program, join(ROOT, 'test/features/publish/go/verify-log.go')], { env }))
@@ -122,7 +120,7 @@ describe('a published log, for tools that know nothing of Catenary', () => {
 
   it("is signed by Sigsum's witness while it grows (where sigsum-witness is installed)", async function () {
     if (!hasSigsum()) {
-      this.skip()
+      lacks(this, 'sigsum-witness')
     }
     const file = (name: string): string => join(shell.cwd, name)
     const publish = `publish orders public --once --origin ${await sigsumOrigin(shell.cwd)}`

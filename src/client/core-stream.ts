@@ -167,7 +167,7 @@ export class CoreStream {
       : isByKey
       ? partitionOfRecord(data, this.parts.count) ?? 0
       : undefined
-    const partition = index == null ? this.parts.only('append: expectTail') : this.parts.at(index)
+    const partition = index == null ? this.parts.single('append: expectTail') : this.parts.at(index)
 
     return { ...await writer.addIf(partition, data, options), partition: this.parts.base + (index ?? 0) }
   }
@@ -228,12 +228,12 @@ export class CoreStream {
    * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
    */
   async poll (options?: PollOptions): Promise<StreamBlock[]> {
-    return await this.parts.only('poll: a token').poll(options)
+    return await this.parts.single('poll: a token').poll(options)
   }
 
   /** Like `poll`, but waits up to `waitMs` for at least one block. */
   async longPoll (options?: LongPollOptions): Promise<StreamBlock[]> {
-    return await this.parts.only('longPoll: a token').longPoll(options)
+    return await this.parts.single('longPoll: a token').longPoll(options)
   }
 
   /** Returns the partition that contains, or did contain, the block with this token. @throws {BlockNotFoundError} */
@@ -301,7 +301,7 @@ export class CoreStream {
    * With `fresh`, every block that was acknowledged before the call is below it @default true
    */
   async tail (options?: TailOptions): Promise<Tail> {
-    return await this.parts.only('tail: a height').tail(options)
+    return await this.parts.single('tail: a height').tail(options)
   }
 
   /**
@@ -310,7 +310,7 @@ export class CoreStream {
    * @param time - a Date, microseconds since 1970, or text: a date, a time or an age, as for `from`
    */
   async heightAt (time: Date | Timestamp | string, options?: CallOptions): Promise<Height> {
-    return await this.parts.only('heightAt: a height').heightAt(time, options)
+    return await this.parts.single('heightAt: a height').heightAt(time, options)
   }
 
   /**
@@ -319,7 +319,7 @@ export class CoreStream {
    * @throws {BlockNotFoundError} if no block has the token
    */
   async heightOf (position: From, options?: CallOptions): Promise<Height> {
-    return await this.parts.only('heightOf: a height').heightOf(position, options)
+    return await this.parts.single('heightOf: a height').heightOf(position, options)
   }
 
   /** Returns the heights that a position has now. For a trimmed position they are the first ones that are kept. */
@@ -359,17 +359,17 @@ export class CoreStream {
 
   /** Returns the stream's recoveries, the oldest first, as its seals prove them. */
   async recoveries (options?: CallOptions): Promise<Recovery[]> {
-    return await this.parts.only('recoveries: a recovery').recoveries(options)
+    return await this.parts.single('recoveries: a recovery').recoveries(options)
   }
 
   /** Returns the number of blocks with a height in `[from, to)`: the difference without the gaps of recoveries. */
   async countBetween (from: Height, to: Height, options?: CallOptions): Promise<number> {
-    return await this.parts.only('countBetween: a height').countBetween(from, to, options)
+    return await this.parts.single('countBetween: a height').countBetween(from, to, options)
   }
 
   /** Returns the stream's horizon and generation, as seals prove them; undefined if it was never compacted. */
   async compaction (options?: CallOptions): Promise<CompactionState | undefined> {
-    return await this.parts.only('compaction: a horizon').compaction(options)
+    return await this.parts.single('compaction: a horizon').compaction(options)
   }
 
   /**
@@ -386,7 +386,7 @@ export class CoreStream {
     return sumOfResults(
       await parts.eachCurrent(signal, async stream => {
         if (to != null || from !== 'start') {
-          parts.only('verify: a range')
+          parts.single('verify: a range')
         }
         return await stream.verify(options)
       })
@@ -411,7 +411,7 @@ export class CoreStream {
       return await this.#withToken(blocks, undefined, async partition => await partition.prove(blocks))
     }
     if (Object(blocks) !== blocks || !('partition' in (blocks as object))) {
-      parts.only('prove: a height')
+      parts.single('prove: a height')
       return await parts.first.prove(blocks)
     }
     const { partition, ...rest } = blocks as ProveOptions & RouteOptions

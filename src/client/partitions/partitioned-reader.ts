@@ -141,7 +141,7 @@ export class StreamReader {
   /** Reads the only partition. Returns true if the stream has got more, with which the read continues. */
   async *#readOne<T> (signal: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, boolean, undefined> {
     const { from, until, horizon, after, last, follow, limit, fresh, node, trust } = this.#options
-    const partition = this.#partitions.only('a read')
+    const partition = this.#partitions.single('a read')
     const options = {
       from: from as From,
       until: until as From,

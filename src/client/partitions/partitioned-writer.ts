@@ -260,7 +260,7 @@ export class StreamWriter {
       await unlessAborted(this.#rerouting, signal)
       this.#checkFailure()
     }
-    this.#partitions.only('flush: a receipt')
+    this.#partitions.single('flush: a receipt')
     const { writer } = this.#routes!.lanes[0] ??= this.#openLane(0, 1)
 
     return await writer.flush({ proof: true, signal })

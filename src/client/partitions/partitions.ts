@@ -86,7 +86,7 @@ export class Partitions {
    *
    * @throws {InvalidArgumentError} that begins with `what`, if there are several
    */
-  only (what: string): Partition {
+  single (what: string): Partition {
     if (this.count > 1) {
       throw needsPartition(what)
     }

@@ -52,7 +52,7 @@ export class StreamErasures {
    * @throws {BusyError} if the report has no statement, or another erasure became due while it was made
    */
   async evidence (report: ErasureReport, options?: CallOptions): Promise<ErasureEvidence> {
-    this.#partitions.only('erasures.evidence: a chain')
+    this.#partitions.single('erasures.evidence: a chain')
 
     return await this.#partitions.first.erasures.evidence(report, options)
   }

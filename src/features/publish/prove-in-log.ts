@@ -89,7 +89,7 @@ export async function proveInLog (
   block: string | Height,
   options: LogOptions
 ): Promise<LoggedBlock> {
-  const stream = partsOf(handle, 'proveInLog: the stream').only('A transparency log')
+  const stream = partsOf(handle, 'proveInLog: the stream').single('A transparency log')
   const { log, signal } = LOG_OPTIONS.of(options)
   const height = typeof block === 'number' ? block : (await stream.fetch(block, { signal })).height
   const { files, checkpoint } = await openLog({ log, signal })

@@ -142,7 +142,7 @@ interface Publication {
  * @throws {InvalidArgumentError} if an option is invalid, or the stream has the durability `interval`
  */
 export async function publish (handle: StreamHandle, options: PublishOptions): Promise<Checkpoint | undefined> {
-  const stream = partsOf(handle, 'publish: the stream').only('A transparency log')
+  const stream = partsOf(handle, 'publish: the stream').single('A transparency log')
   const {
     to,
     origin,

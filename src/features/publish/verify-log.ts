@@ -31,7 +31,7 @@ export interface VerifiedLog {
  * @throws {InvalidLogError} if it doesn't
  */
 export async function verifyLog (handle: StreamHandle, options: LogOptions): Promise<VerifiedLog> {
-  const stream = partsOf(handle, 'verifyLog: the stream').only('A transparency log')
+  const stream = partsOf(handle, 'verifyLog: the stream').single('A transparency log')
   const { signal } = options
   const { files, key, checkpoint: { size, root, origin } } = await openLog(options)
   const read = async (path: string): Promise<Uint8Array | undefined> => await files.read(path)

@@ -238,7 +238,7 @@ export class Group extends GroupConsumer {
   ): Promise<void> {
     const check = (): void => {
       if (heights != null && heights.length !== 0) {
-        this.#partitions.only(`${call}: a height`)
+        this.#partitions.single(`${call}: a height`)
       }
     }
     check()

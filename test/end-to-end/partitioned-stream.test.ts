@@ -597,6 +597,24 @@ describe('a stream with partitions', () => {
       expect(byKey(await collect(target.stream()))).to.deep.equal(byKey(records(0, 400)))
     })
 
+    it('reports that a partition was added and trimmed while it was stopped, unlike a new pipeline', async () => {
+      const [source, target] = [await create(1), await create(1)]
+      const stopping = new AbortController()
+      await write(source, 0, 10)
+      const piping = source.pipe(target, { name: 'old', signal: stopping.signal })
+      await eventually('the first records are copied', async () => (await collect(target.stream())).length === 10)
+      stopping.abort()
+      await piping
+      await source.alter({ partitions: 2 })
+      await source.append({ value: 'trimmed' }, { partition: 1 })
+      await source.partitions[1]!.trim({ before: 'end' })
+      await source.lock()
+
+      expect(await failureOf(source.pipe(target, { name: 'old' }))).to.have.property('name', 'TrimmedError')
+      await source.pipe(target, { name: 'new' })
+      expect(await collect(target.stream())).to.have.length(20)
+    })
+
     it('maps each block once, also if it gets a random key, and is stopped in between', async () => {
       const [source, target] = [await create(4), await create(4)]
       const mapped: string[] = []

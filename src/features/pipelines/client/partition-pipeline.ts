@@ -41,6 +41,8 @@ export interface PartitionPipelineOptions {
   readonly route: RouteBlock
   /** where a new pipeline begins */
   readonly from: From
+  /** the partition was added after the pipeline had begun, which therefore needs all its blocks */
+  readonly isAdded: boolean
   /** returns heights in the target's partitions, above which a new pipeline writes */
   readonly targetEnds: () => Promise<readonly Height[]>
   readonly onProgress: (upTo: Height) => void
@@ -91,14 +93,14 @@ export class PartitionPipeline {
 
   /** Runs until the source has ended, or the signal aborts. @param closing - aborts when nothing more may be written */
   async run (signal: AbortSignal, closing: AbortSignal): Promise<void> {
-    const { name, source, targets, from, targetEnds } = this.#options
+    const { name, source, targets, from, isAdded, targetEnds } = this.#options
     const target = targets[0]!
     const { connector: { signer, verify }, streams } = target.context
     // looked up once: keeps its value if the pipeline is deleted meanwhile and starts again
-    let begun: Height | undefined
+    let begun: Height | undefined = isAdded ? 0 : undefined
     // blocks that were trimmed before it began don't matter
     const begin = async (): Promise<Height> =>
-      from === 'start'
+      from === 'start' && !isAdded
         ? await firstKept(source, signal)
         : begun ??= await source.heightOf(from, { signal }).catch(afterGap)
     const instance = {

@@ -56,6 +56,8 @@ export class Pipeline {
   readonly #places: Array<Height | undefined> = []
   /** the waits at the fences, by count */
   readonly #barriers = new Map<number, Promise<void>>()
+  /** the number of partitions that the source had when the pipeline began */
+  #firstCount = 1
   #targetEnds: Promise<Height[]> | undefined
 
   constructor (source: Partitions, target: Partitions, options: PipeOptions) {
@@ -139,17 +141,11 @@ export class Pipeline {
     }
   }
 
-  /** Returns where new partitions begin. Those that were added after the first run must not skip records. */
+  /** Returns where the partitions begin that the source had at the first run. */
   async #start (signal: AbortSignal): Promise<Place> {
     const { name, from } = this.#options
     await Promise.all([this.#source.refresh(signal), this.#target.refresh(signal)])
     this.#checkApart()
-    if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
-      return from // a token is looked up only if the pipeline is new
-    }
-    if (from !== 'end' && !(from instanceof Date)) {
-      return from === 'start' ? from : await this.#source.heightsOf(from, signal)
-    }
     const { first } = this.#target
     const own = await first.context.streams.openPartition(pipelineStreamName(first.name, name), { signal })
       .catch((err: unknown) => {
@@ -157,11 +153,18 @@ export class Pipeline {
           throw err
         }
       })
-    if (own?.genesis != null) {
-      return new Date(Math.min(from === 'end' ? Infinity : +from, decodeGenesis(own.genesis).createdAt / 1000))
+    const begunAt = own?.genesis == null ? undefined : decodeGenesis(own.genesis).createdAt
+    this.#firstCount = this.#source.all.filter(({ genesis }, index) =>
+      index === 0 || begunAt == null || genesis == null || decodeGenesis(genesis).createdAt < begunAt
+    ).length
+    if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
+      return from // a token is looked up only if the pipeline is new
+    }
+    if (begunAt != null && (from === 'end' || from instanceof Date)) {
+      return new Date(Math.min(from === 'end' ? Infinity : +from, begunAt / 1000))
     }
 
-    return await this.#source.heightsOf(from, signal)
+    return from === 'start' ? from : await this.#source.heightsOf(from, signal)
   }
 
   async #runPartition (index: number, from: Place, signal: AbortSignal, closing: AbortSignal): Promise<void> {
@@ -183,6 +186,7 @@ export class Pipeline {
           return await route(block)
         }),
       from: isHeights(from) ? from[index] ?? 'start' : isToken && index > 0 ? 'start' : from,
+      isAdded: index >= this.#firstCount,
       targetEnds: async () => await this.#endsOfTarget(signal),
       onProgress: upTo => {
         this.#places[index] = upTo

@@ -17,7 +17,7 @@ const WORDS: Readonly<Record<string, string>> = {
   add: 'create',
   new: 'create add generate',
   list: 'ls get',
-  info: 'describe show get settings config lag',
+  info: 'describe show get settings config',
   alter: 'settings config alter-config update edit set add-partition',
   remove: 'delete rm decommission',
   delete: 'remove rm del',
@@ -33,7 +33,7 @@ const SUBJECTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/\b(acl|permission|quota)s?\b/, 'catenary grant, catenary revoke, or catenary access to list them'],
   [/\b(user|login|sasl|scram)s?\b/, 'catenary key new for an identity, and catenary kafka login for its password'],
   [
-    /\b(?<!reset-)offsets?\b/,
+    /\b(?<!reset-)(offsets?|lag)\b/,
     'catenary group info to see positions, catenary group reset to move them, or catenary read STREAM --from HEIGHT'
   ],
   [/(?<!-)\bpartitions?\b/, 'catenary stream info to see them, or catenary stream alter --partitions'],
@@ -92,10 +92,7 @@ export function commandsFor (program: SyntaxCommand, words: readonly string[]): 
     named([first]).length > 0 ? [] : top.flatMap(({ subcommands }) => named(a, subcommands))
   ].find(({ length }) => length > 0)
   // an argument, such as a stream with the name `users`, must not decide
-  const asked =
-    found != null && named(a).every(({ isGroup }) => !isGroup) && !/^(get|list|describe|create|delete)$/.test(first)
-      ? first
-      : `${first} ${second}`
+  const asked = named(a).some(({ subcommands }) => subcommands.length === 0) ? first : `${first} ${second}`
 
   return SUBJECTS.find(([pattern]) => pattern.test(asked))?.[1] ?? found?.map(({ path }) => path).join(' or ')
 }

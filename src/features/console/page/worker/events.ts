@@ -264,7 +264,7 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
   return streamRemoved != null
     ? `removed ${name}`
     : streamRestored != null
-    ? `restored ${name}`
+    ? `undeleted ${name}`
     : streamPurged != null
     ? `deleted the blocks of ${name}`
     : change.streamReturned != null

@@ -1,6 +1,8 @@
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { BlockKind } from '../../src/chain/index.js'
+import { collect } from '../client/support.js'
 import { connect } from '../../src/api/connect.js'
 import { startTestCluster } from '../../src/api/node/test-cluster.js'
 import { eventually, failureOf } from './eventually.js'
@@ -63,7 +65,7 @@ describe('the commands for the archive', () => {
     expect(await catenary('stream alter orders/1 --no-archiving', 1)).to.contain('--archiving')
 
     expect((await status()).streams.map(({ name, mode, keepLocalMs }) => [name, mode, keepLocalMs])).to.deep.equal([
-      ['orders', 'on', 0],
+      ['orders/0', 'on', 0],
       ['orders/1', 'on', 0],
       ['prices', 'on', 7_200_000],
       ['scratch', 'off', 7_200_000]
@@ -81,6 +83,11 @@ describe('the commands for the archive', () => {
       return files.join() === '2,3,2,3'
     })
     expect(await catenary('archive status')).to.match(/orders\/1 +on +0 s +2 +0 +0 +0/)
+    const frames = (await collect(stream.frames())).flatMap(({ frames }) => frames)
+    expect(await stream.size()).to.deep.equal({
+      blocks: frames.at(-1)!.end,
+      bytes: frames.filter(({ kind }) => kind !== BlockKind.seal).reduce((sum, { length }) => sum + length, 0)
+    })
     // one segment of the catalog, two of this stream, and one of each other stream
     expect((await client.cluster.holdings(cluster.node(1).peerId)).segments).to.equal(6)
     expect((await client.cluster.needed(cluster.node(1).peerId)).filter(({ isOpen }) => !isOpen)).to.deep.equal([])

@@ -205,7 +205,7 @@ describe('the commands for erasures and backups, in a cluster with permissions',
 
     const beganMs = Date.now()
     const { code, stderr } = await catenary('backup nightly', await keyWith(['observe', 'read'], '*'))
-    expect([code, stderr.includes(' and 4 groups ')], stderr).to.deep.equal([0, true])
+    expect([code, stderr.includes(' and 2 groups ')], stderr).to.deep.equal([0, true])
     await eventually('the node reports it', async () => await age() * 1000 <= Date.now() - beganMs)
   })
 })

@@ -1,5 +1,6 @@
 /**
- * A node with `--log-format json` writes nothing else to standard error, whatever ends it: a collector would lose other lines.
+ * A node with `--log-format json` writes nothing else to standard error, whatever ends it: a collector would lose
+ * other lines.
  */
 import { logLines } from '../observe/log-lines.js'
 import type { Writable } from 'node:stream'

@@ -1,5 +1,16 @@
 /** Leads from the words of Kafka's tools, of other ones and of earlier builds to our commands and options. */
-import type { SyntaxCommand } from './syntax-command.js'
+import type { Syntax } from './syntax.js'
+
+/** What the suggestions need to know of a command. */
+interface KnownCommand {
+  name(): string
+  readonly path: string
+  readonly synopsis: string
+  readonly isGroup: boolean
+  readonly subcommands: readonly KnownCommand[]
+  readonly options: ReadonlyArray<{ readonly long?: string }>
+  readonly syntax: Pick<Syntax, 'positionals'>
+}
 
 /** Our words for commands, each with the other words for it. A plural needs no entry. */
 const WORDS: Readonly<Record<string, string>> = {
@@ -75,14 +86,14 @@ function namesFor (word: string, table: Readonly<Record<string, string>>): strin
  *
  * @param words - those of the unknown command and the next ones, such as `topic list`, `get topics` or `topics --list`
  */
-export function commandsFor (program: SyntaxCommand, words: readonly string[]): string | undefined {
+export function commandsFor (program: KnownCommand, words: readonly string[]): string | undefined {
   const plain = words.map(word => word.toLowerCase().replaceAll(/^(--|kafka-)|\.sh$/g, ''))
   const [first = '', second = ''] = plain[0] === 'kafka' ? plain.slice(1) : plain
   const [a, b] = [namesFor(first, WORDS), namesFor(second, WORDS)]
   const top = program.subcommands
-  const named = (names: readonly string[], commands = top): SyntaxCommand[] =>
+  const named = (names: readonly string[], commands = top): KnownCommand[] =>
     commands.filter(command => names.includes(command.name()))
-  const pairs = (outer: readonly string[], inner: readonly string[]): SyntaxCommand[] =>
+  const pairs = (outer: readonly string[], inner: readonly string[]): KnownCommand[] =>
     named(outer).flatMap(({ subcommands }) => named(inner, subcommands))
   const found = [
     [...pairs(a, b), ...pairs(b, a)],
@@ -98,7 +109,7 @@ export function commandsFor (program: SyntaxCommand, words: readonly string[]): 
 }
 
 /** Returns what to use instead of an unknown option, such as `--offset`; undefined if the command has nothing. */
-export function optionsFor (command: SyntaxCommand<unknown>, flag: string): string | undefined {
+export function optionsFor (command: KnownCommand, flag: string): string | undefined {
   const name = flag.slice(2)
   const argument = namesFor(name, WORDS).find(each => command.syntax.positionals.has(each))
   const options = namesFor(name, OPTIONS).flatMap(ours =>

@@ -25,8 +25,8 @@ export interface ReadOptions extends TrustOption {
    */
   readonly after?: string | undefined
   /**
-   * instead of `from`: number of blocks to go back from `until`, or from the current end; all blocks if there are fewer.
-   * With several partitions, these are the newest ones of all by their times, which reads that many from each
+   * instead of `from`: number of blocks to go back from `until`, or from the current end; all blocks if there are
+   * fewer. With several partitions, these are the newest of all by their times, which reads that many from each
    */
   readonly last?: number | undefined
   /** position to stop before @default the end */

@@ -154,9 +154,10 @@ export class Pipeline {
         }
       })
     const begunAt = own?.genesis == null ? undefined : decodeGenesis(own.genesis).createdAt
-    this.#firstCount = this.#source.all.filter(({ genesis }, index) =>
-      index === 0 || begunAt == null || genesis == null || decodeGenesis(genesis).createdAt < begunAt
-    ).length
+    this.#firstCount =
+      this.#source.all.filter(({ genesis }, index) =>
+        index === 0 || begunAt == null || genesis == null || decodeGenesis(genesis).createdAt < begunAt
+      ).length
     if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
       return from // a token is looked up only if the pipeline is new
     }

@@ -654,26 +654,28 @@ describe('a stream with partitions', () => {
     })
   })
 
-  // last, because it stops a node
-  it('delays only an unavailable partition, until the deadline names it', async () => {
-    // nodes that have just started may not be connected yet
-    const { orders, nodes } = await eventually('each partition is on its own node', async () => {
-      const orders = await create(3, { replication: 1 })
-      const nodes = (await orders.info()).partitions.map(({ segments }) => segments[0]!.shards[0]!.peerId)
-      return new Set(nodes).size === 3 && { orders, nodes }
-    })
-    await Promise.all([0, 1, 2].map(async partition => orders.append({ value: 'x' }, { partition })))
-    await cluster.stopNode(cluster.indexOf(nodes[1]!))
-    const impatient = await cluster.connect(undefined, { deadlineMs: 4000 })
-    const partitions: number[] = []
-    const err = await failureOf((async () => {
-      for await (const { partition } of (await impatient.openStream(orders.name)).stream()) {
-        partitions.push(partition)
-      }
-    })())
+  // last, because it stops a node. Mocha would run a test outside of a suite before all suites
+  describe('without one of its nodes', () => {
+    it('delays only an unavailable partition, until the deadline names it', async () => {
+      // nodes that have just started may not be connected yet
+      const { orders, nodes } = await eventually('each partition is on its own node', async () => {
+        const orders = await create(3, { replication: 1 })
+        const nodes = (await orders.info()).partitions.map(({ segments }) => segments[0]!.shards[0]!.peerId)
+        return new Set(nodes).size === 3 && { orders, nodes }
+      })
+      await Promise.all([0, 1, 2].map(async partition => orders.append({ value: 'x' }, { partition })))
+      await cluster.stopNode(cluster.indexOf(nodes[1]!))
+      const impatient = await cluster.connect(undefined, { deadlineMs: 4000 })
+      const partitions: number[] = []
+      const err = await failureOf((async () => {
+        for await (const { partition } of (await impatient.openStream(orders.name)).stream()) {
+          partitions.push(partition)
+        }
+      })())
 
-    expect(partitions).to.have.members([0, 2])
-    expect(err).to.be.instanceOf(StreamUnavailableError)
-    expect(err.message).to.match(/^Partition 1: /)
+      expect(partitions).to.have.members([0, 2])
+      expect(err).to.be.instanceOf(StreamUnavailableError)
+      expect(err.message).to.match(/^Partition 1: /)
+    })
   })
 })

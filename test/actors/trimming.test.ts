@@ -336,6 +336,18 @@ describe('expired data', () => {
     expect(Math.min(...nodes.map(newest))).to.be.at.least(5)
   })
 
+  it('makes space on a node that has missed the reservation of that segment', async () => {
+    await begin(3, { bytes: 0, ageMs: 0, segments: 2 }, { roomBytes: 3 * SEGMENT_BYTES, trimDelayMs: 86_400_000 })
+    await world.fill(stream, 2, nodes)
+    const late = nodes.find(node => node !== world.masterOf(stream))!
+    late.runtime.trimmer.reserve = async () => {
+      throw new NoRoomError(SEGMENT_BYTES, 0)
+    }
+    await world.fill(stream, 4, nodes)
+
+    await eventually('it has opened the next segment', () => files(late).includes(5))
+  })
+
   it('is trimmed if there is no disk space for another segment in addition', async () => {
     await begin(1, WEEK, { roomBytes: SEGMENT_BYTES, trimDelayMs: 50 })
     days = 14

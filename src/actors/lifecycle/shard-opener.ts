@@ -21,7 +21,9 @@ export interface ShardOpenerOptions {
   readonly catalog: Pick<ShardCatalog, 'authorise' | 'isPurged' | 'isBeforeReturn'>
   readonly trimmer: {
     /** Deletes trimmed segments if no other disk space is free. */
-    makeRoom(): Promise<void>
+    makeRoom(): Promise<void>,
+    /** Deletes trimmed segments for as long as `work` lacks disk space. */
+    withRoom<T>(work: () => Promise<T>): Promise<T>
   }
   /** `segment:missed`: this node may have to hold a segment of the stream that it doesn't have */
   readonly events: Events<{ 'segment:missed': StreamId }>
@@ -139,7 +141,8 @@ export class ShardOpener {
       await segments.learn([entry])
       await trimmer.makeRoom()
     }
-    const store = await storage.create(header)
+    // a node that has lagged behind has no reservation
+    const store = await trimmer.withRoom(async () => await storage.create(header))
     await Promise.all([storage.putShard(record), segments.learn([entry])])
 
     return { store, record }

@@ -137,17 +137,28 @@ export class Trimmer extends Job {
    */
   async reserve ({ keptFrom = 0, ...reservation }: RoomRequest): Promise<void> {
     const { storage } = this.#options
+    try {
+      await this.withRoom(async () => await storage.reserve(reservation))
+    } catch (err) {
+      if (!(err instanceof NoRoomError)) {
+        throw err
+      }
+      await storage.reserve({ ...reservation, comingBytes: this.#bytesBefore(reservation.stream, keptFrom) })
+    }
+  }
+
+  /**
+   * Repeats `work` while it lacks disk space that deleting a trimmed segment before its delay may free.
+   *
+   * @throws {NoRoomError} if no trimmed segment is left
+   */
+  async withRoom<T> (work: () => Promise<T>): Promise<T> {
     while (true) {
       try {
-        await storage.reserve(reservation)
-        return
+        return await work()
       } catch (err) {
-        if (!(err instanceof NoRoomError)) {
+        if (!(err instanceof NoRoomError) || !await this.#removeOldest()) {
           throw err
-        }
-        if (!await this.#removeOldest()) {
-          await storage.reserve({ ...reservation, comingBytes: this.#bytesBefore(reservation.stream, keptFrom) })
-          return
         }
       }
     }

@@ -55,6 +55,8 @@ const skips = join(folder, 'skips')
 writeFileSync(skips, '')
 const env = {
   ...process.env,
+  // Catenary and other programs keep their files there, and not in the user's home directory
+  ...Object.fromEntries(['CACHE', 'CONFIG', 'DATA'].map(kind => [`XDG_${kind}_HOME`, join(folder, kind)])),
   CATENARY_TEST_SKIPS: skips,
   // from Node.js 22 on, the many processes of the tests then compile their code only once
   NODE_COMPILE_CACHE: join(folder, 'code'),

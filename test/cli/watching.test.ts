@@ -129,7 +129,8 @@ describe('watching on the command line', () => {
     const { stdout: script } = await shell.run('completion fish')
     const completed = async (line: string): Promise<string[]> => {
       const input = `function catenary; end\n${script}\ncomplete -C 'catenary ${line}'`
-      const running = promisify(execFile)('fish', ['--no-config'])
+      // fish 3.6 can't read its input from a socket, and the script is too long for an argument
+      const running = promisify(execFile)('sh', ['-c', 'cat | fish --no-config'])
       running.child.stdin!.end(input)
       return (await running).stdout.trim().split('\n').map(each => each.split('\t')[0]!)
     }

@@ -232,6 +232,22 @@ export class StreamExistsError extends CatenaryError {
   }
 }
 
+/** A stream with this name exists, and has other settings than the caller wants. `differences` has a text for each. */
+export class SettingsMismatchError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'SettingsMismatchError',
+    wireCode: 45,
+    fields: { streamName: 'text', differences: 'texts' }
+  }
+  constructor (readonly streamName: string, readonly differences: readonly string[]) {
+    super(
+      `Stream ${streamName} already exists with different settings: ${
+        differences.join('; ')
+      }. Change them with alter, or open it as it is with acceptDifferences: true`
+    )
+  }
+}
+
 /** The stream is locked permanently. */
 export class StreamLockedError extends CatenaryError {
   static override readonly declares: Declaration = {

@@ -19,6 +19,7 @@ import {
   InvalidArgumentError,
   NotAllowedError,
   ProtocolError,
+  SettingsMismatchError,
   StreamExistsError,
   StreamNotFoundError
 } from '../base/errors.js'
@@ -42,6 +43,7 @@ import {
   resolveSettings,
   SCRUB_OPTIONS
 } from './options.js'
+import { differencesOf } from './settings-differences.js'
 import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
 import { Reader } from './read/reader.js'
@@ -142,6 +144,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * tried with the same nonce, so that the stream is created once.
    *
    * @throws {StreamExistsError} if another stream has the name, unless `ifExists` is `open`
+   * @throws {SettingsMismatchError} with `ifExists`, naming each given setting that differs from the existing stream's
    * @throws {InvalidArgumentError} naming the setting that is out of range, or if the name could be mistaken for an id;
    * with `ifExists`, if the existing stream has a different content type
    */
@@ -160,7 +163,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
 
   async #createAll (name: string, settings: StreamSettings, options: CreateStreamOptions): Promise<Partition[]> {
     const resolved = resolveSettings(name, settings, this.peerId)
-    const { ifExists, signal } = CALL_OPTIONS.createStream.of(options)
+    const { ifExists, acceptDifferences, signal } = CALL_OPTIONS.createStream.of(options)
     if (isHashId(name)) {
       throw new InvalidArgumentError(`createStream: invalid name ${name}: it looks like the id of a stream`)
     }
@@ -180,11 +183,18 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       }
     }
     const existing = await this.#openAll(name, this.#context.options.trust, signal)
+    // the catalog has the number of partitions before their segments do
+    const differences = differencesOf(settings, resolved, { ...existing[0]!.settings, partitions: existing.length })
     const { content = 'bytes' } = existing[0]!.settings
     if (content !== resolved.content) {
       throw new InvalidArgumentError(
-        `createStream: the existing stream ${name} has content ${content}, not ${resolved.content}, and that can't change`
+        `createStream: the existing stream ${name} has content ${content}, not ${resolved.content}, and that can't change${
+          differences.map(difference => `; ${difference}`).join('')
+        }`
       )
+    }
+    if (differences.length > 0 && !acceptDifferences) {
+      throw new SettingsMismatchError(name, differences)
     }
 
     return existing

@@ -425,10 +425,15 @@ export interface CallOptions {
 
 export interface CreateStreamOptions extends CallOptions {
   /**
-   * What to do if a stream has the name. `open` opens it as it is: its settings stay, and `alter` changes them. Only
-   * `content`, which can't change, must be the same @default 'fail'
+   * What to do if a stream has the name. `open` opens it if it has the settings that were given; those that were left
+   * out aren't compared, except for `content` @default 'fail'
    */
   readonly ifExists?: 'fail' | 'open' | undefined
+  /**
+   * with `ifExists: 'open'`, opens the stream as it is even if its settings differ. Only `content`, which can't change,
+   * must be the same @default false
+   */
+  readonly acceptDifferences?: boolean | undefined
 }
 
 export interface OpenStreamOptions extends CallOptions {
@@ -441,7 +446,11 @@ const CALL_TABLE = { signal: abortSignal } satisfies OptionTable<CallOptions>
 export const CALL_OPTIONS = {
   createStream: new Options(
     'createStream',
-    { ...CALL_TABLE, ifExists: oneOf('fail', 'open').or('fail') } satisfies OptionTable<CreateStreamOptions>
+    {
+      ...CALL_TABLE,
+      ifExists: oneOf('fail', 'open').or('fail'),
+      acceptDifferences: flag.or(false)
+    } satisfies OptionTable<CreateStreamOptions>
   ),
   openStream: new Options('openStream', { ...CALL_TABLE, trust } satisfies OptionTable<OpenStreamOptions>),
   listStreams: new Options('listStreams', CALL_TABLE),

@@ -9,6 +9,7 @@ import {
   InvalidArgumentError,
   InvalidCertificateError,
   NotMasterError,
+  SettingsMismatchError,
   StreamExistsError,
   StreamLockedError,
   StreamNotFoundError,
@@ -138,12 +139,24 @@ describe('a client', () => {
       expect(error).to.be.instanceOf(StreamExistsError).with.property('stream', all.stream.id)
     })
 
+    it('names each given setting that differs from those of an existing stream', async () => {
+      const given = { compact: false, partitions: 4, replication: 3, retention: { ageMs: 5 }, readers: ['*'] }
+      const error = await rejection(all.client.createStream('orders', given, { ifExists: 'open' }))
+
+      expect(error).to.be.instanceOf(SettingsMismatchError).with.deep.property('differences', [
+        'partitions is 1, not 4',
+        'retention is unlimited, not { ageMs: 5 }',
+        'readers is [], not [*]'
+      ])
+    })
+
     it('opens an existing stream unchanged on request', async () => {
-      const existing = await all.client.createStream('orders', { replication: 2 }, { ifExists: 'open' })
+      const accepting = { ifExists: 'open', acceptDifferences: true } as const
+      const existing = await all.client.createStream('orders', { replication: 2 }, accepting)
       expect(existing).to.equal(all.stream)
       expect(existing.settings.replication).to.equal(3)
       expect((await all.client.createStream('new', {}, { ifExists: 'open' })).name).to.equal('new')
-      expect(await rejection(all.client.createStream('orders', { content: 'records' }, { ifExists: 'open' }))).to.be
+      expect(await rejection(all.client.createStream('orders', { content: 'records' }, accepting))).to.be
         .instanceOf(InvalidArgumentError)
         .with.property(
           'message',

@@ -71,6 +71,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.NotKnownYetError(stream, 12),
   new errors.CatalogFullError('streams', 65_536),
   new errors.QuotaError('streams', 10, '@team', 'team.*'),
+  new errors.SettingsMismatchError('orders', ['partitions is 1, not 4']),
   new errors.GroupDiffersError('any', 'its order is strict'),
   new errors.LeaseLostError(7, 'no reason'),
   new errors.PipelineStoppedError('copy', `${stream}.${stream}`, 'it is too large'),

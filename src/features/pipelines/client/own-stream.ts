@@ -54,7 +54,7 @@ export async function openOrCreate (
     }
   }
 
-  return await streams.createPartition(name, settings, { ifExists: 'open', signal })
+  return await streams.createPartition(name, settings, { ifExists: 'open', acceptDifferences: true, signal })
 }
 
 /** Writes the origin of the copies in the form of a pipeline's checkpoint, which `pipeline verify` uses. */

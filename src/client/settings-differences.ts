@@ -1,0 +1,48 @@
+/** Compares the settings that a caller wants with those of an existing stream. */
+import { partitionCountOf } from '../chain/index.js'
+import type { Settings } from '../chain/index.js'
+import type { StreamSettings } from './options.js'
+
+/**
+ * Returns a sentence for each setting that was given and differs, such as `partitions is 1, not 4`.
+ *
+ * @param wanted - the given settings with their defaults
+ */
+export function differencesOf (given: StreamSettings, wanted: Settings, existing: Settings): string[] {
+  const [ours, theirs] = [comparable(wanted), comparable(existing)]
+  const isGiven = (path: string): boolean => {
+    const [name, part] = path.split('.') as [keyof StreamSettings, string?]
+    return (part == null ? given[name] : (Object(given[name]) as Record<string, unknown>)[part]) !== undefined
+  }
+
+  return Object.keys(ours).filter(path => isGiven(path) && ours[path] !== theirs[path]).map(path =>
+    `${path} is ${theirs[path]}, not ${ours[path]}`
+  )
+}
+
+/** Returns the settings as text, in the terms of `StreamSettings`. */
+function comparable (settings: Settings): Record<string, string> {
+  const { replication, segmentBytes, frameBytesMax, durability, retention, compact, writers, readers, admins } =
+    settings
+  const limits = Object.entries(retention ?? {}).filter(([, limit]) => limit > 0).sort()
+  const listed = (peers: readonly string[]): string => `[${[...new Set(peers)].sort().join(', ')}]`
+  const values = {
+    partitions: partitionCountOf(settings),
+    replication,
+    segmentBytes,
+    frameBytesMax,
+    durability,
+    keyIndex: settings.keyIndex === true,
+    compact: compact != null,
+    'compact.minLagMs': compact?.minLagMs ?? 'not set',
+    'compact.maxLagMs': compact?.maxLagMs ?? 'not set',
+    'compact.tombstoneMs': compact?.tombstoneMs ?? 'not set',
+    erasable: settings.erasable === true,
+    retention: limits.length === 0 ? 'unlimited' : `{ ${limits.map(limit => limit.join(': ')).join(', ')} }`,
+    writers: listed(writers),
+    readers: listed(readers),
+    admins: listed(admins)
+  }
+
+  return Object.fromEntries(Object.entries(values).map(([path, value]) => [path, String(value)]))
+}

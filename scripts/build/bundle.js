@@ -39,6 +39,7 @@ const LIBRARY = {
 }
 /** modules that the console never runs */
 const LEFT_OUT_OF_CONSOLE = [
+  'dist/src/client/admin/key-erasure.js',
   'dist/src/client/admin/recover.js',
   'dist/src/protocols/append/dialer.js',
   'dist/src/client/write/append-queue.js',

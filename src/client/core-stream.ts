@@ -1,6 +1,7 @@
 import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
 import { abortSignal, listOf, Options, whole } from '../base/options.js'
 import { ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
+import { eraseKey } from './admin/key-erasure.js'
 import { closeLimit } from './closing.js'
 import { CALL_OPTIONS, resolveChange, signalOf } from './options.js'
 import { appendingOptions } from './partition.js'
@@ -20,6 +21,7 @@ import { APPEND_OPTIONS } from './write/write-options.js'
 import type { Height, Proof, Recovery, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { AddPartitionsRequest } from '../protocols/admin/service.js'
 import type { EraseOptions } from './admin/erasures.js'
+import type { EraseKeyOptions } from './admin/key-erasure.js'
 import type { CloseOptions } from './closing.js'
 import type { CallOptions, ChangeableSettings, InfoOptions, RemoveStreamOptions, TrimOptions } from './options.js'
 import type { CompactionState, Partition, PartitionInfo } from './partition.js'
@@ -46,7 +48,7 @@ import type { VerifyResult } from './read/verify.js'
 import type { StreamSize } from './stream-size.js'
 import type { BlockToErase, From } from './validators.js'
 import type { CheckedAppend } from './write/appender.js'
-import type { BlockData } from './write/block-data.js'
+import type { BlockData, RecordData } from './write/block-data.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 
 /** With `expectTail`, a stream with several partitions needs `partition`. */
@@ -546,6 +548,18 @@ export class CoreStream {
     )
 
     return erasures.filter(erasure => erasure != null)
+  }
+
+  /**
+   * Like `erase`, for all records with a key that the stream has now, in all partitions. Without a key index it reads
+   * the whole stream. It returns no erasure if there is no such record. It doesn't find trimmed records that backups
+   * still have, and copies in other streams are only erased by running pipelines: `catenary stream erase` finds both.
+   *
+   * @throws {InvalidArgumentError} if the stream holds bytes, and not records
+   * @throws as `erase` does
+   */
+  async eraseKey (key: NonNullable<RecordData['key']>, options?: EraseKeyOptions): Promise<StreamErasure[]> {
+    return await eraseKey(this.parts, key, options)
   }
 
   /** Permanently seals every partition. If it fails for some, which the error names, repeat the call. */

@@ -3,9 +3,10 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../features/archive/store/open-store.js'
 import { trimmedRecords } from '../../features/backup/trimmed-records.js'
-import { CatenaryError, NotAllowedError, StreamLockedError } from '../../base/errors.js'
-import { fromText, hasKey } from '../../chain/index.js'
+import { CatenaryError, NotAllowedError } from '../../base/errors.js'
+import { fromText } from '../../chain/index.js'
 import { dueOf } from '../../client/admin/erasures.js'
+import { blocksOfKey, checkErasure, deleteKey, requestsFor } from '../../client/admin/key-erasure.js'
 import { rangesOfErasures } from '../../client/read/erasure-pages.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
@@ -15,13 +16,10 @@ import { onePartition } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { UsageError } from '../usage-error.js'
 import type { Height } from '../../chain/index.js'
-import type { Client, Stream } from '../../api/surface.js'
+import type { Client, EraseOptions, Stream } from '../../api/surface.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { FoundBlocks } from '../../features/pipelines/commands/erase-copies.js'
 import type { Output, Terminal } from '../terminal.js'
-
-/** most blocks in one request, if they may all be separate */
-const BLOCKS_AT_ONCE = 16_384
 
 interface EraseArguments {
   readonly stream: string
@@ -149,14 +147,15 @@ async function eraseBlocks (
     throw new Error('nothing was requested: it was not confirmed')
   }
 
+  const options = { reference: given.reference, ...now ? { delayMs: 0 } : {}, signal }
   if (given.recordKey != null && given.tombstone) {
-    await deleteKey(found, { ...given, recordKey: given.recordKey }, signal, output)
+    await writeTombstones(found, fromText(given.recordKey), options, output)
   }
 
   const requested: NamedErasure[] = []
   for (const part of wanted) {
     try {
-      for (const [named, options] of requestsFor(part, given, signal)) {
+      for (const named of requestsFor(part.blocks)) {
         requested.push({ ...await part.stream.parts.first.erase(named, options), name: part.stream.name })
       }
     } catch (err) {
@@ -172,47 +171,30 @@ async function eraseBlocks (
   }
 }
 
-/** Writes a tombstone wherever a table may have the key, because an erasure itself doesn't reach its views. */
-async function deleteKey (
+/** Deletes the key wherever a table may have it. */
+async function writeTombstones (
   found: readonly FoundBlocks[],
-  given: EraseArguments & { readonly recordKey: string },
-  signal: AbortSignal,
+  key: Uint8Array,
+  options: EraseOptions,
   output: Output
 ): Promise<void> {
-  for (const part of found.filter(({ stream, blocks }) => stream.settings.keyIndex === true && blocks.length > 0)) {
-    const { stream } = part
+  for (const { stream, blocks } of found.filter(({ stream, blocks }) =>
+    stream.settings.keyIndex === true && blocks.length > 0
+  )) {
     // a refused erasure must not delete the key
-    for (const [named, options] of requestsFor(part, given, signal)) {
-      await stream.parts.first.erasures.check(named, options)
-    }
-    try {
-      const { height } = await stream.append({ key: given.recordKey }, { signal })
+    await checkErasure(stream.parts.first, blocks, options)
+    const height = await deleteKey(stream.parts.first, key, options.signal).catch((err: unknown) => {
+      throw err instanceof NotAllowedError
+        ? new Error(`nothing was requested: ${err.message}. To erase without a tombstone, add --no-tombstone`, {
+          cause: err
+        })
+        : err
+    })
+    if (height != null) {
       output.note(
         `deleted the key in ${stream.name}: its tombstone at height ${height} still contains the key itself`
       )
-    } catch (err) {
-      if (err instanceof NotAllowedError) {
-        throw new Error(`nothing was requested: ${err.message}. To erase without a tombstone, add --no-tombstone`, {
-          cause: err
-        })
-      }
-      if (!(err instanceof StreamLockedError)) {
-        throw err
-      }
     }
-  }
-}
-
-function* requestsFor (
-  { blocks }: FoundBlocks,
-  { reference, now }: EraseArguments,
-  signal: AbortSignal
-): Generator<Parameters<Stream['erase']>, void, undefined> {
-  for (let at = 0; at < blocks.length; at += BLOCKS_AT_ONCE) {
-    const named = blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) =>
-      token == null ? height : { height, token }
-    )
-    yield [named, { reference, ...now ? { delayMs: 0 } : {}, signal }]
   }
 }
 
@@ -243,7 +225,10 @@ async function blocksIn (
   const key = fromText(recordKey)
   const found: FoundBlocks[] = []
   for (const stream of (await client.openStream(name, { signal })).partitions) {
-    const kept = await blocksOfKey(stream, key, signal)
+    if (stream.settings.content !== 'records') {
+      throw new UsageError(`--record-key: ${stream.name} is a stream of bytes, whose blocks have no keys`)
+    }
+    const kept = await blocksOfKey(stream.parts.first, key, signal)
     // asked afterwards, so that blocks which are trimmed meanwhile aren't missed
     const descriptor = await stream.parts.first.provenDescriptor(signal)
     const below = Math.min(descriptor.firstKept?.height ?? 0, kept[0]?.height ?? Infinity)
@@ -302,20 +287,6 @@ async function blocksNamed (stream: Stream, texts: readonly string[], signal: Ab
   }
 
   return { stream, blocks: [...found.values()].sort((a, b) => a.height - b.height) }
-}
-
-async function blocksOfKey (stream: Stream, key: Uint8Array, signal: AbortSignal): Promise<FoundBlocks['blocks']> {
-  if (stream.settings.content !== 'records') {
-    throw new UsageError(`--record-key: ${stream.name} is a stream of bytes, whose blocks have no keys`)
-  }
-  const blocks = []
-  for await (const block of stream.stream({ key: stream.settings.keyIndex === true ? key : undefined, signal })) {
-    if (hasKey(block.data, key)) {
-      blocks.push({ height: block.height, token: block.token })
-    }
-  }
-
-  return blocks
 }
 
 async function cancelErasure (

@@ -79,7 +79,8 @@ export interface GoneOptions extends CallOptions {
   readonly onProgress?: ((progress: ErasureProgress) => void) | undefined
 }
 
-const ERASE_TABLE = {
+/** @internal */
+export const ERASE_TABLE = {
   delayMs: whole(0, DELAY_MS_MAX).or(DELAY_MS),
   reference: text(REFERENCE_LENGTH_MAX).or(''),
   signal: abortSignal

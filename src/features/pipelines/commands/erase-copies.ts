@@ -6,13 +6,13 @@ import { formatCount } from '../../../cli/sizes.js'
 import { openPartitionById } from '../../../cli/open-stream.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Client, Stream } from '../../../api/surface.js'
+import type { NamedBlocks } from '../../../client/admin/key-erasure.js'
 import type { CopyingPipeline } from '../protocol/copies.pb.js'
 
 /** Blocks of one stream to erase: with tokens, because others may take their heights after a power failure. */
 export interface FoundBlocks {
   readonly stream: Stream
-  /** ascending; without a token if only the height was given */
-  readonly blocks: ReadonlyArray<{ readonly height: Height, readonly token?: string }>
+  readonly blocks: NamedBlocks
   /** set if blocks below this height were trimmed, and weren't searched */
   readonly unsearchedBelow?: Height | undefined
   /** blocks that were erased before, whose copies are wanted as well */

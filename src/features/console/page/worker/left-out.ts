@@ -14,6 +14,7 @@ export {
   leftOut as AppendQueue,
   leftOut as compact,
   leftOut as Delivery,
+  leftOut as eraseKey,
   leftOut as findCopies,
   leftOut as isOpen,
   leftOut as settleAfter,

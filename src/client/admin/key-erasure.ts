@@ -1,0 +1,109 @@
+/** Erases all records of a key. The command line uses the steps, between which it asks and looks for copies. */
+import { InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
+import { flag, Options } from '../../base/options.js'
+import { hasKey } from '../../chain/index.js'
+import { recordKey } from '../validators.js'
+import { ERASE_TABLE } from './erasures.js'
+import type { OptionTable } from '../../base/options.js'
+import type { Height } from '../../chain/index.js'
+import type { Partition } from '../partition.js'
+import type { Partitions } from '../partitions/partitions.js'
+import type { StreamErasure } from '../partitions/stream-erasures.js'
+import type { BlockToErase } from '../validators.js'
+import type { EraseOptions } from './erasures.js'
+
+/** most blocks in one request, if they may all be separate */
+const BLOCKS_AT_ONCE = 16_384
+
+export interface EraseKeyOptions extends EraseOptions {
+  /**
+   * In a stream with a key index, first delete the key, so that views drop its value. The tombstone contains the key,
+   * needs the permission `append`, and stays if the erasure is canceled @default true
+   */
+  readonly tombstone?: boolean | undefined
+}
+
+const ERASE_KEY_OPTIONS = new Options(
+  'eraseKey',
+  { ...ERASE_TABLE, tombstone: flag.or(true) } satisfies OptionTable<EraseKeyOptions>
+)
+
+/** Blocks in ascending order. They have tokens if possible, because others may take their heights after a power cut. */
+export type NamedBlocks = ReadonlyArray<{ readonly height: Height, readonly token?: string }>
+
+/** Does the work of `Stream.eraseKey`. */
+export async function eraseKey (
+  parts: Partitions,
+  given: unknown,
+  options?: EraseKeyOptions
+): Promise<StreamErasure[]> {
+  const key = recordKey.needed.check(given, 'eraseKey: key')
+  const { tombstone, delayMs, signal } = ERASE_KEY_OPTIONS.of(options)
+  const erase = { delayMs, reference: options?.reference, signal }
+  if (parts.first.settings.content !== 'records') {
+    throw new InvalidArgumentError(`eraseKey: ${parts.first.name} is a stream of bytes, whose blocks have no keys`)
+  }
+  // a key has records in several partitions if some were added, or a writer has chosen them
+  const found = await parts.eachCurrent(signal, async partition => {
+    const blocks = await blocksOfKey(partition, key, signal)
+    await checkErasure(partition, blocks, erase)
+    return blocks
+  })
+  const erasures = await parts.each(async (partition, index) => {
+    const blocks = found[index] ?? []
+    const requested: StreamErasure[] = []
+    await (tombstone && blocks.length > 0 ? deleteKey(partition, key, signal) : undefined)
+    for (const request of requestsFor(blocks)) {
+      requested.push({ ...await partition.erase(request, erase), partition: parts.base + index })
+    }
+    return requested
+  })
+
+  return erasures.flat()
+}
+
+/** Returns the records of a key. Without a key index, it reads the whole partition. */
+export async function blocksOfKey (partition: Partition, key: Uint8Array, signal?: AbortSignal): Promise<NamedBlocks> {
+  const blocks = []
+  const indexed = partition.settings.keyIndex === true ? key : undefined
+  for await (const block of partition.stream({ key: indexed, signal })) {
+    if (hasKey(block.data, key)) {
+      blocks.push({ height: block.height, token: block.token })
+    }
+  }
+
+  return blocks
+}
+
+/** Throws what the erasure of these blocks would throw, and changes nothing. */
+export async function checkErasure (partition: Partition, blocks: NamedBlocks, options: EraseOptions): Promise<void> {
+  for (const request of requestsFor(blocks)) {
+    await partition.erasures.check(request, options)
+  }
+}
+
+/**
+ * Writes a tombstone if the partition belongs to a table, because an erasure itself doesn't reach its views. Returns
+ * its height; undefined if there is no table, or it is locked.
+ */
+export async function deleteKey (
+  partition: Partition,
+  key: Uint8Array,
+  signal: AbortSignal | undefined
+): Promise<Height | undefined> {
+  try {
+    return partition.settings.keyIndex === true ? (await partition.append({ key }, { signal })).height : undefined
+  } catch (err) {
+    if (!(err instanceof StreamLockedError)) {
+      throw err
+    }
+    return undefined
+  }
+}
+
+/** Splits blocks into lists that each fit into one request. */
+export function* requestsFor (blocks: NamedBlocks): Generator<BlockToErase[], void, undefined> {
+  for (let at = 0; at < blocks.length; at += BLOCKS_AT_ONCE) {
+    yield blocks.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) => token == null ? height : { height, token })
+  }
+}

@@ -1,12 +1,14 @@
 import { CoreStream } from '../client/core-stream.js'
 import { CALL_OPTIONS } from '../client/options.js'
 import { partsOf } from '../client/partitions/partitions.js'
+import { checkKeyIndex } from '../protocols/find/service.js'
 import { Group } from '../features/groups/client/group.js'
 import { findCopies } from '../features/pipelines/client/find-copies.js'
 import { listPipelines, PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
 import { Pipeline } from '../features/pipelines/client/pipeline.js'
 import { compact } from '../features/tables/client/compaction.js'
 import { Table } from '../features/tables/client/table.js'
+import type { CloseOptions } from '../client/closing.js'
 import type { CallOptions } from '../client/options.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
 import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
@@ -21,6 +23,8 @@ import type { CompactionResult } from '../features/tables/protocol/compaction.pb
  * and on each of `partitions`.
  */
 export class Stream extends CoreStream {
+  #table: Table | undefined
+
   /**
    * Returns a consumer group of the stream, which delivers each block to one of its members. The options apply when the
    * group is created.
@@ -30,14 +34,30 @@ export class Stream extends CoreStream {
   }
 
   /**
-   * Returns the stream as a table: the latest record of each key.
+   * Returns the stream as a table: the latest record of each key. It returns the same handle each time.
    *
    * @throws {InvalidArgumentError} if the stream has no `keyIndex`, or this is one of several partitions
    */
   table (): Table {
     this.checkWhole('a table')
+    checkKeyIndex(this.settings)
 
-    return new Table(this.parts.all)
+    return this.#table ??= new Table(this.parts)
+  }
+
+  /**
+   * Flushes and closes the stream's writers, and waits for the calls of its table; new ones remain possible. Blocks
+   * that aren't acknowledged in time are given up: each call rejects for its own blocks, and `close` for all others.
+   *
+   * @throws {ClosedError} if a writer's blocks were given up; also the errors of `Writer.close`
+   */
+  override async close (options?: CloseOptions): Promise<void> {
+    const closing = this.#table?.close(options)
+    try {
+      await super.close(options)
+    } finally {
+      await closing
+    }
   }
 
   /**

@@ -9,6 +9,11 @@ export class Calls {
   readonly #closed = new AbortController()
   readonly #writes = new Set<Promise<unknown>>()
 
+  /** aborts when the client begins to close */
+  get closing (): AbortSignal {
+    return this.#closing.signal
+  }
+
   /** aborts when the remaining writes have used up their time */
   get closed (): AbortSignal {
     return this.#closed.signal

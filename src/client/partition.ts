@@ -184,7 +184,7 @@ export class Partition {
   #fenced: Partition | undefined
   readonly #context: PartitionContext
   readonly #calls: Calls
-  readonly #appenders: Record<number, PartitionAppender> = {}
+  #appender: PartitionAppender | undefined
   readonly #prover: Prover
   /** followers share a read only if they have the same trust */
   readonly #reads: Partial<Record<Trust, StreamReads>> = {}
@@ -239,7 +239,7 @@ export class Partition {
   async append (data: BlockData, options?: AppendOptions): Promise<AppendResult> {
     this.#calls.checkOpen()
 
-    return this.appender(0).append(data, options)
+    return (this.#appender ??= this.makeAppender()).append(data, options)
   }
 
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
@@ -767,7 +767,7 @@ export class Partition {
     this.#writers.clear()
     const results = await Promise.allSettled([
       this.#fenced?.close({ signal }),
-      ...Object.values(this.#appenders).map(async appender => appender.close(signal)),
+      this.#appender?.close(signal),
       ...writers.map(async writer => writer.end({ signal }))
     ])
     limit.release()
@@ -788,11 +788,6 @@ export class Partition {
    */
   get fenced (): Partition {
     return this.#fenced ??= new Partition({ ...this.#context, partitions: 1 }, this.settings, this.#known)
-  }
-
-  /** Returns one of several appenders, whose conditional appends don't wait for each other. `close` closes them. */
-  appender (index: number): PartitionAppender {
-    return this.#appenders[index] ??= this.#makeAppender()
   }
 
   /** the limit for the size of a frame, in bytes */
@@ -822,7 +817,8 @@ export class Partition {
     )
   }
 
-  #makeAppender (): PartitionAppender {
+  /** Returns a new appender, which the caller has to close. */
+  makeAppender (): PartitionAppender {
     const { options } = this.#context
 
     return new Appender(

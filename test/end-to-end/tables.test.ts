@@ -9,17 +9,21 @@ import {
   InvalidDescriptorError,
   KeyConflictError,
   NotAllowedError,
+  NotErasableError,
   QuotaError,
+  SettingsMismatchError,
+  TooLargeError,
   TrimmedError,
   UnconfirmedError
 } from '../../src/base/errors.js'
 import { fromText, hashOfKey, sha256, verifyProof } from '../../src/chain/index.js'
-import { Client, json } from '../../src/api/surface.js'
+import { Client, json, partitionOfKey, StreamBlock } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
+import { untilReady } from '../features/tables/until-ready.js'
 import { patienceMs } from '../patience.js'
 import { changedCalls } from '../client/changed-connector.js'
 import { FIND } from '../../src/protocols/find/calls.js'
@@ -371,6 +375,160 @@ describe('keys', () => {
       expect((await failureOf(grown.alter({ keyIndex: true }))).message).to.contain('because partitions were added')
     })
 
+    it('applies calls that are not awaited in their order, also after some have failed', async () => {
+      const stream = await create({ partitions: 2 })
+      const table = stream.table()
+      const outcome = async (call: Promise<unknown>): Promise<unknown> =>
+        await call.then(result => result instanceof StreamBlock ? result.text() : result, (err: Error) => err.name)
+      const written = async (call: Promise<unknown>): Promise<unknown> => await outcome(call.then(() => 'written'))
+      const value = fromText('1')
+      const calls: Array<readonly [Promise<unknown>, unknown]> = [
+        [outcome(table.get('a')), undefined],
+        [written(table.put('a', value)), 'written'],
+        [outcome(stream.table().get('a')), '1'],
+        [written(table.put('a', 'x', { ifAbsent: true })), KeyConflictError.name],
+        [written(table.update('a', async old => `${old!.text()}2`)), 'written'],
+        [written(table.put('b', 'x'.repeat(SEGMENT_BYTES))), TooLargeError.name],
+        [written(table.put('b', 'x', { signal: AbortSignal.abort() })), 'AbortError'],
+        [written(table.put('c', '3', { ack: 'none' })), 'written'],
+        [table.getMany(['c', 'b', 'a']).then(blocks => blocks.map(block => block?.text())), ['3', undefined, '12']],
+        [table.keys(), ['a', 'c']],
+        [written(table.delete('a')), 'written'],
+        [outcome(table.get('a')), undefined],
+        [written(table.put('a', '4', { ifAbsent: true })), 'written'],
+        [written(table.put('d', '5')), 'written']
+      ]
+      value.fill(0)
+      expect(await Promise.all(calls.map(async ([call]) => await call))).to.deep.equal(
+        calls.map(([, result]) => result)
+      )
+
+      const keys = Array.from({ length: 100 }, (_, index) => `key ${index}`)
+      await Promise.all(keys.map(async (key, index) => await table.put(key, '', { ifAbsent: index % 10 === 0 })))
+      for (const [index, partition] of stream.partitions.entries()) {
+        const all = (await collect(partition.stream())).map(block => Buffer.from(block.record().key!).toString())
+        expect(all.filter(key => keys.includes(key)))
+          .to.deep.equal(keys.filter(key => partitionOfKey(fromText(key), 2) === index))
+      }
+    })
+
+    it('has a limited number of searches in flight', async () => {
+      const { name } = await create()
+      let [inFlight, most] = [0, 0]
+      const { other } = connectWith({
+        find: async (peer, request, signal) => {
+          inFlight += Number(request.fresh) // each search asks the master once
+          most = Math.max(most, inFlight)
+          return await client.context.connector.dialer(FIND).find(peer, request, signal).finally(() => {
+            inFlight -= Number(request.fresh)
+          })
+        }
+      })
+      const stream = await other.openStream(name)
+      await Promise.all(Array.from({ length: 200 }, async (_, index) => await stream.table().get(`${index}`)))
+
+      expect(most).to.be.within(2, 64)
+    })
+
+    it('writes what is queued when the client is closed', async () => {
+      const stream = await create()
+      const { other } = connectWith({})
+      const table = (await other.openStream(stream.name)).table()
+      const read = failureOf(table.get('a'))
+      const writes = Promise.all([table.put('a', '1'), table.put('b', '2', { ifAbsent: true }), table.put('a', '3')])
+      await other.close({ timeoutMs: patienceMs() })
+
+      expect(await valuesOf(stream, {})).to.deep.equal(['1', '2', '3'])
+      expect(await writes).to.have.length(3)
+      expect(await read).to.be.instanceOf(ClosedError)
+    })
+
+    it('lists, views and watches the keys with a prefix', async () => {
+      const table = (await create({ partitions: 3 })).table()
+      await Promise.all(['user/é', 'user/b', 'use', 'user/a', 'user/z', 'item/a'].map(async key => table.put(key, '')))
+      await table.delete('user/b')
+      const view = await table.view({ prefix: 'user/' })
+
+      expect(await table.keys({ prefix: 'user/' })).to.deep.equal(['user/a', 'user/z', 'user/é'])
+      expect([...view.keys()]).to.have.members(['user/a', 'user/z', 'user/é'])
+      expect((await untilReady(table, { prefix: fromText('it') })).changes).to.deep.equal(['put item/a'])
+      await view.close()
+    })
+
+    for (const partitions of [1, 3]) {
+      it(`resumes a watch of ${partitions} partitions, and resets it only after a trim that it hasn't seen`, async () => {
+        const stream = await create({ partitions })
+        const table = stream.table()
+        await Promise.all(['a', 'b', 'c'].map(async key => table.put(key, '1')))
+        const begun = table.watch()
+        const { key: seen } = (await begun.next()).value as { key: string }
+        await begun.return()
+        const rest = await untilReady(table, { from: begun.position })
+        expect([`put ${seen}`, ...rest.changes]).to.have.members(['put a', 'put b', 'put c'])
+
+        await table.delete('a')
+        const later = await untilReady(table, { from: rest.position })
+        expect(later.changes).to.deep.equal(['delete a'])
+        expect((await untilReady(table, { from: 'end' })).changes).to.deep.equal([])
+
+        await stream.trim({ before: 'end' })
+        expect((await untilReady(table, { from: later.position })).changes).to.deep.equal(['reset'])
+        await Promise.all(['a', 'b', 'c'].map(async key => table.put(key, '2')))
+        const { changes, position } = await untilReady(table, { from: later.position })
+        expect(changes.slice(changes.lastIndexOf('reset'))).to.have.members(['reset', 'put a', 'put b', 'put c'])
+        await roll(stream)
+        await table.put('b', '3')
+        expect((await untilReady(table, { from: position })).changes).to.deep.equal(['put b'])
+        expect(await failureOf(table.watch({ from: '0:999' }).next())).to.be.instanceOf(InvalidArgumentError)
+      })
+    }
+
+    it('erases a key, and deletes it only if the erasure is accepted', async () => {
+      const stream = await create({ partitions: 2 })
+      const table = stream.table()
+      await Promise.all([table.put('ada', '1'), table.put('alan', '2'), table.put('ada', '3')])
+      await stream.alter({ erasable: false })
+      await table.put('alan', '4')
+      expect(await failureOf(stream.eraseKey('alan'))).to.be.instanceOf(NotErasableError)
+      expect(await stream.eraseKey('grace')).to.deep.equal([])
+
+      expect((await stream.eraseKey('ada', { delayMs: 0 })).map(({ blocks }) => blocks)).to.deep.equal([2])
+      expect(await table.keys()).to.deep.equal(['alan'])
+      await eventually(
+        'only the tombstone is left',
+        async () => (await valuesOf(stream, { key: 'ada' })).join('|') === ''
+      )
+    })
+
+    it('erases a key in each partition of a stream that has grown', async () => {
+      const stream = await create({ keyIndex: false, content: 'records' })
+      const key = ['a', 'b', 'c', 'd'].find(key => partitionOfKey(fromText(key), 2) === 1)!
+      await stream.append({ key, value: '1' })
+      await stream.alter({ partitions: 2 })
+      await stream.append({ key, value: '2' })
+
+      expect((await stream.eraseKey(key)).map(({ partition, blocks }) => [partition, blocks])).to.deep.equal([
+        [0, 1],
+        [1, 1]
+      ])
+      expect(await valuesOf(stream, {})).to.deep.equal(['1', '2'])
+    })
+
+    it('is opened with ifExists only if it has the given settings, whatever others an operator has changed', async () => {
+      const stream = await client.createStream('reopened', { content: 'records' })
+      await stream.alter({ partitions: 2, retention: { segments: 3 } })
+      const reopen = async (settings: StreamSettings): Promise<Stream> =>
+        await connectWith({}).other.createStream('reopened', settings, { ifExists: 'open' })
+
+      expect((await reopen({ content: 'records' })).partitions).to.have.length(2)
+      expect(
+        (await reopen({ content: 'records', partitions: 2, retention: { segments: 3 }, admins: [client.peerId] })).id
+      )
+        .to.equal(stream.id)
+      expect(await failureOf(reopen({ compact: true, partitions: 4 }))).to.be.instanceOf(SettingsMismatchError)
+        .with.deep.property('differences', ['partitions is 2, not 4', 'compact is false, not true'])
+    })
+
     it('returns the value before an erased one, and compares with that', async () => {
       const stream = await create()
       const table = stream.table()
@@ -523,6 +681,7 @@ describe('keys', () => {
       expect(await catenary('table get prices pear --proof pear.json')).to.equal('3\n')
       expect(await catenary('verify-proof pear.json')).not.to.contain('exit')
       expect(await catenary('table list prices')).to.equal('apple\t1\npear\t3\n')
+      expect(await catenary('table list prices --prefix pe')).to.equal('pear\t3\n')
       expect(await catenary('table list prices/1')).to.equal('exit 1')
       expect(await catenary('read prices --record-key pear --format %h:%v')).to.equal('0:2\n1:3\n')
 
@@ -535,7 +694,20 @@ describe('keys', () => {
       await catenary('stream erase prices --record-key pear --now')
       await eventually('it has the tombstone', () => stdout.text.endsWith('ready\ndelete\tapple\ndelete\tpear\n'))
       stop.abort()
-      expect(await watching).to.include({ code: 0 })
+      const { code, stderr } = await watching
+      expect(code).to.equal(0)
+
+      await catenary('table put prices plum 4')
+      const [resumed, stopAgain] = [new Sink(), new AbortController()]
+      const from = /--from (\S+)/.exec(stderr)![1]!
+      const resuming = runCommand(cluster, ['table', 'watch', 'prices', '--from', from], {
+        stdout: resumed,
+        interrupt: stopAgain.signal
+      })
+      await eventually('it has caught up', () => resumed.text === 'put\tplum\t4\nready\n')
+      stopAgain.abort()
+      await resuming
+      await catenary('stream erase prices --record-key plum --now --no-tombstone')
 
       await catenary('stream erase prices --record-key apple --now --no-tombstone')
       await eventually(

@@ -8,6 +8,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { untilReady } from '../features/tables/until-ready.js'
 import { patienceMs } from '../patience.js'
 import { changedCalls } from '../client/changed-connector.js'
 import { FIND } from '../../src/protocols/find/calls.js'
@@ -135,6 +136,31 @@ describe('a compacted table', () => {
     }
     expect(await take(1, 4)).to.deep.equal(['put b', 'put c', 'put d', 'ready'])
     await Promise.all(watches.map(async watch => watch.return()))
+  })
+
+  it('resumes a watch among the survivors and after a compaction, and resets it if it has missed a delete', async () => {
+    const stream = await create()
+    const table = stream.table()
+    await Promise.all([table.put('a', '1'), table.put('gone', '1'), table.delete('gone'), table.put('b', '1')])
+    await stream.compact()
+    await stream.compact()
+    const begun = table.watch()
+    await begun.next()
+    await begun.return()
+    const rest = await untilReady(table, { from: begun.position })
+    expect(rest.changes).to.deep.equal(['put b'])
+
+    await table.put('c', '1')
+    await stream.compact()
+    const later = await untilReady(table, { from: rest.position })
+    expect(later.changes).to.deep.equal(['put c'])
+
+    await table.delete('a')
+    await table.put('c', '2')
+    await stream.compact()
+    await stream.compact()
+    expect((await untilReady(table, { from: later.position })).changes).to.deep.equal(['reset', 'put b', 'put c'])
+    expect(await table.keys()).to.deep.equal(['b', 'c'])
   })
 
   it("erases a key's survivor, and removes it from views", async () => {

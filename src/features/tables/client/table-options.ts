@@ -1,19 +1,31 @@
 /** The options of a table's calls. */
 import { abortSignal, custom, flag, Options } from '../../../base/options.js'
-import { ack, height, trust } from '../../../client/validators.js'
+import { position } from '../../../client/partitions/position.js'
+import { ack, height, recordKey, trust } from '../../../client/validators.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Height } from '../../../chain/index.js'
 import type { Ack } from '../../../replication/types.js'
+import type { Position } from '../../../client/partitions/position.js'
 import type { Trust } from '../../../client/validators.js'
 import type { RecordData } from '../../../client/write/block-data.js'
 
-export interface WatchOptions {
+export interface TableReadOptions {
   /** `node`: accept the word of one node, as the option of `connect` does @default the client's */
   readonly trust?: Trust | undefined
   readonly signal?: AbortSignal | undefined
 }
 
-export interface GetOptions extends WatchOptions {
+export interface KeysOptions extends TableReadOptions {
+  /** only the keys that begin with this text or these bytes. The client still reads all records @default all keys */
+  readonly prefix?: RecordData['key']
+}
+
+export interface WatchOptions extends KeysOptions {
+  /** the `position` of an earlier watch to resume it, or `end` for new changes only @default 'start' */
+  readonly from?: Position | undefined
+}
+
+export interface GetOptions extends TableReadOptions {
   /**
    * true: the result includes everything acknowledged before the call, and a majority confirms it; false: one node
    * answers, which may lag or lie @default true
@@ -41,19 +53,20 @@ export interface PutOptions extends DeleteOptions {
 
 export type UpdateOptions = Pick<PutOptions, 'headers' | 'signal'>
 
-const WATCH_TABLE = { trust, signal: abortSignal } satisfies OptionTable<WatchOptions>
+const READ_TABLE = { trust, signal: abortSignal } satisfies OptionTable<TableReadOptions>
+const GET_TABLE = { ...READ_TABLE, fresh: flag.or(true), proof: flag.or(false) } satisfies OptionTable<GetOptions>
+const KEYS_TABLE = { ...READ_TABLE, prefix: recordKey } satisfies OptionTable<KeysOptions>
 const DELETE_TABLE = { ifHeight: height, ack, signal: abortSignal } satisfies OptionTable<DeleteOptions>
 /** they are checked when the record is encoded */
 const headers = custom<NonNullable<RecordData['headers']>>('headers', () => true)
 
 export const TABLE_OPTIONS = {
-  get: new Options(
-    'get',
-    { ...WATCH_TABLE, fresh: flag.or(true), proof: flag.or(false) } satisfies OptionTable<GetOptions>
-  ),
+  get: new Options('get', GET_TABLE),
+  getMany: new Options('getMany', GET_TABLE),
+  keys: new Options('keys', KEYS_TABLE),
   put: new Options('put', { ...DELETE_TABLE, ifAbsent: flag, headers } satisfies OptionTable<PutOptions>),
   delete: new Options('delete', DELETE_TABLE),
   update: new Options('update', { headers, signal: abortSignal } satisfies OptionTable<UpdateOptions>),
-  watch: new Options('watch', WATCH_TABLE),
-  view: new Options('view', WATCH_TABLE)
+  watch: new Options('watch', { ...KEYS_TABLE, from: position.or('start') }),
+  view: new Options('view', KEYS_TABLE)
 }

@@ -1,16 +1,29 @@
 /** Turns the records of a table's partitions into changes, and starts again when a reader's copy may be wrong. */
 import { AnySignal } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
-import { CatenaryError, ClosedError, LostBlocksError, MissedDeletesError, TrimmedError } from '../../../base/errors.js'
-import { BlockKind, decodeDescriptor, decodeSealFrame, startHeightOf } from '../../../chain/index.js'
+import {
+  CatenaryError,
+  ClosedError,
+  InvalidArgumentError,
+  LostBlocksError,
+  MissedDeletesError,
+  TrimmedError
+} from '../../../base/errors.js'
+import {
+  BlockKind,
+  bytesEqual,
+  decodeDescriptor,
+  decodeSealFrame,
+  recoveryThatLost,
+  startHeightOf
+} from '../../../chain/index.js'
 import { UTF_8 } from '../../../client/read/block-content.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
-import type { Clock } from '../../../base/clock.js'
 import type { Height } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { Heights } from '../../../client/partitions/position.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
-import type { ReadOptions, TailOptions } from '../../../client/read/read-options.js'
-import type { Tail } from '../../../client/read/stream-reads.js'
 import type { Trust } from '../../../client/validators.js'
 
 /** pause before a watch starts again after its stream was unavailable, in ms */
@@ -24,27 +37,26 @@ export type TableChange =
   | { readonly type: 'put' | 'delete', readonly key: TableKey, readonly block: StreamBlock }
   /** the changes so far include everything that was acknowledged before the call, or before the last `reset` */
   | { readonly type: 'ready' }
-  /** records were trimmed or lost, or deletes may have been missed: discard all keys */
+  /** records were trimmed or lost, or deletes may have been missed: discard all keys. The whole table follows */
   | { readonly type: 'reset' }
 
-/** What a watch needs from each partition. */
-export interface WatchedStream {
-  tail(options: TailOptions): Promise<Tail>
-  batches(options: ReadOptions): AsyncGenerator<ReadBatch, void, undefined>
-}
-
-interface Watching {
-  readonly trust: Trust | undefined
-  readonly clock: Clock
+/** How far a partition was read. */
+interface Cursor {
+  readonly stream: Partition
+  /** the height after the last record that was yielded or skipped; undefined at the start */
+  height: Height | undefined
+  /** the partition's horizon when the watch began at its start */
+  horizon: Height | undefined
+  /** the lowest height from which the caller may have a record; `unknown` until a resumed watch gets a batch */
+  first: Height | 'unknown' | undefined
 }
 
 /** The read of one partition. */
-interface Cursor {
+interface Reading {
+  readonly cursor: Cursor
   readonly batches: AsyncGenerator<ReadBatch, void, undefined>
   /** the height after the last record that existed when the read began, or that has replaced such a record */
   end: Height
-  /** the height of the first record that was yielded */
-  first?: Height
 }
 
 export function tableKeyOf (key: Uint8Array): TableKey {
@@ -55,114 +67,182 @@ export function tableKeyOf (key: Uint8Array): TableKey {
   }
 }
 
-export async function* watchTable (
-  streams: readonly WatchedStream[],
-  watching: Watching,
-  signal: AbortSignal
-): AsyncGenerator<TableChange, void, undefined> {
-  let wasReady = false
-  for (let hasChanges = false;;) {
-    try {
-      let isFirst = true
-      for await (const change of readOnce(streams, watching, signal)) {
-        if (isFirst && hasChanges) {
-          yield { type: 'reset' }
+export class TableWatch {
+  readonly #streams: readonly Partition[]
+  readonly #options: { readonly trust: Trust | undefined, readonly prefix: Uint8Array | undefined }
+  #cursors: readonly Cursor[] = []
+  #isReady = false
+
+  constructor (
+    streams: readonly Partition[],
+    options: { readonly trust: Trust | undefined, readonly prefix: Uint8Array | undefined }
+  ) {
+    this.#streams = streams
+    this.#options = options
+  }
+
+  /** the position after all changes that were yielded; empty before the watch has begun */
+  get heights (): Heights {
+    const cursors = this.#cursors
+
+    return Object.assign(cursors.map(({ height }) => height), { horizons: cursors.map(({ horizon }) => horizon) })
+  }
+
+  /** @param hasCopy - true if the caller may have records from below these heights */
+  async *changes (from: Heights, hasCopy: boolean, signal: AbortSignal): AsyncGenerator<TableChange, void, undefined> {
+    this.#begin(from, hasCopy)
+    for (let wasReady = false;;) {
+      try {
+        for await (const change of this.#read(signal)) {
+          wasReady ||= change.type === 'ready'
+          yield change
         }
-        isFirst = false
-        hasChanges = true
-        wasReady ||= change.type === 'ready'
-        yield change
-      }
-      return
-    } catch (err) {
-      signal.throwIfAborted()
-      if (!(err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof MissedDeletesError)) {
-        if (!(wasReady && err instanceof CatenaryError && err.retryable)) {
+        return
+      } catch (err) {
+        signal.throwIfAborted()
+        if (err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof MissedDeletesError) {
+          const hasBegun = this.#isReady || this.#cursors.some(({ height }) => height != null)
+          this.#begin([], false)
+          if (hasBegun) {
+            yield { type: 'reset' }
+          }
+        } else if (wasReady && err instanceof CatenaryError && err.retryable) {
+          await pause(this.#streams[0]!.context.options.clock, RETRY_MS, signal)
+        } else {
           throw err
         }
-        await pause(watching.clock, RETRY_MS, signal)
       }
     }
   }
-}
 
-/** @throws {TrimmedError} also if a record that was yielded is trimmed later */
-async function* readOnce (
-  streams: readonly WatchedStream[],
-  { trust }: Watching,
-  outer: AbortSignal
-): AsyncGenerator<TableChange, void, undefined> {
-  const reading = new AnySignal(outer)
-  const { signal } = reading
-  try {
-    const cursors: Cursor[] = await Promise.all(streams.map(async stream => ({
-      end: ((await stream.tail({ trust, signal })).height ?? -1) + 1,
-      batches: stream.batches({ follow: true, trust, signal })
-    })))
-    const loading = new Set(cursors.filter(({ end }) => end > 0))
-    if (loading.size === 0) {
-      yield { type: 'ready' }
-    }
-    for await (const { cursor, batch } of merged(cursors)) {
-      for (const block of batch.blocks()) {
-        const { key, value } = block.record()
-        if (key != null) {
-          cursor.first ??= block.height
-          yield { type: value == null ? 'delete' : 'put', key: tableKeyOf(key), block }
+  #begin (from: Heights, hasCopy: boolean): void {
+    this.#isReady = false
+    this.#cursors = this.#streams.map((stream, index) => {
+      const height = from[index] === 0 ? undefined : from[index]
+      return {
+        stream,
+        height,
+        horizon: from.horizons?.[index],
+        first: hasCopy && height != null ? 'unknown' : undefined
+      }
+    })
+  }
+
+  /** @throws {TrimmedError} also if a record that was yielded is trimmed later */
+  async *#read (outer: AbortSignal): AsyncGenerator<TableChange, void, undefined> {
+    const { prefix } = this.#options
+    const limit = new AnySignal(outer)
+    try {
+      const readings = await Promise.all(this.#cursors.map(async cursor => await this.#open(cursor, limit.signal)))
+      const loading = new Set(readings.filter(({ cursor, end }) => end > (cursor.height ?? 0)))
+      yield* this.#readyUnless(loading)
+      for await (const { reading, batch } of merged(readings)) {
+        const { cursor } = reading
+        const horizon = batch instanceof SurvivorBatch ? batch.horizon : 0
+        if (cursor.first === 'unknown') {
+          // the earlier watch has seen all trims before this segment. Survivors don't tell which these were
+          cursor.first = horizon > 0 ? 0 : startHeightOf(decodeDescriptor(batch.descriptorBytes!))
+        }
+        checkNotTrimmed(batch, cursor.first)
+        cursor.horizon ??= horizon
+        for (const block of batch.blocks()) {
+          const { key, value } = block.record()
+          cursor.height = block.height + 1
+          if (key != null && (prefix == null || bytesEqual(key.subarray(0, prefix.length), prefix))) {
+            cursor.first ??= block.height
+            yield { type: value == null ? 'delete' : 'put', key: tableKeyOf(key), block }
+          }
+        }
+        checkNotTrimmed(batch, cursor.first)
+        cursor.height = batch.to
+        reading.end = Math.max(reading.end, horizon)
+        if (batch.to >= reading.end && loading.delete(reading)) {
+          yield* this.#readyUnless(loading)
         }
       }
-      checkNotTrimmed(batch, cursor)
-      cursor.end = Math.max(cursor.end, batch instanceof SurvivorBatch ? batch.horizon : 0)
-      if (batch.to >= cursor.end && loading.delete(cursor) && loading.size === 0) {
-        yield { type: 'ready' }
-      }
+    } finally {
+      limit.abort(new ClosedError('the read has ended'))
     }
-  } finally {
-    reading.abort(new ClosedError('the read has ended'))
+  }
+
+  *#readyUnless (loading: ReadonlySet<Reading>): Generator<TableChange, void, undefined> {
+    if (loading.size === 0 && !this.#isReady) {
+      this.#isReady = true
+      yield { type: 'ready' }
+    }
+  }
+
+  /**
+   * @throws {LostBlocksError} if a recovery has cut off records before the position, which a read by height would skip
+   * @throws {TrimmedError} if the position is trimmed, which a read accepts if no record is after it
+   * @throws {InvalidArgumentError} if the position is after the end
+   */
+  async #open (cursor: Cursor, signal: AbortSignal): Promise<Reading> {
+    const { stream, height: from, horizon } = cursor
+    const { trust } = this.#options
+    const tail = await stream.tail({ trust, signal })
+    const lost = from == null ? undefined : recoveryThatLost(await stream.recoveries({ signal }), from - 1)
+    if (lost != null && from !== lost.resumeAt) {
+      throw new LostBlocksError(stream.id, lost.id, lost.cut, lost.resumeAt)
+    }
+    const start = cursor.first == null ? 0 : await stream.heightOf('start', { signal })
+    if (from != null && from < start) {
+      throw new TrimmedError(stream.id, start, stream.id)
+    }
+    if (from != null && from > tail.end) {
+      throw new InvalidArgumentError(
+        `watch: from is height ${from}, but ${stream.name} ends at ${tail.end}. Is it the position of another stream?`
+      )
+    }
+
+    return {
+      cursor,
+      end: (tail.height ?? -1) + 1,
+      batches: stream.batches({ from, horizon, follow: true, trust, signal })
+    }
   }
 }
 
 /** @throws {TrimmedError} if a batch shows that a record that was yielded is no longer kept */
-function checkNotTrimmed (batch: ReadBatch, { first = Infinity }: Cursor): void {
+function checkNotTrimmed (batch: ReadBatch, first = Infinity): void {
   const last = batch instanceof SurvivorBatch ? undefined : batch.frames.at(-1)
-  const descriptor = batch instanceof SurvivorBatch
-    ? decodeDescriptor(batch.descriptorBytes!)
-    : last?.kind === BlockKind.seal
+  // a read may continue after a trim without getting its seal, if that was all it had left to read
+  const descriptor = last?.kind === BlockKind.seal
     ? decodeSealFrame(last).successor
-    : undefined
+    : decodeDescriptor(batch.descriptorBytes!)
   if (descriptor != null && startHeightOf(descriptor) > first) {
     throw new TrimmedError(descriptor.settings.name, startHeightOf(descriptor), descriptor.firstKept!.id)
   }
 }
 
-/** Yields the batches of all cursors in the order of their arrival. Each reads one ahead. */
+/** Yields the batches of all readings in the order of their arrival. Each reads one ahead. */
 async function* merged (
-  cursors: readonly Cursor[]
-): AsyncGenerator<{ readonly cursor: Cursor, readonly batch: ReadBatch }, void, undefined> {
-  const arrived: Array<readonly [Cursor, Promise<IteratorResult<ReadBatch, void>>]> = []
+  readings: readonly Reading[]
+): AsyncGenerator<{ readonly reading: Reading, readonly batch: ReadBatch }, void, undefined> {
+  const arrived: Array<readonly [Reading, Promise<IteratorResult<ReadBatch, void>>]> = []
   let wake = Promise.withResolvers<void>()
-  const pull = (cursor: Cursor): void => {
-    const next = cursor.batches.next()
+  const pull = (reading: Reading): void => {
+    const next = reading.batches.next()
     const arrive = (): void => {
-      arrived.push([cursor, next])
+      arrived.push([reading, next])
       wake.resolve()
     }
     next.then(arrive, arrive)
   }
 
-  cursors.forEach(pull)
-  for (let open = cursors.length; open > 0;) {
+  readings.forEach(pull)
+  for (let open = readings.length; open > 0;) {
     if (arrived.length === 0) {
       wake = Promise.withResolvers()
       await wake.promise
     }
-    const [cursor, next] = arrived.shift()!
+    const [reading, next] = arrived.shift()!
     const { done, value: batch } = await next
     if (done === true) {
       open--
     } else {
-      pull(cursor)
-      yield { cursor, batch }
+      pull(reading)
+      yield { reading, batch }
     }
   }
 }

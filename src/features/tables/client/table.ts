@@ -1,33 +1,53 @@
+import { unlessAborted } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import { InvalidArgumentError, KeyConflictError, TrimmedError } from '../../../base/errors.js'
-import { hashOfKey } from '../../../chain/index.js'
-import { checkKeyIndex } from '../../../protocols/find/service.js'
+import { listOf } from '../../../base/options.js'
+import { toHex } from '../../../chain/index.js'
+import { closeLimit } from '../../../client/closing.js'
 import { partitionOfKey } from '../../../client/partitions/partitioner.js'
 import { recordKey } from '../../../client/validators.js'
+import { bytesFor } from '../../../client/write/block-data.js'
 import { checkCondition } from '../../../client/write/write-options.js'
 import { KeyFinder } from '../../../client/read/key-finder.js'
 import { TABLE_OPTIONS } from './table-options.js'
+import { TableQueue } from './table-queue.js'
 import { TableView } from './table-view.js'
-import { watchTable } from './table-watch.js'
-import type { Proof } from '../../../chain/index.js'
+import { TableWatch } from './table-watch.js'
+import type { Height, Proof } from '../../../chain/index.js'
 import type { ClientContext } from '../../../client/client-context.js'
+import type { CloseOptions } from '../../../client/closing.js'
+import type { Read } from '../../../client/partitions/partitioned-reader.js'
+import type { Partitions } from '../../../client/partitions/partitions.js'
+import type { Heights } from '../../../client/partitions/position.js'
+import type { PartitionAppender } from '../../../client/write/appender.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { ProveOptions } from '../../../client/read/read-options.js'
 import type { AppendResult } from '../../../client/write/acked-frame.js'
 import type { RecordData } from '../../../client/write/block-data.js'
 import type { AppendOptions } from '../../../client/write/write-options.js'
-import type { DeleteOptions, GetOptions, PutOptions, UpdateOptions, WatchOptions } from './table-options.js'
-import type { TableChange } from './table-watch.js'
+import type {
+  DeleteOptions,
+  GetOptions,
+  KeysOptions,
+  PutOptions,
+  UpdateOptions,
+  WatchOptions
+} from './table-options.js'
+import type { Turn } from './table-queue.js'
+import type { TableChange, TableKey } from './table-watch.js'
 import type { Partition } from '../../../client/partition.js'
 
-/** A writer has one conditional append in flight, so the keys of a partition are spread over this many. */
-const WRITERS = 16
+/** most keys of one `getMany`, which all have to fit into the queue */
+const keysToGet = listOf(recordKey, 100_000).needed
+const encode = bytesFor('records')
 /**
  * After a conflict, `update` pauses for a random multiple of the attempt's duration, whose limit doubles up to this. So
  * contending clients take turns however slow the cluster is.
  */
 const PAUSE_FACTOR_MAX = 64
 const PAUSE_MS_MAX = 2_000
+/** pause between two requests for the committed end, in ms */
+const COMMIT_POLL_MS = 5
 
 /** A key or a value. Text is written as UTF-8. */
 export type TableData = NonNullable<RecordData['value']>
@@ -35,19 +55,42 @@ export type TableData = NonNullable<RecordData['value']>
 /** A record with a proof that it is in its stream. */
 export type ProvenRecord = StreamBlock & { readonly proof: Proof }
 
+type CheckedGet = ReturnType<typeof TABLE_OPTIONS.get.of>
+
+/** A partition of a table. */
+interface Part {
+  readonly number: number
+  readonly stream: Partition
+  readonly appender: PartitionAppender
+  /** the height after the last record that was acknowledged before it was committed; 0 once it is */
+  provisionalEnd: Height
+}
+
 /**
- * The latest record of each key of a stream with `keyIndex`. Calls that change one key are written in their order.
- * Returned by `Stream.table`.
+ * The latest record of each key of a stream with `keyIndex`. Returned by `Stream.table`.
+ *
+ * Calls take effect in the order in which they were made, also if they aren't awaited: a read sees all earlier writes
+ * and no later one, and the records of a partition are in the order of their calls. Calls wait in a queue, and their
+ * deadlines begin with their turn. Each throws a {@link BusyError} if the queue is full. If a partition is unavailable
+ * until the deadline of one, those that wait behind it fail too.
  */
 export class Table {
-  readonly #partitions: readonly Partition[]
+  readonly #partitions: Partitions
+  readonly #parts: readonly Part[]
   readonly #context: ClientContext
+  readonly #queue: TableQueue
 
   /** @internal */
-  constructor (partitions: readonly Partition[]) {
-    checkKeyIndex(partitions[0]!.settings)
+  constructor (partitions: Partitions) {
     this.#partitions = partitions
-    this.#context = partitions[0]!.context
+    this.#parts = partitions.all.map((stream, number) => ({
+      number,
+      stream,
+      appender: stream.makeAppender(),
+      provisionalEnd: 0
+    }))
+    this.#context = partitions.context
+    this.#queue = new TableQueue(partitions.count, this.#context.options.clock)
   }
 
   /**
@@ -60,17 +103,51 @@ export class Table {
   async get (key: TableData, options: GetOptions & { readonly proof: true }): Promise<ProvenRecord | undefined>
   async get (key: TableData, options?: GetOptions): Promise<StreamBlock | undefined>
   async get (key: TableData, options?: GetOptions): Promise<StreamBlock | undefined> {
-    const { fresh, proof, signal, trust = fresh ? this.#context.options.trust : 'node' } = TABLE_OPTIONS.get.of(options)
-    const bytes = recordKey.needed.check(key, 'get: key')
-    const stream = this.#partitionOf(bytes)
-    const { context } = stream
-    const finder = new KeyFinder(context, { key: bytes, from: 0, limit: 1, newestFirst: true, fresh, trust })
-    const { blocks: [block] } = await context.calls.run(signal, async signal => await finder.find(signal))
-    if (block?.record().value == null) {
-      return undefined
-    }
+    return await this.#get(recordKey.needed.check(key, 'get: key'), TABLE_OPTIONS.get.of(options))
+  }
 
-    return proof ? Object.assign(block, { proof: await proveRecord(stream, block, signal) }) : block
+  /**
+   * Returns what `get` returns for each of up to 100,000 keys, in their order. It isn't a snapshot: other clients may
+   * write between two keys.
+   *
+   * @throws as `get` does
+   */
+  async getMany (
+    keys: readonly TableData[],
+    options: GetOptions & { readonly proof: true }
+  ): Promise<Array<ProvenRecord | undefined>>
+  async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamBlock | undefined>>
+  async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamBlock | undefined>> {
+    const checked = TABLE_OPTIONS.getMany.of(options)
+
+    return await Promise.all(keysToGet.check(keys, 'getMany: keys').map(async key => await this.#get(key, checked)))
+  }
+
+  /**
+   * Returns all keys that have a value, sorted by their bytes. Later writes wait until it has read the table.
+   *
+   * @throws as `Stream.stream` does
+   */
+  async keys (options?: KeysOptions): Promise<TableKey[]> {
+    const { signal, ...wanted } = TABLE_OPTIONS.keys.of(options)
+    const found = await this.#afterWrites(signal, async (stream, signal) => {
+      const keys = new Map<string, TableKey>()
+      for await (const change of new TableWatch([stream], wanted).changes([], false, signal)) {
+        if (change.type === 'ready') {
+          break
+        } else if (change.type === 'reset') {
+          keys.clear()
+        } else if (change.type === 'put') {
+          keys.set(toHex(change.block.record().key!), change.key)
+        } else {
+          keys.delete(toHex(change.block.record().key!))
+        }
+      }
+      return [...keys]
+    })
+    const keys = new Map(found.flat())
+
+    return [...keys.keys()].sort().map(name => keys.get(name)!)
   }
 
   /**
@@ -104,6 +181,9 @@ export class Table {
    * Replaces a key's value atomically: reads it, calls `change`, and writes the result unless the key has changed
    * meanwhile. In that case it starts again, so `change` may be called several times.
    *
+   * Later writes wait for it. If `change` takes over a second and the table was called meanwhile, they go first,
+   * because `change` itself may be waiting for one of them.
+   *
    * @param change - gets the latest record, or undefined; returns the new value, or null to delete the key
    * @throws {DeadlineError} if no acknowledgement arrived in time; the change may have been written
    * @throws as `get` and `put` do, and what `change` throws
@@ -120,57 +200,164 @@ export class Table {
       throw new InvalidArgumentError('update: change must be a function that returns the new value')
     }
 
-    for (let factor = 4;; factor = Math.min(2 * factor, PAUSE_FACTOR_MAX)) {
-      const beganMs = clock.nowMs()
-      const latest = await this.get(bytes, { signal })
-      const value = await change(latest)
-      if (value === undefined) {
-        throw new InvalidArgumentError('update: change returned undefined. Return a value, or null to delete the key')
-      }
-      try {
-        const condition = latest == null ? { ifAbsent: true } : { ifHeight: latest.height }
-        return await this.#write('update', { key: bytes, value, headers }, { ...condition, signal })
-      } catch (err) {
-        if (!(err instanceof KeyConflictError)) {
-          throw err
+    const part = this.#partOf(bytes)
+    calls.checkOpen()
+
+    return await this.#queue.run(
+      { partition: part.number, key: bytes, kind: 'alone', bytes: bytes.length, signal },
+      async turn => {
+        for (let factor = 4;; factor = Math.min(2 * factor, PAUSE_FACTOR_MAX)) {
+          const beganMs = clock.nowMs()
+          const latest = await turn.send(
+            'read',
+            async () => await this.#find(part, bytes, TABLE_OPTIONS.get.of({ signal }))
+          )
+          const value = await turn.waitFor(async () => await change(latest))
+          if (value === undefined) {
+            throw new InvalidArgumentError(
+              'update: change returned undefined. Return a value, or null to delete the key'
+            )
+          }
+          signal?.throwIfAborted()
+          try {
+            const condition = latest == null ? { ifAbsent: true } : { ifHeight: latest.height }
+            return await append(part, turn, encode({ key: bytes, value, headers }), condition)
+          } catch (err) {
+            if (!(err instanceof KeyConflictError)) {
+              throw err
+            }
+          }
+          await calls.run(signal, async signal => {
+            await pause(clock, clock.random() * Math.min(factor * (clock.nowMs() - beganMs + 1), PAUSE_MS_MAX), signal)
+          })
         }
       }
-      await calls.run(signal, async signal => {
-        await pause(clock, clock.random() * Math.min(factor * (clock.nowMs() - beganMs + 1), PAUSE_MS_MAX), signal)
-      })
-    }
+    )
   }
 
   /**
    * Yields the changes that lead to the table's content, then `ready`, and then each later change, until the signal
-   * aborts or the stream is locked. After `reset`, discard everything: it starts again.
+   * aborts or the stream is locked. After `reset`, discard everything: it starts again. To resume it later, pass its
+   * `position` as `from`. If that position can't be continued, the watch yields `reset`.
    *
    * @throws as `Stream.stream` does. After the first `ready`, it waits for an unavailable stream instead
    */
-  watch (options?: WatchOptions): AsyncGenerator<TableChange, void, undefined> {
-    const { trust, signal } = TABLE_OPTIONS.watch.of(options)
-    const { calls, options: { clock } } = this.#context
+  watch (options?: WatchOptions): Read<TableChange> {
+    const { from, signal, ...wanted } = TABLE_OPTIONS.watch.of(options)
+    const partitions = this.#partitions
+    const watch = new TableWatch(partitions.all, wanted)
+    const begin = async (signal: AbortSignal): Promise<Heights> => {
+      await this.#afterWrites(signal, async () => {})
+      return await partitions.heightsOf(from, signal)
+    }
+    const changes = this.#context.calls.iterate(signal, async function* (signal) {
+      yield* watch.changes(await begin(signal), from !== 'end', signal)
+    })
 
-    return calls.iterate(signal, signal => watchTable(this.#partitions, { trust, clock }, signal))
+    return Object.defineProperty(changes, 'position', {
+      get: () => watch.heights.length === 0 ? undefined : partitions.positionOf(watch.heights)
+    }) as Read<TableChange>
   }
 
   /** Loads the table into memory, and keeps it current until it is closed or the signal aborts. @throws as `watch` */
-  async view (options?: WatchOptions): Promise<TableView> {
-    const { trust, signal } = TABLE_OPTIONS.view.of(options)
+  async view (options?: KeysOptions): Promise<TableView> {
+    const { signal, ...wanted } = TABLE_OPTIONS.view.of(options)
 
-    return await TableView.open(signal => this.watch({ trust, signal }), signal)
+    return await TableView.open(signal => this.watch({ ...wanted, signal }), signal)
   }
 
-  async #write (call: string, record: RecordData, options: AppendOptions): Promise<AppendResult> {
+  /** Waits for the calls so far, and gives up their writes at the limit. Later calls remain possible. @internal */
+  async close (options: CloseOptions | undefined): Promise<void> {
+    const limit = closeLimit(this.#context.options.clock, options)
+    await this.#queue.drain(limit.signal)
+    await Promise.all(this.#parts.map(async ({ appender }) => await appender.close(limit.signal)))
+    limit.release()
+  }
+
+  async #get (key: Uint8Array, options: CheckedGet): Promise<StreamBlock | undefined> {
+    const part = this.#partOf(key)
+    const reading = this.#queue.run(
+      { partition: part.number, key, kind: 'read', bytes: key.length, signal: options.signal },
+      async turn => await turn.send('read', async () => await this.#find(part, key, options))
+    )
+
+    // `calls.run` would take twice the memory while it waits
+    return await unlessAborted(reading, this.#context.calls.closing)
+  }
+
+  async #find (part: Part, key: Uint8Array, options: CheckedGet): Promise<StreamBlock | undefined> {
+    const { fresh, proof, signal, trust = fresh ? this.#context.options.trust : 'node' } = options
+    const { context } = part.stream
+    const finder = new KeyFinder(context, { key, from: 0, limit: 1, newestFirst: true, fresh, trust })
+    await (fresh ? this.#committed(part, signal) : undefined)
+    const { blocks: [block] } = await context.calls.run(signal, async signal => await finder.find(signal))
+    if (block?.record().value == null) {
+      return undefined
+    }
+
+    return proof ? Object.assign(block, { proof: await proveRecord(part.stream, block, signal) }) : block
+  }
+
+  /** Calls `read` for each partition, after the writes so far and before later ones. */
+  async #afterWrites<T> (
+    signal: AbortSignal | undefined,
+    read: (stream: Partition, signal: AbortSignal) => Promise<T>
+  ): Promise<T[]> {
+    return await this.#context.calls.run(
+      signal,
+      async signal =>
+        await Promise.all(
+          this.#parts.map(async part =>
+            await this.#queue.run(
+              { partition: part.number, kind: 'read', bytes: 0, signal },
+              async turn =>
+                await turn.send('read', async () => {
+                  await this.#committed(part, signal)
+                  return await read(part.stream, signal)
+                })
+            )
+          )
+        )
+    )
+  }
+
+  /** Waits until writes with a weak acknowledgement can be read. They may have been lost, so it doesn't wait long. */
+  async #committed (part: Part, signal: AbortSignal | undefined): Promise<void> {
+    const { clock, requestTimeoutMs } = this.#context.options
+    const end = part.provisionalEnd
+    const untilMs = clock.nowMs() + requestTimeoutMs
+    while (end > 0 && (await part.stream.tail({ signal })).end < end && clock.nowMs() < untilMs) {
+      await clock.delay(COMMIT_POLL_MS, signal)
+    }
+    part.provisionalEnd = part.provisionalEnd === end ? 0 : part.provisionalEnd
+  }
+
+  async #write (call: string, record: RecordData, { signal, ...options }: AppendOptions): Promise<AppendResult> {
     const key = recordKey.needed.check(record.key, `${call}: key`)
+    const data = encode({ ...record, key })
+    const part = this.#partOf(key)
+    const kind = options.ifHeight != null || options.ifAbsent === true ? 'alone' : 'write'
     this.#context.calls.checkOpen()
 
-    return await this.#partitionOf(key).appender(hashOfKey(key) & (WRITERS - 1)).append({ ...record, key }, options)
+    return await this.#queue.run(
+      { partition: part.number, key, kind, bytes: data.length, signal },
+      async turn => await append(part, turn, data, options)
+    )
   }
 
-  #partitionOf (key: Uint8Array): Partition {
-    return this.#partitions[partitionOfKey(key, this.#partitions.length)]!
+  #partOf (key: Uint8Array): Part {
+    return this.#parts[partitionOfKey(key, this.#parts.length)]!
   }
+}
+
+/** It takes no signal, because later calls must wait for its outcome. */
+async function append (part: Part, turn: Turn, data: Uint8Array, options: AppendOptions): Promise<AppendResult> {
+  const result = await turn.send('write', async () => await part.appender.append(data, options))
+  if (options.ack === 'none' || options.ack === 'master') {
+    part.provisionalEnd = Math.max(part.provisionalEnd, result.height + 1)
+  }
+
+  return result
 }
 
 /** Proves a record by its token. A survivor has left the chain that its token names, so it is proven by its height. */

@@ -3,12 +3,12 @@ import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { encodeProof } from '../../../chain/index.js'
-import { numberOption, textOption } from '../../../cli/arguments.js'
+import { numberOption, positionOption, textOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../../cli/records.js'
 import { UsageError } from '../../../cli/usage-error.js'
 import { blockAsObject } from '../../../cli/commands/read.js'
-import type { AppendResult, StreamBlock, Table } from '../../../api/surface.js'
+import type { AppendResult, StreamBlock, Table, WatchOptions } from '../../../api/surface.js'
 import type { ClusterContext } from '../../../cli/command.js'
 import type { Syntax } from '../../../cli/syntax.js'
 import type { Output } from '../../../cli/terminal.js'
@@ -22,6 +22,8 @@ const ifHeightOption = numberOption(
   { min: 0, max: Number.MAX_SAFE_INTEGER, whole: true },
   "fail unless the key's latest record has this height"
 )
+
+const prefixOption = textOption('only the keys that begin with this text')
 
 function withKey (cli: Syntax): Syntax<{ stream: string, recordKey: string }> {
   return cli
@@ -83,29 +85,29 @@ export const command = defineCommand('table', 'get, put and watch the latest val
       options: cli =>
         cli
           .positional('stream', nameArgument)
+          .option('prefix', prefixOption)
           .option('format', {
             ...textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat),
             defaultDescription: '%k\\t%v'
           }),
-      run: ({ stream: name, format, json }) => {
+      run: ({ stream: name, prefix, format, json }) => {
         if (format != null && json) {
           throw new UsageError("--format can't be combined with --json")
         }
         return async context => {
-          await list(await openTable(context, name), format ?? '%k\\t%v', context)
+          await list(await openTable(context, name), prefix, format ?? '%k\\t%v', context)
         }
       }
     }),
     defineCommand('watch <stream>', 'print the changes that lead to the table, then "ready", then each new change', {
       example: 'prices',
-      options: cli => cli.positional('stream', nameArgument),
-      run: ({ stream: name }) => async context => {
-        const { interrupt: signal } = context.terminal
-        await watch(await openTable(context, name), context).catch((err: unknown) => {
-          if (!signal.aborted) {
-            throw err
-          }
-        })
+      options: cli =>
+        cli
+          .positional('stream', nameArgument)
+          .option('prefix', prefixOption)
+          .option('from', { ...positionOption('first change to print'), defaultDescription: 'start' }),
+      run: ({ stream: name, prefix, from }) => async context => {
+        await watch(await openTable(context, name), { prefix, from }, context)
       }
     })
   ]
@@ -123,8 +125,13 @@ async function report ({ height, token, timestamp }: AppendResult, output: Outpu
   await output.result({ height, token, timestamp }, String(height))
 }
 
-async function list (table: Table, format: string, { terminal, output }: ClusterContext): Promise<void> {
-  const view = await table.view({ signal: terminal.interrupt })
+async function list (
+  table: Table,
+  prefix: string | undefined,
+  format: string,
+  { terminal, output }: ClusterContext
+): Promise<void> {
+  const view = await table.view({ prefix, signal: terminal.interrupt })
   const records = Array.from(view.values(), block => ({ block, key: block.record().key! }))
   await view.close()
   records.sort((a, b) => Buffer.compare(a.key, b.key))
@@ -137,15 +144,30 @@ async function list (table: Table, format: string, { terminal, output }: Cluster
   }
 }
 
-async function watch (table: Table, { terminal, output }: ClusterContext): Promise<void> {
+async function watch (table: Table, options: WatchOptions, { terminal, output }: ClusterContext): Promise<void> {
   const formats = { put: parseFormat('put\\t%k\\t%v\\n'), delete: parseFormat('delete\\t%k\\n') }
-  for await (const change of table.watch({ signal: terminal.interrupt })) {
-    const { type } = change
-    await ('block' in change
-      ? output.write(output.isJson ? jsonLine(change.block, { type }) : formats[change.type](change.block, true))
-      : output.result({ type }, type))
-    if (terminal.stdout.destroyed) {
-      return
+  const changes = table.watch({ ...options, signal: terminal.interrupt })
+  /** the position after what was printed */
+  let position
+  try {
+    for await (const change of changes) {
+      const { type } = change
+      position = changes.position
+      await ('block' in change
+        ? output.write(
+          output.isJson ? jsonLine(change.block, { type, position }) : formats[change.type](change.block, true)
+        )
+        : output.result({ type, position }, type))
+      if (terminal.stdout.destroyed) {
+        return
+      }
+    }
+  } catch (err) {
+    if (!terminal.interrupt.aborted) {
+      throw err
+    }
+    if (position != null) {
+      output.say({ event: 'stopped', position }, [`to continue, use --from ${position}`])
     }
   }
 }

@@ -1,0 +1,210 @@
+/** Keeps the order of a table's calls, and limits how many of them run and wait. */
+import PQueue from 'p-queue'
+import { unlessAborted } from '../../../base/abort.js'
+import { BusyError, CatenaryError, ClosedError, DeadlineError } from '../../../base/errors.js'
+import { toHex } from '../../../chain/index.js'
+import type { Clock } from '../../../base/clock.js'
+
+/** Most searches that run concurrently. More aren't faster, and thousands would time out together. */
+const READS_MAX = 64
+/** the least share of these that a partition gets */
+const READS_PER_PARTITION_MIN = 4
+/** limit for the data of all unfinished calls, which is as much as a writer accepts */
+const QUEUE_BYTES_MAX = 128 * 1024 * 1024
+/** what a call counts in addition to its data */
+const CALL_BYTES = 1024
+/** how long a call keeps its place while it waits for the user's code, which may be waiting for a later call */
+const KEEP_PLACE_MS = 1_000
+/** stands for all keys of a partition; the names of keys are hexadecimal */
+const ALL_KEYS = '*'
+
+export interface TableCall {
+  readonly partition: number
+  /** undefined if it reads all keys */
+  readonly key?: Uint8Array
+  /** Reads run concurrently, and so do writes. A write that depends on the current value runs `alone`. */
+  readonly kind: 'read' | 'write' | 'alone'
+  /** the size of the data that it keeps */
+  readonly bytes: number
+  readonly signal: AbortSignal | undefined
+}
+
+/** What a call may do when it is its turn. */
+export interface Turn {
+  /** Makes a request, unless the call has waited behind one of this kind that found the partition unavailable. */
+  readonly send: <T>(kind: 'read' | 'write', request: () => Promise<T>) => Promise<T>
+  /** Waits for the user's code, and lets later calls pass if that could be a deadlock. */
+  readonly waitFor: <T>(work: () => T | Promise<T>) => Promise<T>
+}
+
+/** Consecutive calls of one kind that concern the same key. */
+interface Run {
+  readonly kind: TableCall['kind']
+  /** resolves when the previous run has finished */
+  readonly after: Promise<void> | undefined
+  readonly finished: PromiseWithResolvers<void>
+  calls: number
+}
+
+/** The calls of one partition. */
+interface Lane {
+  /** the last unfinished run of each key */
+  readonly runs: Map<string, Run>
+  readonly reads: PQueue
+  /** resolves when the writer has got the last write */
+  written?: Promise<void>
+  /** the number of successful requests */
+  answers: number
+  /** the error for the calls with a number below `before` */
+  readonly failed: { [kind in 'read' | 'write']?: { readonly err: Error, readonly before: number } }
+}
+
+export class TableQueue {
+  readonly #clock: Clock
+  readonly #lanes: readonly Lane[]
+  readonly #unfinished = new Set<Promise<unknown>>()
+  #bytes = 0
+  /** the number of the next call */
+  #next = 0
+
+  constructor (partitions: number, clock: Clock) {
+    const concurrency = Math.max(READS_PER_PARTITION_MIN, Math.floor(READS_MAX / partitions))
+    this.#clock = clock
+    this.#lanes = Array.from(
+      { length: partitions },
+      () => ({ runs: new Map(), reads: new PQueue({ concurrency }), answers: 0, failed: {} })
+    )
+  }
+
+  /**
+   * Runs a call after the earlier ones that could change its result, or whose results it could change. If its signal
+   * aborts, it rejects immediately, but later calls still wait for what it has sent.
+   *
+   * @throws {BusyError} if the queue is full
+   */
+  async run<T> (call: TableCall, work: (turn: Turn) => Promise<T>): Promise<T> {
+    const bytes = CALL_BYTES + call.bytes
+    if (this.#bytes + bytes > QUEUE_BYTES_MAX) {
+      throw new BusyError(
+        `The table's queue is full, so the call was not sent. Wait for some of the ${this.#unfinished.size} earlier calls`
+      )
+    }
+    const running = this.#inTurn(call, work).finally(() => {
+      this.#bytes -= bytes
+      this.#unfinished.delete(running)
+    })
+    this.#bytes += bytes
+    this.#unfinished.add(running)
+
+    return await unlessAborted(running, call.signal)
+  }
+
+  /** Resolves when all calls so far have finished, or when the signal aborts: their writes aren't sent then. */
+  async drain (signal: AbortSignal): Promise<void> {
+    const before = this.#next++
+    await unlessAborted(Promise.allSettled(this.#unfinished), signal).catch(() => {
+      for (const { failed } of this.#lanes) {
+        failed.write = { err: new ClosedError('not written: closed before it was sent'), before }
+      }
+    })
+  }
+
+  async #inTurn<T> ({ partition, key, kind, signal }: TableCall, work: (turn: Turn) => Promise<T>): Promise<T> {
+    const lane = this.#lanes[partition]!
+    const number = this.#next++
+    const names = key == null ? [ALL_KEYS] : kind === 'read' ? [toHex(key)] : [toHex(key), ALL_KEYS]
+    const runs = names.map(name => join(lane, name, kind))
+    const leave = (): void => {
+      runs.splice(0).forEach((run, index) => {
+        if (--run.calls === 0) {
+          run.finished.resolve()
+          if (lane.runs.get(names[index]!) === run) {
+            lane.runs.delete(names[index]!)
+          }
+        }
+      })
+    }
+    const start = async (): Promise<T> => {
+      signal?.throwIfAborted()
+      return await work({
+        send: async (kind, request) => await this.#send(lane, kind, { number, signal }, request),
+        waitFor: async work => await this.#waitFor(work, leave)
+      })
+    }
+    const earlier = runs.map(({ after }) => after)
+    const written = kind === 'write' ? Promise.withResolvers<void>() : undefined
+    if (written != null) {
+      earlier.push(lane.written)
+      lane.written = written.promise
+    }
+
+    try {
+      for (const finished of earlier) {
+        await finished
+      }
+      const result = kind === 'read' ? lane.reads.add(start) : start()
+      written?.resolve()
+      return await result
+    } finally {
+      leave()
+    }
+  }
+
+  async #send<T> (
+    lane: Lane,
+    kind: 'read' | 'write',
+    { number, signal }: { readonly number: number, readonly signal: AbortSignal | undefined },
+    request: () => Promise<T>
+  ): Promise<T> {
+    const { answers, failed: { [kind]: failure } } = lane
+    if (failure != null && number < failure.before) {
+      throw failure.err
+    }
+    try {
+      const result = await request()
+      lane.answers++
+      return result
+    } catch (err) {
+      // otherwise each waiting call would try until its own deadline, and a write might overtake the one that failed
+      const isUnavailable = err instanceof CatenaryError && err.retryable && err !== signal?.reason
+      if (isUnavailable && lane.failed[kind] === failure && (kind === 'write' || lane.answers === answers)) {
+        lane.failed[kind] = {
+          err: kind === 'read'
+            ? err
+            : new DeadlineError(`not sent, because an earlier write has failed: ${err.message}`, { cause: err }),
+          before: this.#next
+        }
+      }
+      throw err
+    }
+  }
+
+  async #waitFor<T> (work: () => T | Promise<T>, leave: () => void): Promise<T> {
+    const next = this.#next
+    const check = (): void => {
+      if (this.#next > next) {
+        leave()
+      } else {
+        stop = this.#clock.after(KEEP_PLACE_MS, check)
+      }
+    }
+    let stop = this.#clock.after(KEEP_PLACE_MS, check)
+    try {
+      return await work()
+    } finally {
+      stop()
+    }
+  }
+}
+
+/** Adds a call to the last run of a key, or to a new one after it. */
+function join ({ runs }: Lane, name: string, kind: TableCall['kind']): Run {
+  const last = runs.get(name)
+  const run = last?.kind === kind && kind !== 'alone'
+    ? last
+    : { kind, after: last?.finished.promise, finished: Promise.withResolvers<void>(), calls: 0 }
+  runs.set(name, run)
+  run.calls++
+
+  return run
+}

@@ -780,7 +780,6 @@ export class FakeConnector implements NodeConnector {
   readonly logLines = unobserved
   readonly metrics = unobserved
   readonly lags = unobserved
-  readonly sizes = unobserved
 
   async status (peer: PeerAddresses, signal: AbortSignal): Promise<NodeStatus> {
     const { peerId, addresses, forks } = await this.#reach(peer, signal)

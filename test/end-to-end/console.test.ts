@@ -1,9 +1,11 @@
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { readFile, stat } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, stat } from 'node:fs/promises'
 import { createServer as createHttpServer, get } from 'node:http'
 import { createConnection, createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { PassThrough } from 'node:stream'
 import { fileURLToPath } from 'node:url'
 import { gzipSync } from 'node:zlib'
@@ -34,7 +36,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { Forger } from '../forger.js'
 import { ManualClock } from '../manual-clock.js'
-import { needs } from '../needs.js'
+import { lacks, needs } from '../needs.js'
 import { ConsoleWindow, findChromium } from '../features/console/console-window.js'
 import { addOffsets } from '../features/kafka/add-offsets.js'
 import type { IncomingMessage } from 'node:http'
@@ -216,9 +218,7 @@ describe('the console', () => {
   })
 
   it("closes only a stranger's own connections when it has opened too many", async function () {
-    if (process.platform !== 'linux') {
-      return this.skip() // other systems have one loopback address
-    }
+    needs(this, 'more loopback addresses than 127.0.0.1')
     const { port } = new URL(server.url)
     const sockets: Socket[] = []
     const open = async (localAddress: string): Promise<Socket> => {
@@ -277,7 +277,7 @@ describe('the console', () => {
     }))
 
     expect(new Map(served)).to.deep.equal(hashes)
-    expect(zippedBytes, '60 KB for the page, and 270 for the client that verifies').to.be.at.most(330_000)
+    expect(zippedBytes, '60 KB for the page, and 280 for the client that verifies').to.be.at.most(340_000)
     expect([...hashes.keys()]).to.include.members(['index.html', 'page.js', 'worker.js'])
     const lines: string[] = []
     const { command } = await parse(['console', '--hashes'])
@@ -395,7 +395,7 @@ describe('the console', () => {
 
   it('shows the cluster and its streams, verified in the browser, and names a node that forges data (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
 
     await browser.show(390, 844, 'light')
@@ -420,7 +420,7 @@ describe('the console', () => {
     await browser.run(
       "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all blocks').click()"
     )
-    await browser.textWith(/All blocks below 1,0\d\d are valid/)
+    await browser.textWith(/All blocks below height 1,0\d\d are valid/)
     await orders.append({ key: 'eve', value: SCRIPT })
     await browser.textWith(SCRIPT)
     await browser.run("document.querySelector('.blocks a').click()")
@@ -454,7 +454,7 @@ describe('the console', () => {
 
   it('shows large and binary blocks, and when a stream is removed (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const blobs = await client.createStream('blobs')
     await blobs.append(Uint8Array.of(0xff, 0xfe, 0x41))
@@ -473,7 +473,7 @@ describe('the console', () => {
 
   it('shows JSON unchanged, collapses it, and shows the author of its erasure (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const operator = await cluster.operator()
     const people = await operator.createStream('people', { content: 'records' })
@@ -506,7 +506,7 @@ describe('the console', () => {
 
   it('shows how long ago the last backup began (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     await browser.open(`${server.url}?backup#/`)
     await browser.textWith('This cluster was never backed up.')
@@ -517,7 +517,7 @@ describe('the console', () => {
 
   it('lists the groups of Kafka clients, and takes no dead-letter stream for a pipeline (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const operator = await cluster.operator()
     const jobs = await operator.createStream('jobs')
@@ -555,9 +555,9 @@ describe('the console', () => {
     }
   })
 
-  it('shows a stream with partitions as one row that expands (requires Chromium)', async function () {
+  it('shows a stream with partitions as one row that expands, and on one page (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const operator = await cluster.operator()
     const clicks = await operator.createStream('clicks', { partitions: 3, segmentBytes: 1 << 20 })
@@ -577,7 +577,21 @@ describe('the console', () => {
       await browser.textWith(/clicks\/0[^]*counting lag 3[^]*clicks\/1[^]*clicks\/2[^]*counting lag 1/)
       expect(await browser.violations()).to.deep.equal([])
       await browser.run("location.hash = '#/stream/clicks'")
-      await browser.textWith(/clicks\/0[^]*counting[^]*in 0/)
+      await browser.textWith(/3 partitions[^\n]* 4 blocks[^]*clicks\/0[^\n]*counting lag 3[^]*clicks\/2[^]*in 2/)
+      await browser.textWith(/(in 0[^]*){3}/)
+      expect(await browser.violations()).to.deep.equal([])
+      await browser.run(
+        "[...document.querySelectorAll('.blocks tr')].find(row => /in 2/.test(row.innerText)).querySelector('a').click()"
+      )
+      await browser.textWith(/Block 0 ◆ verified[^]*in 2[^]*Producer/)
+      await browser.run(
+        "[...document.querySelectorAll('button')].find(one => one.innerText === 'Verify all blocks').click()"
+      )
+      await browser.textWith('All blocks of all partitions are valid')
+      await browser.run("location.hash = '#/stream/clicks?text=in'")
+      await browser.textWith(/^4 blocks found in 4/m)
+      await browser.run("location.hash = '#/stream/clicks/0'")
+      await browser.textWith(/clicks\/0[^]*a partition of clicks[^]*counting[^]*in 0/)
     } finally {
       await browser.open('about:blank')
       await own.stop()
@@ -585,9 +599,79 @@ describe('the console', () => {
     }
   })
 
+  it('shows the values of a table, and true figures for compacted, trimmed and locked streams (requires Chromium)', async function () {
+    if (browser == null) {
+      return lacks(this, 'Chromium')
+    }
+    const prices = await client.createStream('prices', { compact: true, partitions: 2, segmentBytes: 1 << 20 })
+    const table = prices.table()
+    await Promise.all(Array.from({ length: 300 }, async (_, index) => await table.put(`item ${index % 3}`, `${index}`)))
+    await prices.compact()
+    const closed = await client.createStream('closed', { segmentBytes: 1 << 20 })
+    await closed.append('old needle')
+    await closed.trim({ before: 'end' })
+    await closed.append('kept needle')
+    await closed.lock()
+    const [{ blocks: survivors }, { blocks: kept }] = [await prices.size(), await closed.size()]
+    const own = await startConsole(await cluster.operator())
+
+    try {
+      await browser.open(own.link)
+      await browser.textWith('3 nodes')
+      await browser.run("location.hash = '#/streams'")
+      await browser.textWith(new RegExp(`closed\\s+${kept}\\s[^\\n]*3 of 3\\s+locked`))
+      await browser.textWith(
+        new RegExp(`prices 2 partitions[^\\n]*\\s${survivors}\\s[^\\n]*the latest record of each key`)
+      )
+      await browser.run("location.hash = '#/stream/closed?text=needle'")
+      await browser.textWith(/1 block found[^]*kept needle/)
+      await browser.run("location.hash = '#/stream/closed'")
+      await browser.textWith(/trimmed[^]*◆\s*locked/)
+
+      await browser.run("location.hash = '#/stream/prices'")
+      await browser.textWith(/Current values[^]*3 keys[^]*item 0\s+297[^]*item 1\s+298[^]*item 2\s+299/)
+      await table.delete('item 0')
+      await browser.textWith('2 keys')
+      await browser.page.fill('[name=find]', 'item 2')
+      await browser.page.press('[name=find]', 'Enter')
+      await browser.textWith(/1 key with this prefix\s+Key[^\n]*\s+item 2\s+299/)
+      expect(await browser.violations()).to.deep.equal([])
+      expect(browser.messages).to.deep.equal([])
+    } finally {
+      await browser.open('about:blank')
+      await own.stop()
+    }
+  })
+
+  it('marks archived segments (requires Chromium)', async function () {
+    if (browser == null) {
+      return lacks(this, 'Chromium')
+    }
+    const folder = await mkdtemp(join(tmpdir(), 'catenary-console-'))
+    const archiving = await LocalCluster.start(1, { archive: join(folder, 'archive') })
+    const operator = await archiving.operator()
+    const own = await startConsole(operator)
+
+    try {
+      const history = await operator.createStream('history', { segmentBytes: 64 * 1024 })
+      await Promise.all(Array.from({ length: 30 }, async () => await history.append('x'.repeat(6_000))))
+      await operator.cluster.archive.enable({ keepLocalMs: 0 })
+      await browser.open(own.link)
+      await browser.textWith('1 node')
+      await browser.run("location.hash = '#/stream/history'")
+      await browser.textWith(/1 of 3 copies[^]*0, archived[^]*Archive\s+archived/)
+      expect(await browser.violations()).to.deep.equal([])
+    } finally {
+      await browser.open('about:blank')
+      await own.stop()
+      await archiving.stop()
+      await rm(folder, { recursive: true })
+    }
+  })
+
   it('shows the page that was chosen before its worker had started (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const { identifier } = await browser.devTools.send('Page.addScriptToEvaluateOnNewDocument', {
       source: `addEventListener('DOMContentLoaded', () => {
@@ -606,7 +690,7 @@ describe('the console', () => {
 
   it('names the missing permission, and continues once it is granted to the key of the browser (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const closed = await LocalCluster.start(1, { closed: true })
     const operator = await closed.operator()
@@ -647,7 +731,7 @@ describe('the console', () => {
 
   it('marks names and blocks as linked while they have no majority (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const failing = await LocalCluster.start(3)
     const operator = await failing.operator()
@@ -691,7 +775,7 @@ describe('the console', () => {
 
   it('warns without TLS, stores no key, and still verifies (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const site = await serve(client, cluster, 0)
 
@@ -715,7 +799,7 @@ describe('the console', () => {
 
   it('refuses another cluster than on the first visit, until the user trusts it (requires Chromium)', async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
 
     await browser.open(`${server.url}?first`)
@@ -730,7 +814,7 @@ describe('the console', () => {
 
   it("serves a user's own page, which follows a stream (requires Chromium)", async function () {
     if (browser == null) {
-      return this.skip()
+      return lacks(this, 'Chromium')
     }
     const greetings = await client.createStream('greetings')
     await greetings.append('hello')

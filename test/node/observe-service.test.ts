@@ -28,8 +28,7 @@ describe("a node's service for observers", () => {
         may: (_caller: string, right: string, on?: { stream: string }) => right === 'find' && on?.stream === 'orders'
       },
       shards: {
-        owners: [orders, ownerOf('secret')],
-        bytesOf: async () => 7
+        owners: [orders, ownerOf('secret')]
       },
       catalog: { byStream: () => undefined, state: { end: 1, parts: new Map([['members', { members: new Map() }]]) } },
       members: { all: () => [] },
@@ -79,14 +78,11 @@ describe("a node's service for observers", () => {
     })
   })
 
-  it('reports lags and sizes only of streams that the caller may find', async () => {
+  it('reports lags only of streams that the caller may find', async () => {
     service.recordLags([])
     await clock.advance(30_000)
     service.recordLags([['orders', 2], ['secret', 3]])
 
     expect((await service.lags({ afterMs: 0 }, 'page')).values).to.deep.equal(new Map([['orders', Float32Array.of(2)]]))
-    expect(await service.sizes('page')).to.deep.equal([
-      { stream: 'orders', bytes: 7, retention: { bytes: 0, ageMs: 0, segments: 0 } }
-    ])
   })
 })

@@ -286,7 +286,6 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           values: new Map([[someId(3), Float32Array.of(0.5)]])
         }
       },
-      sizes: { answer: [{ stream: someId(3), bytes: 5_000_000_000, retention: { bytes: 1, ageMs: 2, segments: 3 } }] },
       logLines: {
         request: { after: 3 },
         answer: [{ number: 4, atMs: 1_700_000_000_000, level: 'info', part: 'node', message: 'started' }]

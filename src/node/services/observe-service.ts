@@ -16,7 +16,6 @@ import type {
   Series,
   SeriesRequest,
   StatusChanges,
-  StreamSize,
   WatchRequest
 } from '../../protocols/observe/service.js'
 import type { NodeStatusOptions } from './node-status.js'
@@ -29,7 +28,6 @@ const GONE_MAX = 1_024
 const ROOM_STEP_BYTES = 16 * 1024 * 1024
 const NO_SERIES: Series = { endMs: 0, everyMs: HISTORY_EVERY_MS, count: 0, values: new Map() }
 const WRITES = { everyMs: HISTORY_EVERY_MS, intervals: HISTORY_INTERVALS, keysMax: HISTORY_STREAMS_MAX }
-const NO_RETENTION = { bytes: 0, ageMs: 0, segments: 0 }
 
 interface Written {
   readonly blocks: number
@@ -145,19 +143,6 @@ export class NodeObserveService extends Job implements ObserveService {
 
   async metrics ({ afterMs }: SeriesRequest): Promise<Series> {
     return this.#options.metricHistory?.read(afterMs) ?? NO_SERIES
-  }
-
-  async sizes (caller: string): Promise<readonly StreamSize[]> {
-    const { clock, shards } = this.#options
-    const mastered = [...shards.owners].filter(({ role }) => role === 'master')
-
-    const visible = await judged(clock, mastered, owner => this.#status.mayFind(caller, owner))
-
-    return await Promise.all(visible.map(async owner => ({
-      stream: owner.stream,
-      bytes: await shards.bytesOf(owner),
-      retention: owner.descriptor.settings.retention ?? NO_RETENTION
-    })))
   }
 
   async logLines ({ after }: { readonly after: number }): Promise<readonly ObservedLine[]> {

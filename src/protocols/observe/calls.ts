@@ -17,8 +17,7 @@ export const OBSERVE = defineCalls('/catenary/observe/1', {
   byteHistory: { right: 'observe' },
   logLines: { right: 'observe' },
   metrics: { right: 'observe' },
-  lags: { right: 'observe' },
-  sizes: { right: 'describe' }
+  lags: { right: 'observe' }
 })
 
 export type ObserveService = ServiceOf<typeof OBSERVE>

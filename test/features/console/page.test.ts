@@ -7,12 +7,13 @@ import { hashOf, placeOf } from '../../../src/features/console/page/view/address
 import { columnsOf, placeIn } from '../../../src/features/console/page/view/chain-layout.js'
 import { problemsIn } from '../../../src/features/console/page/view/problems.js'
 import { streamStateOf } from '../../../src/features/console/page/view/stream-state.js'
+import { withFacts } from '../../../src/features/console/page/view/with-facts.js'
 import { formatOf, formatted, preview } from '../../../src/features/console/page/value.js'
 import { healthOf } from '../../../src/features/console/page/worker/health.js'
 import { overviewOf } from '../../../src/features/console/page/worker/overview.js'
 import type { NodeReport } from '../../../src/api/surface.js'
 import type { GroupRow, PipelineRow } from '../../../src/features/console/page/messages.js'
-import type { NodeRow, StreamRow } from '../../../src/features/console/page/worker/overview.js'
+import type { NodeRow, StreamFacts, StreamRow } from '../../../src/features/console/page/worker/overview.js'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
@@ -89,6 +90,7 @@ describe("the console's page", () => {
       search: undefined,
       token: undefined
     })
+    expect(placeOf('#/stream/orders/3?find=a')).to.include({ name: 'orders/3', find: 'a' })
     expect(placeOf('')).to.deep.equal({ page: 'cluster' })
   })
 
@@ -97,6 +99,7 @@ describe("the console's page", () => {
       number: at + 3,
       baseHeight,
       sealed: at < 4,
+      isArchived: at < 2,
       nodes: ['a', `b${at}`],
       seal: at === 3 ? 'moved' : undefined
     }))
@@ -109,6 +112,10 @@ describe("the console's page", () => {
         ['sealed', 6, 6, 400, 420, 0.5, 'moved'],
         ['open', 7, 7, 420, 460, 1, undefined]
       ])
+    expect(columns.map(({ archived }) => archived)).to.deep.equal([0, 2, 0, 0])
+    expect(columnsOf([{ ...segments[0]!, end: 150 }, { ...segments[1]!, baseHeight: 8e9 }], 8e9, 2)[1]).to.include({
+      to: 150
+    })
     expect(columns[1]!.nodes).to.deep.equal(['a', 'b0', 'b1', 'b2'])
     expect([250, 420, 999].map(height => placeIn(columns, height))).to.deep.equal([
       { at: 1, part: 0.5 },
@@ -166,10 +173,27 @@ describe("the console's page", () => {
       copies: { a: 'master', b: 'copy' }
     }])
     expect(now.streams[0]).to.deep.include({ end: 30, blocksPerSecond: 10, copies: { a: 'master', b: 'unreachable' } })
+    const recovered = overviewOf([report('a', 'master', 8e9, 5_000)], summaries, now)
+    expect(recovered.streams[0]!.blocksPerSecond, 'the gap of a recovery has no blocks').to.equal(undefined)
     expect(now.nodes.map(({ peerId, state, error }) => ({ peerId, state, error }))).to.deep.equal([
       { peerId: 'a', state: 'up', error: undefined },
       { peerId: 'b', state: 'unreachable', error: 'refused' }
     ])
+  })
+
+  it('counts blocks instead of heights, and finds nothing wrong with a locked stream', () => {
+    const nodes = ['a', 'b'].map(peerId => ({ peerId, state: 'up' }) as NodeRow)
+    const row = { name: 'orders', end: 0, copies: {}, wanted: 3, blocksPerSecond: 0 } as StreamRow
+    const open = { number: 4, end: 8e9, bytes: 10 }
+    const facts = { blocks: 200, bytes: 5_000, open, settings: { replication: 2 } } as StreamFacts
+    const sizeAt = (now: StreamRow['open']): unknown => withFacts({ ...row, open: now }, facts, nodes).size
+    const locked = (holders: string[], isArchived: boolean): StreamRow =>
+      withFacts(row, { ...facts, open: undefined, locked: { end: 9, nodes: holders, isArchived } }, nodes)
+
+    expect(sizeAt({ number: 4, end: 8e9 + 3, bytes: 40 })).to.deep.equal({ blocks: 203, bytes: 5_030 })
+    expect(sizeAt({ number: 5, end: 9e9, bytes: 0 })).to.deep.equal({ blocks: 200, bytes: 5_000 })
+    expect(locked(['a', 'gone', 'b'], false)).to.deep.include({ end: 9, wanted: 2, copies: { a: 'copy', b: 'copy' } })
+    expect(problemsIn(nodes, [locked(['a', 'b'], false), locked(['a'], true)], [])).to.deep.equal([])
   })
 
   it('says what is wrong, what follows from it, and what to do', () => {

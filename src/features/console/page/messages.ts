@@ -2,10 +2,11 @@
 import type { Recovery, Settings } from '../../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../../groups/protocol/service.js'
 import type { PipelineReport } from '../../pipelines/client/pipeline-handle.js'
-import type { AccessEntry, Erasure } from '../../../protocols/admin/service.js'
-import type { Series, StreamSize } from '../../../protocols/observe/service.js'
+import type { StreamErasure } from '../../../client/partitions/stream-erasures.js'
+import type { AccessEntry } from '../../../protocols/admin/service.js'
+import type { Series } from '../../../protocols/observe/service.js'
 import type { Place } from './view/address.js'
-import type { NodeRow, StreamRow } from './worker/overview.js'
+import type { NodeRow, StreamFacts, StreamRow } from './worker/overview.js'
 import type { RatesView } from './worker/write-rates.js'
 
 /** number of commands that the page of the cluster lists */
@@ -32,6 +33,7 @@ export interface Invalid {
 }
 
 export interface BlockRow {
+  readonly partition: number
   readonly height: number
   /** microseconds since 1970 */
   readonly timestamp: number
@@ -59,15 +61,33 @@ export interface SegmentBox {
   readonly number: number
   readonly baseHeight: number
   readonly sealed: boolean
-  /** peer ids of its nodes */
+  readonly isArchived: boolean
+  /** the height after its last block, if a recovery has left a gap after it */
+  readonly end?: number | undefined
+  /** peer ids of the nodes that should have a copy; none if it is archived */
   readonly nodes: readonly string[]
   /** why it was sealed; undefined unless this page has verified its seal */
   readonly seal: string | undefined
 }
 
+/** The latest records of a table's keys. */
+export interface TableValues {
+  /** the name and the prefix that the page has asked for */
+  readonly name: string
+  readonly find: string
+  /** the number of keys with the prefix; undefined if the table is so large that only the key itself was looked up */
+  readonly keys: number | undefined
+  /** sorted by key */
+  readonly rows: readonly BlockRow[]
+  readonly failure?: string
+}
+
+/** One partition, or all of them: then heights, segments and the master are those of the first. */
 export interface StreamView {
   readonly name: string
   readonly id: string
+  /** for several partitions: their number, of how many the page reads the blocks, and the views of these */
+  readonly whole?: { readonly partitions: number, readonly read: number, readonly views: readonly StreamView[] }
   /** false if only one node has said that the name means this stream */
   readonly isNameConfirmed: boolean
   readonly settings: Settings
@@ -100,7 +120,7 @@ export interface StreamView {
   readonly skipped: number
   /** undefined in the live tail */
   readonly search:
-    | { readonly done: boolean, readonly blocks: number, readonly bytes: number, readonly at: number }
+    | { readonly done: boolean, readonly blocks: number, readonly bytes: number, readonly at: number | undefined }
     | undefined
 }
 
@@ -111,6 +131,8 @@ export interface FullCheck {
   /** all blocks below this height are valid */
   readonly height: number
   readonly end: number
+  /** the partition that these heights belong to, if there are several */
+  readonly partition?: number | undefined
   readonly isDone: boolean
   /** why it ended early; undefined if it didn't */
   readonly reason: string | undefined
@@ -236,15 +258,17 @@ export type FromWorker =
   | { readonly type: 'byte-rates', readonly rates: RatesView }
   /** the user's rights, by the name of the stream */
   | { readonly type: 'permissions', readonly permissions: Readonly<Partial<Record<string, string>>> }
-  | { readonly type: 'sizes', readonly sizes: readonly StreamSize[] }
+  /** only those that may have changed */
+  | { readonly type: 'facts', readonly facts: readonly StreamFacts[] }
+  | { readonly type: 'values', readonly values: TableValues }
   /** the newest commands of the catalog, the newest first, and the streams with an unusual erasure within 24 hours */
   | { readonly type: 'recent', readonly events: readonly EventRow[], readonly unusuallyErased: readonly string[] }
   /** `due`: those that a majority lists as due */
   | {
     readonly type: 'erasures',
     readonly stream: string,
-    readonly erasures: readonly Erasure[],
-    readonly due: readonly Erasure[]
+    readonly erasures: readonly StreamErasure[],
+    readonly due: readonly StreamErasure[]
   }
   | { readonly type: 'lineage', readonly key: string, readonly lineage: Lineage }
   /** the page's key lacks a permission for a part of the page */

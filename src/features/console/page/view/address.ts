@@ -21,8 +21,12 @@ export type Place =
     /** of the block that is shown next to the others */
     readonly token: string | undefined,
     /** who may use the stream is shown */
-    readonly hasAccess?: boolean
+    readonly hasAccess?: boolean,
+    /** the key, or the prefix of the keys, whose values a table shows */
+    readonly find?: string
   }
+
+export type StreamPlace = Extract<Place, { page: 'stream' }>
 
 export function placeOf (hash: string): Place {
   const [path = '', query = ''] = hash.replace(/^#\/?/, '').split('?')
@@ -45,10 +49,11 @@ export function placeOf (hash: string): Place {
 
   return {
     page: 'stream',
-    name: first,
+    name: second == null || second === '' ? first : `${first}/${second}`,
     search: Object.values(search).every(value => value === '') ? undefined : search,
     token: given.get('block') ?? undefined,
-    ...given.has('access') ? { hasAccess: true } : {}
+    ...given.has('access') ? { hasAccess: true } : {},
+    ...given.has('find') ? { find: given.get('find')! } : {}
   }
 }
 
@@ -61,8 +66,8 @@ export function hashOf (place: Place): string {
     case 'group':
       return `#/group/${encodeURIComponent(place.stream)}/${encodeURIComponent(place.name)}`
     case 'stream': {
-      const { name, search, token, hasAccess = false } = place
-      const given = Object.entries({ ...search, block: token, access: hasAccess ? 'yes' : undefined }).filter((
+      const { name, search, token, find, hasAccess = false } = place
+      const given = Object.entries({ ...search, find, block: token, access: hasAccess ? 'yes' : undefined }).filter((
         entry
       ): entry is [string, string] => (entry[1] ?? '') !== '')
 

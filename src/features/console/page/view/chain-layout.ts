@@ -14,6 +14,8 @@ export interface ChainColumn {
   readonly share: number
   /** peer ids of the nodes that any of its segments names */
   readonly nodes: readonly string[]
+  /** how many of its segments are archived */
+  readonly archived: number
   /** why its last segment was sealed, if this page has verified the seal */
   readonly seal: string | undefined
 }
@@ -21,7 +23,8 @@ export interface ChainColumn {
 /** @param shownMax - number of the newest segments that get a column each */
 export function columnsOf (segments: readonly SegmentBox[], end: number, shownMax: number): readonly ChainColumn[] {
   const olderCount = segments.length > shownMax + 1 ? segments.length - shownMax : 0
-  const endOf = (at: number): number => segments[at + 1]?.baseHeight ?? Math.max(end, segments[at]!.baseHeight)
+  const endOf = (at: number): number =>
+    segments[at]!.end ?? segments[at + 1]?.baseHeight ?? Math.max(end, segments[at]!.baseHeight)
   const column = (first: number, last: number, kind: ChainColumn['kind']): ChainColumn => ({
     first: segments[first]!.number,
     last: segments[last]!.number,
@@ -30,6 +33,7 @@ export function columnsOf (segments: readonly SegmentBox[], end: number, shownMa
     kind,
     share: 0,
     nodes: [...new Set(segments.slice(first, last + 1).flatMap(({ nodes }) => nodes))],
+    archived: segments.slice(first, last + 1).filter(({ isArchived }) => isArchived).length,
     seal: segments[last]!.seal
   })
   const single = segments.slice(olderCount).map(({ sealed }, at) =>
@@ -48,6 +52,7 @@ export function columnsOf (segments: readonly SegmentBox[], end: number, shownMa
         kind: 'trimmed',
         share: 0,
         nodes: [],
+        archived: 0,
         seal: undefined
       } as const
     ],

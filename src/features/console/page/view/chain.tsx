@@ -1,7 +1,7 @@
 import { useState } from 'preact/hooks'
 import { hashOf } from './address.js'
 import { columnsOf, placeIn } from './chain-layout.js'
-import { count, duration, shortPeer } from './format.js'
+import { count, counted, duration, shortPeer } from './format.js'
 import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
 import type { JSX } from 'preact'
@@ -24,14 +24,18 @@ interface ChainProps {
 }
 
 /** The segments of a stream, the nodes that have them, and how far its groups are. */
-export function Chain ({ stream: { name, segments, end, master }, groups, nodes }: ChainProps): JSX.Element {
+export function Chain ({ stream: { name, segments, end, master, compacted }, groups, nodes }: ChainProps): JSX.Element {
   const [shownMax, setShownMax] = useState(SEGMENTS_SHOWN)
   const columns = columnsOf(segments, end, shownMax)
   const flags = [...groups].sort((a, b) => a.floor - b.floor).slice(0, FLAGS_MAX).map(group => ({
     group,
     ...placeIn(columns, group.floor)
   }))
-  const holders = [...new Set(columns.flatMap(({ nodes }) => nodes))].sort()
+  // seals also name nodes that have left, such as those of the cluster before a restore
+  const members = new Set(nodes.filter(({ state }) => state !== 'lost').map(({ peerId }) => peerId))
+  const holders = [...new Set(columns.flatMap(({ nodes }) => nodes))].filter(peerId => members.has(peerId))
+    .sort((a, b) => shortPeer(a) < shortPeer(b) ? -1 : 1)
+  const hasArchive = columns.some(({ archived }) => archived > 0)
   const away = new Set(nodes.filter(({ error }) => error != null).map(({ peerId }) => peerId))
 
   return (
@@ -66,6 +70,7 @@ export function Chain ({ stream: { name, segments, end, master }, groups, nodes 
                   <Box
                     column={column}
                     name={name}
+                    survivors={compacted?.records}
                     showMore={() => {
                       setShownMax(shownMax + SEGMENTS_SHOWN)
                     }}
@@ -100,6 +105,20 @@ export function Chain ({ stream: { name, segments, end, master }, groups, nodes 
                 })}
               </tr>
             ))}
+            {!hasArchive ? '' : (
+              <tr>
+                <th scope='row'>Archive</th>
+                {columns.map(({ first, archived }) => (
+                  <td key={first}>
+                    {archived === 0 ? '' : (
+                      <span class='cell archived' title='archived'>
+                        <span class='hidden'>archived</span>
+                      </span>
+                    )}
+                  </td>
+                ))}
+              </tr>
+            )}
           </tbody>
         </table>
       </div>
@@ -110,6 +129,11 @@ export function Chain ({ stream: { name, segments, end, master }, groups, nodes 
         <span>
           <span class='cell copy' aria-hidden='true' /> assigned a copy
         </span>
+        {!hasArchive ? '' : (
+          <span>
+            <span class='cell archived' aria-hidden='true' /> archived, so nodes need no copy
+          </span>
+        )}
         {holders.some(peerId => away.has(peerId))
           ? (
             <span>
@@ -123,9 +147,11 @@ export function Chain ({ stream: { name, segments, end, master }, groups, nodes 
 }
 
 function Box (
-  { column: { first, last, from, to, kind, share, seal }, name, showMore }: {
+  { column: { first, last, from, to, kind, share, archived, seal }, name, survivors, showMore }: {
     readonly column: ChainColumn,
     readonly name: string,
+    /** their number, if the first segments were compacted */
+    readonly survivors: number | undefined,
     readonly showMore: () => void
   }
 ): JSX.Element {
@@ -136,17 +162,26 @@ function Box (
   return (
     <>
       {kind === 'trimmed'
-        ? <span {...shared} tabIndex={-1}>{title} trimmed</span>
+        ? (
+          <span {...shared} tabIndex={-1}>
+            {title} {survivors == null ? 'trimmed' : `compacted: ${counted(survivors, 'survivor')}`}
+          </span>
+        )
         : kind === 'older'
-        ? <button type='button' {...shared} onClick={showMore}>{title} show more</button>
+        ? (
+          <button type='button' {...shared} onClick={showMore}>
+            {title} {archived === 0 ? '' : `${count(archived)} archived, `}show more
+          </button>
+        )
         : (
           <a
             {...shared}
             href={hashOf({ page: 'stream', name, search, token: undefined })}
             title={`Show the blocks from height ${count(from)}: ${count(to - from)} in this segment`}
           >
-            {title} {count(from)}
-            {kind === 'open' ? ' – now' : ''}
+            {title} {kind === 'open' ? '' : 'from '}
+            {count(from)}
+            {kind === 'open' ? ' – now' : archived > 0 ? ', archived' : ''}
           </a>
         )}
       {kind === 'open' || kind === 'trimmed' ? '' : (

@@ -78,7 +78,7 @@ export function ClusterPage (
         <div>
           {PHONE.matches
             ? <NodeCards nodes={nodes} />
-            : <Placement nodes={nodes} streams={shownOf(streams, nodes.length, rates)} total={streams.length} />}
+            : <Placement nodes={nodes} streams={shownOf(streams, nodes.length, rates)} all={streams} />}
           {groups.length === 0 ? '' : <Groups groups={groups} />}
         </div>
         <div>
@@ -161,11 +161,10 @@ function NodeCards ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Elem
 }
 
 function Placement (
-  { nodes, streams, total }: {
+  { nodes, streams, all }: {
     readonly nodes: readonly NodeRow[],
     readonly streams: readonly StreamRow[],
-    /** number of all streams */
-    readonly total: number
+    readonly all: readonly StreamRow[]
   }
 ): JSX.Element {
   const isWide = nodes.length <= WIDE_NODES_MAX
@@ -176,9 +175,12 @@ function Placement (
     <section aria-labelledby='placement'>
       <h2 id='placement'>
         Placement <MarkOf mark='reported' />
-        {total <= streams.length ? '' : (
+        {all.length <= streams.length ? '' : (
           <span class='quiet'>
-            the busiest {streams.length} of <a href='#/streams'>{counted(total, 'stream')}</a>
+            the busiest {streams.length} of{' '}
+            <a href='#/streams'>
+              {counted(all.length, all.some(({ whole }) => whole != null) ? 'partition' : 'stream')}
+            </a>
           </span>
         )}
       </h2>
@@ -204,7 +206,7 @@ function Placement (
             <tr>
               <th scope='col'>Stream</th>
               <th scope='col' class='number'>Blocks/s</th>
-              <th scope='col' class='number end'>End</th>
+              <th scope='col' class='number end'>Blocks</th>
               {nodes.map(node => (
                 <th scope='col' key={node.peerId} class='node'>
                   <NodeHead node={node} isWide={isWide} />
@@ -213,13 +215,13 @@ function Placement (
             </tr>
           </thead>
           <tbody onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'a')}>
-            {streams.map(({ name, id, blocksPerSecond, end, copies }) => (
+            {streams.map(({ name, id, blocksPerSecond, size, copies }) => (
               <tr key={id}>
                 <th scope='row'>
                   <a href={streamHash(name)}>{name}</a>
                 </th>
                 <td class='number'>{blocksPerSecond == null ? '' : count(blocksPerSecond)}</td>
-                <td class='number end'>{count(end)}</td>
+                <td class='number end'>{size == null ? '' : count(size.blocks)}</td>
                 <Copies nodes={nodes} copies={copies} />
               </tr>
             ))}

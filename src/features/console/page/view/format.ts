@@ -67,7 +67,7 @@ export function day (micros: number, isUtc: boolean): string {
 export const ago = (micros: number, nowMs: number): string => `${duration(nowMs - micros / 1000)} ago`
 
 /** Returns what a stream keeps at least, such as `7 days or 1.0 GiB`. */
-export function kept (retention: Settings['retention']): string {
+function kept (retention: Settings['retention']): string {
   const { bytes = 0, ageMs = 0, segments = 0 } = retention ?? {}
 
   return [
@@ -75,6 +75,13 @@ export function kept (retention: Settings['retention']): string {
     ...bytes > 0 ? [size(bytes)] : [],
     ...segments > 0 ? [counted(segments, 'segment')] : []
   ].join(' or ') || 'everything'
+}
+
+/** Like `kept`, and also for a compacted stream, whose retention trims the survivors too. */
+export function keptBy ({ compact, retention }: Settings): string {
+  const limit = kept(retention)
+
+  return compact == null ? limit : `the latest record of each key${limit === kept(undefined) ? '' : `, for ${limit}`}`
 }
 
 /** names of the cluster's nodes by peer id: every part of the page shows them */

@@ -41,8 +41,13 @@ export function GroupsPage ({ state }: { readonly state: State }): JSX.Element {
 function KafkaGroups (
   { rows, unread, streams }: Listing<KafkaGroupRow> & { readonly streams: readonly StreamRow[] }
 ): JSX.Element {
-  const ends = new Map(streams.map(({ name, end }) => [name, end]))
-  const lagOf = ({ of, offset }: KafkaGroupRow): number => Math.max(0, (ends.get(of) ?? 0) - offset)
+  const byName = new Map(streams.map(stream => [stream.name, stream]))
+  const lagOf = ({ of, offset }: KafkaGroupRow): number | undefined => {
+    const { end = 0, facts, size } = byName.get(of) ?? {}
+    const gaps = facts?.recoveries.reduce((sum, gap) => sum + Math.max(0, gap.resumeAt - Math.max(offset, gap.end)), 0)
+    // trimmed and compacted blocks are never delivered either
+    return size && Math.max(0, Math.min(end - offset - gaps!, size.blocks))
+  }
 
   return (
     <section>
@@ -59,7 +64,12 @@ function KafkaGroups (
           { title: 'Stream', value: ({ of }) => of, cell: ({ of }) => <a href={streamHash(of)}>{of}</a> },
           { title: 'Offset', isNumber: true, value: ({ offset }) => offset, cell: ({ offset }) => count(offset) },
           // the heights include the few blocks that aren't records
-          { title: 'Lag', isNumber: true, value: lagOf, cell: row => `~${counted(lagOf(row), 'block')}` },
+          {
+            title: 'Lag',
+            isNumber: true,
+            value: row => lagOf(row) ?? 0,
+            cell: row => lagOf(row) == null ? '' : `~${counted(lagOf(row)!, 'block')}`
+          },
           {
             title: 'Committed',
             isNumber: true,

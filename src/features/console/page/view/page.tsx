@@ -93,7 +93,7 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
     event.preventDefault()
     const { name = '' } = textsOf(event.currentTarget)
     // a stream takes precedence over a node of the same name
-    const isStream = cluster?.streams.some(stream => stream.name === name) === true
+    const isStream = cluster?.streams.some(stream => stream.name === name || stream.whole === name) === true
     const node = cluster?.nodes.find(node =>
       (name === node.name && !isStream) || name === node.peerId || name.replace('…', '') === node.peerId.slice(-8)
     )
@@ -138,7 +138,7 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
             title='Press / to search'
             autocomplete='off'
           />
-          <Suggestions names={cluster?.streams.map(({ name }) => name).join(' ') ?? ''} />
+          <Suggestions names={[...new Set(cluster?.streams.map(({ name, whole = name }) => whole))].join(' ')} />
         </form>
         {invalid.length === 0 && verifiedBlocks === 0
           ? ''

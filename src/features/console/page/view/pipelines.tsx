@@ -75,7 +75,7 @@ function Pipeline (
         <span class='hidden'>writes to</span>
         <span>
           {isRunning ? `● running, ${count(rate)} blocks/s` : '▲ stopped'}, {lag == null
-            ? `${count(upTo)} blocks done`
+            ? `done below height ${count(upTo)}`
             : lag === 0
             ? 'no lag'
             : `${counted(lag, 'block')} behind`}

@@ -69,7 +69,9 @@ export function problemsIn (
       runbook: 'CatenaryForkedStream'
     })),
     ...ofStreams(
-      streams.filter(({ copies }) => Object.keys(copies).length > 0 && !Object.values(copies).includes('master')),
+      streams.filter(({ copies, facts }) =>
+        facts?.locked == null && Object.keys(copies).length > 0 && !Object.values(copies).includes('master')
+      ),
       ['has no master.', 'have no master.'],
       {
         isSevere: true,

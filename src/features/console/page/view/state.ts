@@ -1,5 +1,16 @@
-import type { Series, StreamSize } from '../../../../protocols/observe/service.js'
-import type { BlockDetail, FromWorker, FullCheck, Invalid, Lineage, ProvenFile, StreamView } from '../messages.js'
+import { withFacts } from './with-facts.js'
+import type { Series } from '../../../../protocols/observe/service.js'
+import type {
+  BlockDetail,
+  FromWorker,
+  FullCheck,
+  Invalid,
+  Lineage,
+  ProvenFile,
+  StreamView,
+  TableValues
+} from '../messages.js'
+import type { StreamFacts } from '../worker/overview.js'
 import type { RatesView } from '../worker/write-rates.js'
 import type { Place } from './address.js'
 
@@ -9,6 +20,8 @@ export interface State {
   readonly place: Place
   readonly session: Message<'connected'> | undefined
   readonly otherCluster: Message<'other-cluster'> | undefined
+  /** as the nodes report it, and with the facts of its streams */
+  readonly reported: Message<'cluster'> | undefined
   readonly cluster: Message<'cluster'> | undefined
   /** of the last hour */
   readonly rates: RatesView | undefined
@@ -24,7 +37,8 @@ export interface State {
   /** of the node that is shown */
   readonly metrics: Series | undefined
   /** by the id of the stream */
-  readonly sizes: ReadonlyMap<string, StreamSize>
+  readonly facts: ReadonlyMap<string, StreamFacts>
+  readonly values: TableValues | undefined
   readonly recent: Message<'recent'> | undefined
   /** by target and name of the pipeline */
   readonly lineages: Readonly<Partial<Record<string, Lineage>>>
@@ -49,6 +63,7 @@ export function initialState (place: Place): State {
     place,
     session: undefined,
     otherCluster: undefined,
+    reported: undefined,
     cluster: undefined,
     rates: undefined,
     byteRates: undefined,
@@ -60,7 +75,8 @@ export function initialState (place: Place): State {
     streamGroups: undefined,
     lags: undefined,
     metrics: undefined,
-    sizes: new Map(),
+    facts: new Map(),
+    values: undefined,
     recent: undefined,
     lineages: {},
     group: undefined,
@@ -90,12 +106,12 @@ export function received (state: State, message: FromWorker): State {
     case 'connected':
       return { ...state, session: message, failed: {} }
     case 'cluster':
-      return {
+      return completed({
         ...state,
         ...message.rates == null ? {} : { rates: message.rates, ratesCommand: undefined },
-        cluster: message,
+        reported: message,
         failed: { ...failed, cluster: undefined }
-      }
+      })
     case 'other-cluster':
       return { ...state, otherCluster: message }
     case 'metrics':
@@ -108,8 +124,13 @@ export function received (state: State, message: FromWorker): State {
       return { ...state, byteRates: message.rates }
     case 'permissions':
       return { ...state, permissions: message.permissions }
-    case 'sizes':
-      return { ...state, sizes: new Map(message.sizes.map(size => [size.stream, size])) }
+    case 'facts':
+      return completed({
+        ...state,
+        facts: new Map([...state.facts, ...message.facts.map(one => [one.id, one] as const)])
+      })
+    case 'values':
+      return { ...state, values: message.values }
     case 'recent':
       return { ...state, recent: message }
     case 'lineage':
@@ -157,6 +178,16 @@ export function received (state: State, message: FromWorker): State {
   }
 }
 
+function completed (state: State): State {
+  const { reported, facts } = state
+
+  return {
+    ...state,
+    cluster: reported &&
+      { ...reported, streams: reported.streams.map(row => withFacts(row, facts.get(row.id), reported.nodes)) }
+  }
+}
+
 export function moved (state: State, place: Place): State {
   const isSame = place.page === 'stream' && state.place.page === 'stream' && place.name === state.place.name
   const isSameView = isSame && JSON.stringify(place.search) === JSON.stringify(state.place.search)
@@ -170,6 +201,7 @@ export function moved (state: State, place: Place): State {
     check: isSame ? state.check : undefined,
     group: undefined,
     metrics: undefined,
+    values: isSame ? state.values : undefined,
     lineages: {},
     stream: isSameView
       ? state.stream

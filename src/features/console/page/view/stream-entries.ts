@@ -1,4 +1,5 @@
 /** The rows of the list of streams, in which a stream with partitions is one row that expands. */
+import type { StreamSize } from '../../../../client/stream-size.js'
 import type { StreamRow } from '../worker/overview.js'
 
 export interface StreamEntry {
@@ -22,6 +23,13 @@ export function entriesOf (streams: readonly StreamRow[]): StreamEntry[] {
     parts: parts.sort((a, b) => a.name.length - b.name.length || (a.name < b.name ? -1 : 1)),
     isWhole: parts[0]!.whole != null
   }))
+}
+
+/** Returns the size of all partitions together; undefined until that of each is known. */
+export function sizeOf (entry: StreamEntry): StreamSize | undefined {
+  return entry.parts.some(({ size }) => size == null)
+    ? undefined
+    : { blocks: totalOf(entry, ({ size }) => size!.blocks)!, bytes: totalOf(entry, ({ size }) => size!.bytes)! }
 }
 
 /** Adds up a value of the partitions; undefined if none has it. */

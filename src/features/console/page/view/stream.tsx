@@ -6,21 +6,23 @@ import { Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { Table } from './table.js'
 import { textsOf } from './texts.js'
-import { ago, count, counted, day, duration, heights, kept, shortPeer, size, time } from './format.js'
+import { ago, count, counted, day, duration, heights, keptBy, shortPeer, size, time } from './format.js'
 import { JsonValue } from './json-value.js'
 import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
+import { Partitions } from './partitions.js'
+import { entriesOf, sizeOf, totalOf } from './stream-entries.js'
+import { Values } from './values.js'
 import { streamStateOf } from './stream-state.js'
 import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact'
 import type { BlockDetail, BlockRow, StreamView } from '../messages.js'
-import type { AccessEntry, Erasure } from '../../../../protocols/admin/service.js'
+import type { StreamErasure } from '../../../../client/partitions/stream-erasures.js'
+import type { AccessEntry } from '../../../../protocols/admin/service.js'
 import type { Format } from '../value.js'
-import type { Place, Search } from './address.js'
+import type { Place, Search, StreamPlace } from './address.js'
 import type { State } from './state.js'
 import type { StreamState } from './stream-state.js'
-
-type StreamPlace = Extract<Place, { page: 'stream' }>
 
 export interface StreamPageProps {
   readonly state: State
@@ -46,9 +48,10 @@ const PILLS: Readonly<Record<StreamState, readonly [kind: string, text: string]>
   'no majority': ['bad', '✖ no majority'],
   unknown: ['', 'state unknown']
 }
+const WORST_FIRST: readonly StreamState[] = ['no majority', 'no master', 'unknown', 'open', 'locked']
 
 export function StreamPage (props: StreamPageProps): JSX.Element {
-  const { state: { stream, block, invalid, rates, access, sizes, streamGroups, cluster }, place, go } = props
+  const { state: { stream, block, invalid, rates, access, values, streamGroups, cluster }, place, go } = props
   const [hasSettings, setSettings] = useState(false)
   if (stream == null) {
     return (
@@ -58,10 +61,29 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       </main>
     )
   }
-  const { name, locked, settings: { content = 'bytes', replication, retention, compact }, blocksPerSecond, end } =
-    stream
-  const bytes = sizes.get(stream.id)?.bytes
-  const condition = streamStateOf(stream, cluster)
+  const { name, locked, settings, whole } = stream
+  const { content = 'bytes', replication } = settings
+  const views = whole?.views ?? [stream]
+  const [entry] = entriesOf(
+    cluster?.streams.filter(row => whole == null ? row.id === stream.id : row.whole === name) ?? []
+  )
+  const wholeName = entry?.parts[0]!.whole ?? name
+  const kept = entry && sizeOf(entry)
+  // the page reads a single partition itself, and so knows its end sooner than the nodes report it
+  const { open } = whole == null && entry != null ? entry.parts[0]! : {}
+  const newer = open != null && open.number === stream.segments.at(-1)!.number ? Math.max(0, stream.end - open.end) : 0
+  const blocks = kept == null ? '' : counted(kept.blocks + newer, 'block')
+  const blocksPerSecond = whole == null ? stream.blocksPerSecond : entry && totalOf(entry, row => row.blocksPerSecond)
+  const copies = Math.min(
+    replication,
+    ...views.map(({ segments }) =>
+      segments.at(-1)!.nodes.filter(peerId => cluster?.nodes.some(node => node.peerId === peerId) !== false).length ||
+      replication
+    )
+  )
+  const conditions = views.map(view => streamStateOf(view, cluster))
+  const condition = WORST_FIRST.find(state => conditions.includes(state))!
+  const groups = streamGroups?.of === place.name ? streamGroups.rows : []
   const [kind, text] = PILLS[condition]
   const { erasures = [], due = [] } = props.state.erasures?.stream === stream.id ? props.state.erasures : {}
 
@@ -70,14 +92,24 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
       <h1>
         {name} <span class={`pill ${kind}`}>{text}</span>
         <span class='quiet'>
-          {content} · {replication === 1 ? '1 copy' : `${replication} copies`} · keeps{' '}
-          {compact == null ? kept(retention) : 'the latest record of each key'} · {counted(end, 'block')}
-          {bytes == null ? '' : ` · ${size(bytes)}`}
+          {wholeName === name ? '' : (
+            <>
+              a partition of <a href={streamHash(wholeName)}>{wholeName}</a> ·{' '}
+            </>
+          )}
+          {[
+            content,
+            whole && counted(whole.partitions, 'partition'),
+            `${copies < replication ? `${copies} of ` : ''}${replication === 1 ? '1 copy' : `${replication} copies`}`,
+            `keeps ${keptBy(settings)}`,
+            blocks,
+            kept && size(kept.bytes)
+          ].filter(Boolean).join(' · ')}
         </span>
         {locked ? '' : (
           <span class='rate'>
             {blocksPerSecond == null ? '' : `${count(blocksPerSecond)} blocks/s`}{' '}
-            <Sparkline values={rates?.streams.get(stream.id)} />
+            {whole == null ? <Sparkline values={rates?.streams.get(stream.id)} /> : ''}
           </span>
         )}
         <span class='buttons'>
@@ -102,21 +134,22 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
           </button>
         </span>
       </h1>
-      {stream.recoveries.length > 0 ? <Recoveries stream={stream} /> : ''}
+      {whole == null && stream.recoveries.length > 0 ? <Recoveries stream={stream} /> : ''}
       {hasSettings ? <SettingsOf stream={stream} /> : ''}
-      <Summary text={`${counted(end, 'block')}, ${count(blocksPerSecond ?? 0)} per second`} />
+      <Summary text={`${blocks}, ${count(blocksPerSecond ?? 0)} per second`} />
       {place.hasAccess !== true
         ? ''
         : (
           <Permissions
-            name={cluster?.streams.find(({ id }) => id === stream.id)?.whole ?? name}
+            name={wholeName}
             entries={access?.stream === place.name ? access.entries : undefined}
           />
         )}
       {kind !== 'bad' ? '' : (
         <div class='banner bad' role='alert'>
           <span>
-            <span aria-hidden='true'>✖</span> <strong>The stream can’t be written to.</strong>{' '}
+            <span aria-hidden='true'>✖</span>{' '}
+            <strong>{whole == null ? 'The stream' : 'A partition'} can’t be written to.</strong>{' '}
             {condition === 'no master'
               ? 'Writers wait until a master is elected.'
               : 'It needs a majority of its nodes, and too few of them answer this page.'}
@@ -132,30 +165,49 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
           }}
         />
       </Verdict>
-      <Chain
-        stream={stream}
-        groups={streamGroups?.of === name ? streamGroups.rows : []}
-        nodes={cluster?.nodes ?? []}
-      />
+      {whole == null
+        ? <Chain stream={stream} groups={groups} nodes={cluster?.nodes ?? []} />
+        : <Partitions state={props.state} groups={groups} parts={entry?.parts ?? []} views={views} />}
       <div class={place.token == null ? '' : 'columns'}>
         {place.token == null
           ? ''
           : <Detail {...props} block={block && withoutErased(block, due)} token={place.token} />}
-        <Blocks {...props} stream={{ ...stream, rows: stream.rows.map(row => withoutErased(row, due)) }} />
+        <div>
+          {settings.keyIndex !== true || wholeName !== name ? '' : (
+            <Values
+              name={name}
+              values={values?.name === place.name && values.find === (place.find ?? '')
+                ? { ...values, rows: values.rows.filter(row => withoutErased(row, due) === row) }
+                : undefined}
+              place={place}
+              isUtc={props.state.isUtc}
+              go={go}
+            />
+          )}
+          <Blocks {...props} stream={{ ...stream, rows: stream.rows.map(row => withoutErased(row, due)) }} />
+        </div>
       </div>
-      {erasures.length === 0 ? '' : <Erasures name={name} erasures={erasures} />}
+      {erasures.length === 0 ? '' : <Erasures name={name} erasures={erasures} isWhole={whole != null} />}
     </main>
   )
 }
 
 /** Hides the data of a block that was erased after the page has read it. */
-function withoutErased<Row extends BlockRow> (row: Row, due: readonly Erasure[]): Row {
-  const isErased = due.some(({ ranges }) => ranges.some(({ from, to }) => from <= row.height && row.height < to))
+function withoutErased<Row extends BlockRow> (row: Row, due: readonly StreamErasure[]): Row {
+  const isErased = due.some(({ partition, ranges }) =>
+    partition === row.partition && ranges.some(({ from, to }) => from <= row.height && row.height < to)
+  )
 
   return isErased ? { ...row, key: undefined, preview: '', bytes: 0, absent: 'erased' } : row
 }
 
-function Erasures ({ name, erasures }: { readonly name: string, readonly erasures: readonly Erasure[] }): JSX.Element {
+function Erasures (
+  { name, erasures, isWhole }: {
+    readonly name: string,
+    readonly erasures: readonly StreamErasure[],
+    readonly isWhole: boolean
+  }
+): JSX.Element {
   const at = (micros: number): string => `${day(micros, false)} ${time(micros, false).slice(0, 5)}`
 
   return (
@@ -172,7 +224,10 @@ function Erasures ({ name, erasures }: { readonly name: string, readonly erasure
           { title: 'Erasure', cell: ({ height }) => height },
           {
             title: 'Blocks',
-            cell: ({ blocks, ranges }) => `${count(blocks)}${ranges.length === 0 ? '' : `, at ${heights(ranges)}`}`
+            cell: ({ blocks, ranges, partition }) =>
+              `${count(blocks)}${isWhole ? ` in partition ${partition}` : ''}${
+                ranges.length === 0 ? '' : `, at ${heights(ranges)}`
+              }`
           },
           {
             title: 'State',
@@ -249,9 +304,10 @@ function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }
   )
 }
 
-function SettingsOf ({ stream: { id, name, settings, compacted } }: { readonly stream: StreamView }): JSX.Element {
-  const { content = 'bytes', replication, durability, retention, segmentBytes, frameBytesMax, erasable, compact } =
-    settings
+function SettingsOf (
+  { stream: { id, name, settings, compacted, whole } }: { readonly stream: StreamView }
+): JSX.Element {
+  const { content = 'bytes', replication, durability, segmentBytes, frameBytesMax, erasable, compact } = settings
 
   return (
     <section aria-labelledby='settings'>
@@ -263,9 +319,10 @@ function SettingsOf ({ stream: { id, name, settings, compacted } }: { readonly s
           Content: content,
           Copies: count(replication),
           Durability: durability,
-          Keeps: kept(retention),
+          Keeps: keptBy(settings),
           ...compact == null ? {} : { Compacted: `tombstones stay for ${duration(compact.tombstoneMs)}` },
-          ...compacted && { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
+          ...whole == null && compacted &&
+            { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
           'Segment size': size(segmentBytes),
           'Largest frame': size(frameBytesMax),
           Erasable: erasable === true ? 'yes' : 'no'
@@ -295,7 +352,7 @@ function Summary ({ text }: { readonly text: string }): JSX.Element {
 
 /** One sentence that says how far the stream is verified, and one for each node that has sent invalid data. */
 function Verdict (
-  { stream: { name, isNameConfirmed, verified, rows }, invalid, children }: {
+  { stream: { name, isNameConfirmed, verified, rows, whole }, invalid, children }: {
     readonly stream: StreamView,
     readonly invalid: State['invalid'],
     readonly children: ComponentChildren
@@ -331,7 +388,17 @@ function Verdict (
           </span>
         </div>
       )}
-      {verified == null
+      {whole != null
+        ? rows.length === linked ? '' : (
+          <div class='banner verified'>
+            <span>
+              <span aria-hidden='true'>◆</span>{' '}
+              <strong>Blocks with this mark are verified</strong>, each from the id of its partition.
+            </span>
+            {children}
+          </div>
+        )
+        : verified == null
         ? ''
         : (
           <div class='banner verified'>
@@ -356,15 +423,18 @@ function CheckAll (
   if (check == null) {
     return <button type='button' onClick={start}>Verify all blocks</button>
   }
-  const { height, end, isDone, reason, isInvalid } = check
+  const { height, end, isDone, reason, isInvalid, partition } = check
+  const where = partition == null ? '' : ` of partition ${partition}`
 
   return (
     <span class='check' role='status'>
       {reason != null
-        ? `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after height ${count(height)}: ${reason}`
+        ? `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after height ${
+          count(height)
+        }${where}: ${reason}`
         : isDone
-        ? `◆ All blocks below ${count(end)} are valid.`
-        : `Verifying: ${count(height)} of ${count(end)}`}
+        ? `◆ All blocks ${partition == null ? `below height ${count(end)}` : 'of all partitions'} are valid.`
+        : `Verifying height ${count(height)}${where}`}
       {isDone ? '' : <progress max={Math.max(1, end)} value={height} aria-label='Verified blocks' />}
     </span>
   )
@@ -374,13 +444,13 @@ function Blocks (
   { stream, place, state, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
 ): JSX.Element {
   const { isUtc } = state
-  const { search, skipped, settings: { content } } = stream
+  const { search, skipped, whole, settings: { content } } = stream
   const isRecord = content === 'records'
   /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
   const [held, setHeld] = useState<readonly BlockRow[]>()
   const isHeld = place.search == null && held != null
-  const newest = new Map(stream.rows.map(row => [row.height, row]))
-  const rows = isHeld ? held.map(row => newest.get(row.height) ?? row) : stream.rows
+  const newest = new Map(stream.rows.map(row => [row.token, row]))
+  const rows = isHeld ? held.map(row => newest.get(row.token) ?? row) : stream.rows
 
   return (
     <section aria-labelledby='blocks'>
@@ -390,6 +460,13 @@ function Blocks (
         {isHeld ? 'The list waits while the pointer is over it.' : statusOf(stream, place.search)}{' '}
         {search?.done === false ? <button type='button' onClick={stopSearch}>Stop</button> : ''}
       </p>
+      {whole == null || whole.read === whole.partitions
+        ? ''
+        : (
+          <p class='lacking'>
+            These are only the blocks of the first {whole.read} partitions. To see another one, select it above.
+          </p>
+        )}
       {skipped === 0
         ? ''
         : (
@@ -401,7 +478,10 @@ function Blocks (
         <table class='blocks'>
           <thead>
             <tr>
-              <th scope='col' class='number height'>Height</th>
+              <th scope='col' class={`number height ${rows.some(({ height }) => height >= 1e9) ? 'long' : ''}`}>
+                Height
+              </th>
+              {whole == null ? '' : <th scope='col' class='number partition'>Partition</th>}
               <th scope='col' class='time'>
                 <button
                   type='button'
@@ -430,9 +510,10 @@ function Blocks (
           >
             {rows.map(row => (
               <BlockLine
-                key={row.height}
+                key={row.token}
                 row={row}
                 isRecord={isRecord}
+                isWhole={whole != null}
                 isUtc={isUtc}
                 href={hashOf({ ...place, token: row.token })}
                 isChosen={row.token === place.token}
@@ -475,9 +556,9 @@ function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | unde
 
   return search == null
     ? 'Searching …'
-    : `${search.done ? found : `Searching at height ${count(search.at)}: ${found}`} in ${count(search.blocks)}, ${
-      size(search.bytes)
-    } read.`
+    : `${search.done ? found : `Searching${search.at == null ? '' : ` at height ${count(search.at)}`}: ${found}`} in ${
+      count(search.blocks)
+    }, ${size(search.bytes)} read.`
 }
 
 function SearchForm (
@@ -521,9 +602,10 @@ function SearchForm (
 }
 
 function BlockLine (
-  { row, isRecord, isUtc, href, isChosen }: {
+  { row, isRecord, isWhole, isUtc, href, isChosen }: {
     readonly row: BlockRow,
     readonly isRecord: boolean,
+    readonly isWhole: boolean,
     readonly isUtc: boolean,
     readonly href: string,
     readonly isChosen: boolean
@@ -536,6 +618,7 @@ function BlockLine (
       <th scope='row' class='number'>
         <a href={href} aria-current={isChosen ? 'true' : undefined}>{count(height)}</a> <MarkOf mark={mark} bare />
       </th>
+      {isWhole ? <td class='number'>{row.partition}</td> : ''}
       <td class='mono'>{time(timestamp, isUtc)}</td>
       {isRecord ? <td class='key'>{key ?? <span class='quiet'>{absent === 'erased' ? '' : 'none'}</span>}</td> : ''}
       {absent == null ? <td class='mono value'>{preview}</td> : (

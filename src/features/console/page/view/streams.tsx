@@ -2,36 +2,28 @@ import { useState } from 'preact/hooks'
 import { hashOf, streamHash } from './address.js'
 import { Sparkline } from './chart.js'
 import { Command } from './command.js'
-import { count, counted, kept, shortPeer, size } from './format.js'
+import { count, counted, keptBy, shortPeer, size } from './format.js'
 import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
-import { entriesOf, totalOf } from './stream-entries.js'
+import { entriesOf, sizeOf, totalOf } from './stream-entries.js'
 import { Table } from './table.js'
 import type { JSX } from 'preact'
-import type { Retention } from '../../../../chain/index.js'
+import type { Settings } from '../../../../chain/index.js'
+import type { GroupRow } from '../messages.js'
 import type { StreamRow } from '../worker/overview.js'
 import type { State } from './state.js'
 import type { StreamEntry } from './stream-entries.js'
 import type { Column } from './table.js'
 
 export function StreamsPage ({ state }: { readonly state: State }): JSX.Element {
-  const { cluster, rates, byteRates, permissions, sizes } = state
-  const groups = state.groups?.rows ?? []
+  const { cluster, byteRates, permissions } = state
+  const { blocksPerSecond, blocks, bytes, copies, master, groups } = streamColumns(state, state.groups?.rows ?? [])
   const [wanted, setWanted] = useState('')
   const [expanded, setExpanded] = useState<readonly string[]>([])
   const streams = entriesOf(cluster?.streams ?? [])
   const found = streams.filter(({ name }) => name.toLowerCase().includes(wanted.toLowerCase()))
-  const endOf = (entry: StreamEntry): number => totalOf(entry, ({ end }) => end)!
-  const bytesOf = ({ id }: StreamRow): number | undefined => sizes.get(id)?.bytes
-  const retentionOf = ({ parts }: StreamEntry): Retention | undefined => sizes.get(parts[0]!.id)?.retention
+  const settingsOf = ({ parts }: StreamEntry): Settings | undefined => parts[0]!.facts?.settings
   const permissionOf = ({ name, parts }: StreamEntry): string => permissions[parts[0]!.whole ?? name] ?? ''
-  const lagsOf = ({ parts }: StreamEntry): Map<string, number> => {
-    const lags = new Map<string, number>()
-    for (const { group, lagBlocks } of groups.filter(({ of }) => parts.some(({ name }) => name === of))) {
-      lags.set(group, (lags.get(group) ?? 0) + lagBlocks)
-    }
-    return lags
-  }
 
   return (
     <main>
@@ -72,87 +64,37 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
             {
               title: 'Stream',
               value: ({ name }) => name,
-              cell: ({ name, parts, isWhole }) =>
-                !isWhole ? <a href={streamHash(name)}>{name}</a> : (
-                  <button
-                    type='button'
-                    class='plain'
-                    aria-expanded={expanded.includes(name)}
-                    onClick={() => {
-                      setExpanded(expanded.includes(name) ? expanded.filter(one => one !== name) : [...expanded, name])
-                    }}
-                  >
-                    {name} <span class='quiet'>{counted(parts.length, 'partition')}</span>
-                  </button>
-                )
+              cell: ({ name, parts, isWhole }) => (
+                <>
+                  <a href={streamHash(name)}>{name}</a> {!isWhole ? '' : (
+                    <button
+                      type='button'
+                      class='plain quiet'
+                      aria-expanded={expanded.includes(name)}
+                      onClick={() => {
+                        setExpanded(
+                          expanded.includes(name) ? expanded.filter(one => one !== name) : [...expanded, name]
+                        )
+                      }}
+                    >
+                      {counted(parts.length, 'partition')}
+                    </button>
+                  )}
+                </>
+              )
             },
-            rateColumn('Blocks/s', ({ blocksPerSecond }) => blocksPerSecond, count, rates),
+            blocksPerSecond,
             rateColumn('Bytes/s', ({ bytesPerSecond }) => bytesPerSecond, size, byteRates),
-            { title: 'Blocks', isNumber: true, value: endOf, cell: entry => count(endOf(entry)) },
-            {
-              title: 'Size',
-              isNumber: true,
-              value: entry => totalOf(entry, bytesOf) ?? 0,
-              cell: entry => {
-                const bytes = totalOf(entry, bytesOf)
-                const largest = Math.max(...entry.parts.map(part => bytesOf(part) ?? 0))
-                return bytes == null ? '' : (
-                  <>
-                    {size(bytes)}
-                    {entry.isWhole && bytes > 0
-                      ? <span class='quiet'>{' '}largest {Math.round(100 * largest / bytes)} %</span>
-                      : ''}
-                  </>
-                )
-              }
-            },
+            blocks,
+            bytes,
             {
               title: 'Keeps',
-              value: entry => retentionOf(entry)?.ageMs || Infinity,
-              cell: entry => retentionOf(entry) == null ? '' : kept(retentionOf(entry))
+              value: entry => settingsOf(entry)?.retention?.ageMs || Infinity,
+              cell: entry => settingsOf(entry) == null ? '' : keptBy(settingsOf(entry)!)
             },
-            {
-              title: 'Copies',
-              isNumber: true,
-              value: copiesOf,
-              cell: entry => {
-                const { wanted } = entry.parts[0]!
-                return (
-                  <span class={copiesOf(entry) < (wanted ?? 0) ? 'lacking' : ''}>
-                    {copiesOf(entry)} of {wanted ?? '?'}
-                  </span>
-                )
-              }
-            },
-            {
-              title: 'Master',
-              value: entry => mastersOf(entry).join(),
-              cell: entry => {
-                const [peerId, ...others] = mastersOf(entry)
-                return peerId == null
-                  ? '–'
-                  : others.length > 0
-                  ? counted(others.length + 1, 'node')
-                  : <a href={hashOf({ page: 'node', peerId })}>{shortPeer(peerId)}</a>
-              }
-            },
-            {
-              title: 'Groups',
-              value: entry => -Math.max(-1, ...lagsOf(entry).values()),
-              cell: entry =>
-                [...lagsOf(entry)].map(([group, lagBlocks]) => (
-                  <a
-                    key={group}
-                    class='tag'
-                    href={hashOf(
-                      entry.isWhole ? { page: 'groups' } : { page: 'group', stream: entry.name, name: group }
-                    )}
-                  >
-                    {group}
-                    {lagBlocks === 0 ? '' : <span class='quiet'>{' '}lag {count(lagBlocks)}</span>}
-                  </a>
-                ))
-            },
+            copies,
+            master,
+            groups,
             { title: 'Your permissions', value: permissionOf, cell: permissionOf }
           ]}
         />
@@ -161,10 +103,105 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
   )
 }
 
+/** Returns the columns that the list of streams shares with that of a stream's partitions. */
+export function streamColumns (
+  { rates }: State,
+  groups: readonly GroupRow[]
+): Record<'blocksPerSecond' | 'blocks' | 'bytes' | 'copies' | 'master' | 'groups', Column<StreamEntry>> {
+  const lagsOf = ({ parts }: StreamEntry): Map<string, number> => {
+    const lags = new Map<string, number>()
+    for (const { group, lagBlocks } of groups.filter(({ of }) => parts.some(({ name }) => name === of))) {
+      lags.set(group, (lags.get(group) ?? 0) + lagBlocks)
+    }
+    return lags
+  }
+
+  return {
+    blocksPerSecond: rateColumn('Blocks/s', ({ blocksPerSecond }) => blocksPerSecond, count, rates),
+    blocks: {
+      title: 'Blocks',
+      isNumber: true,
+      value: entry => sizeOf(entry)?.blocks ?? 0,
+      cell: entry => sizeOf(entry) == null ? '' : count(sizeOf(entry)!.blocks)
+    },
+    bytes: {
+      title: 'Size',
+      isNumber: true,
+      value: entry => sizeOf(entry)?.bytes ?? 0,
+      cell: entry => {
+        const bytes = sizeOf(entry)?.bytes
+        const largest = Math.max(...entry.parts.map(part => part.size?.bytes ?? 0))
+        return bytes == null ? '' : (
+          <>
+            {size(bytes)}
+            {entry.isWhole && bytes > 0
+              ? <span class='quiet'>{' '}largest {Math.round(100 * largest / bytes)} %</span>
+              : ''}
+          </>
+        )
+      }
+    },
+    copies: {
+      title: 'Copies',
+      isNumber: true,
+      value: copiesOf,
+      cell: entry => {
+        const kept = entry.parts.filter(({ facts }) => facts?.locked?.isArchived !== true)
+        const { wanted } = kept[0] ?? {}
+        return kept.length === 0
+          ? 'archived'
+          : kept.some(isUnknown)
+          ? ''
+          : (
+            <span class={copiesOf(entry) < (wanted ?? 0) ? 'lacking' : ''}>
+              {copiesOf(entry)} of {wanted ?? '?'}
+            </span>
+          )
+      }
+    },
+    master: {
+      title: 'Master',
+      value: entry => mastersOf(entry).join(),
+      cell: entry => {
+        const [peerId, ...others] = mastersOf(entry)
+        return peerId == null
+          ? entry.parts.every(({ facts }) => facts?.locked != null) ? 'locked' : '–'
+          : others.length > 0
+          ? counted(others.length + 1, 'node')
+          : <a href={hashOf({ page: 'node', peerId })}>{shortPeer(peerId)}</a>
+      }
+    },
+    groups: {
+      title: 'Groups',
+      value: entry => -Math.max(-1, ...lagsOf(entry).values()),
+      cell: entry =>
+        [...lagsOf(entry)].map(([group, lagBlocks]) => (
+          <a
+            key={group}
+            class='tag'
+            href={hashOf(
+              entry.isWhole ? { page: 'groups' } : { page: 'group', stream: entry.name, name: group }
+            )}
+          >
+            {group}
+            {lagBlocks === 0 ? '' : <span class='quiet'>{' '}lag {count(lagBlocks)}</span>}
+          </a>
+        ))
+    }
+  }
+}
+
+/** Returns true if no node reports a copy, and nothing else is known yet: the partition may be locked. */
+function isUnknown ({ copies, facts }: StreamRow): boolean {
+  return facts == null && Object.keys(copies).length === 0
+}
+
 /** Returns the fewest copies that any partition has. */
 function copiesOf ({ parts }: StreamEntry): number {
   return Math.min(
-    ...parts.map(({ copies }) => Object.values(copies).filter(copy => copy === 'master' || copy === 'copy').length)
+    ...parts.filter(({ wanted }) => wanted !== 0).map(({ copies }) =>
+      Object.values(copies).filter(copy => copy === 'master' || copy === 'copy').length
+    )
   )
 }
 

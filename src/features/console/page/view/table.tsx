@@ -18,17 +18,18 @@ interface TableProps<Row> {
   readonly keyOf: (row: Row) => string
   /** returns the rows that follow a row, however the table is sorted @default none */
   readonly childrenOf?: (row: Row) => readonly Row[]
+  /** the number of rows that are drawn at first, and added by a click @default 100 */
+  readonly step?: number
   /** shown instead of an empty table */
   readonly empty: ComponentChildren
 }
 
-/** rows that are drawn until the user asks for more */
-const ROWS_SHOWN = 100
-
 /** A table that is sorted by a click on a column's title. The first column names the row. */
-export function Table<Row> ({ labelledBy, columns, rows, keyOf, childrenOf, empty }: TableProps<Row>): JSX.Element {
+export function Table<Row> (
+  { labelledBy, columns, rows, keyOf, childrenOf, step = 100, empty }: TableProps<Row>
+): JSX.Element {
   const [sorting, setSorting] = useState({ column: -1, isDown: false })
-  const [shown, setShown] = useState(ROWS_SHOWN)
+  const [shown, setShown] = useState(step)
   const value = columns[sorting.column]?.value
   const sorted = value == null ? rows : [...rows].sort((a, b) => {
     const [first, second] = [value(a), value(b)]
@@ -90,7 +91,7 @@ export function Table<Row> ({ labelledBy, columns, rows, keyOf, childrenOf, empt
           <button
             type='button'
             onClick={() => {
-              setShown(shown + ROWS_SHOWN)
+              setShown(shown + step)
             }}
           >
             Show more of {rows.length}

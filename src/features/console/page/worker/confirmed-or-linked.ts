@@ -2,6 +2,7 @@
 import { NotKnownYetError, UnconfirmedError } from '../../../../base/errors.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
 import type { Client } from '../../../../api/client.js'
+import type { Stream } from '../../../../api/stream.js'
 import type { ReadBatch } from '../../../../client/read/survivor-batch.js'
 import type { ReadOptions } from '../../../../client/read/read-options.js'
 import type { Partition } from '../../../../client/partition.js'
@@ -28,6 +29,11 @@ export async function openStream (client: Client, name: string, signal?: AbortSi
     stream: await client.openPartition(name, { trust, signal }),
     isNameConfirmed: trust === 'majority'
   }))
+}
+
+/** Opens a stream with all its partitions, or the one that the name selects. */
+export async function openWhole (client: Client, name: string, signal?: AbortSignal): Promise<Stream> {
+  return await confirmedOrLinked(async trust => await client.openStream(name, { trust, signal }))
 }
 
 /** Returns the end of a stream as one node has it, and whether there are no data blocks before it. */

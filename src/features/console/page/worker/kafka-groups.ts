@@ -9,6 +9,8 @@ type Offsets = Awaited<ReturnType<typeof readOffsets>>
 
 /** Reads a stream of positions again only if it has grown. */
 export class KafkaGroups {
+  /** the ids of the streams in which groups have positions */
+  readonly sources = new Set<string>()
   readonly #client: Client
   /** by the id of the stream that has them */
   readonly #known = new Map<string, { readonly end: number, readonly offsets: Offsets }>()
@@ -28,6 +30,7 @@ export class KafkaGroups {
         [...await this.#offsetsIn(id, signal)].flatMap(([group, offsets]) =>
           [...offsets].flatMap(([source, { offset, committedMs }]) => {
             const of = names.get(source)
+            this.sources.add(source)
             return of == null ? [] : { group, of, offset, committedMs }
           })
         )

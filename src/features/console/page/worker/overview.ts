@@ -1,7 +1,9 @@
 /** The state of the cluster, combined from the reports of its nodes. */
 import { kindOf } from '../../../../chain/index.js'
+import type { Recovery, Settings } from '../../../../chain/index.js'
 import type { NodeReport } from '../../../../client/admin/node-reports.js'
 import type { StreamSummary } from '../../../../protocols/admin/service.js'
+import type { NewestSegment, StreamSize } from '../../../../client/stream-size.js'
 import type { Health } from './health.js'
 
 export type WatchedReport = NodeReport & { readonly health?: Health | undefined }
@@ -27,6 +29,17 @@ export interface NodeRow {
 
 export type CopyState = 'master' | 'copy' | 'copying' | 'quarantined' | 'unreachable'
 
+/** What only the descriptors of a partition say about it. */
+export interface StreamFacts extends StreamSize {
+  readonly id: string
+  /** the open segment that the size includes; undefined if no node has reported one */
+  readonly open: NewestSegment | undefined
+  readonly settings: Settings
+  readonly recoveries: readonly Recovery[]
+  /** the end and the last segment of a locked partition */
+  readonly locked: { readonly end: number, readonly nodes: readonly string[], readonly isArchived: boolean } | undefined
+}
+
 export interface StreamRow {
   readonly name: string
   readonly id: string
@@ -41,6 +54,11 @@ export interface StreamRow {
   readonly isForked: boolean
   /** the name of the whole stream, if this is one of its partitions */
   readonly whole?: string | undefined
+  /** undefined if no node reports an open segment */
+  readonly open?: NewestSegment | undefined
+  /** The page adds these once they are known. */
+  readonly facts?: StreamFacts
+  readonly size?: StreamSize
 }
 
 /** How far a stream was at a time. */
@@ -69,6 +87,8 @@ export interface Overview {
 /** rates are averages over at least this time, except for the first ones */
 const RATE_MS = 4_000
 const FIRST_RATE_MS = 1_000
+/** the gap of a recovery has at least this many heights, which no stream gets between two samples */
+const GAP_HEIGHTS_MIN = 1e9
 
 /** @param before - the previous overview, for rates and for the copies of nodes that no longer answer */
 export function overviewOf (
@@ -128,7 +148,8 @@ export function overviewOf (
       }
       names.set(stream, names.get(stream) ?? name)
       const known = now.get(stream)
-      if (known == null || commitEnd > known.end || (commitEnd === known.end && atMs > known.atMs)) {
+      const isNewer = known == null || commitEnd > known.end || (commitEnd === known.end && atMs > known.atMs)
+      if (state === 'opened' && isNewer) {
         now.set(stream, { atMs, end: commitEnd, number, bytes })
       }
       const ofStream = copies.get(stream) ?? {}
@@ -158,7 +179,8 @@ export function overviewOf (
       copies: { ...Object.fromEntries(unreachable), ...copies.get(id) },
       wanted: wanted.get(id),
       isForked: forked.has(id),
-      whole: wholes.get(id)
+      whole: wholes.get(id),
+      open: sample && { number: sample.number, end: sample.end, bytes: sample.bytes }
     }
   }).sort((a, b) => a.name < b.name ? -1 : 1)
 
@@ -170,7 +192,10 @@ export function overviewOf (
 
 /** Keeps the newest sample that is older than `RATE_MS`, so that a rate covers the whole time. */
 function withSample (earlier: readonly Sample[], sample: Sample): readonly Sample[] {
-  const samples = [...earlier.filter(({ atMs }) => atMs < sample.atMs), sample]
+  const samples = [
+    ...earlier.filter(({ atMs, end }) => atMs < sample.atMs && sample.end - end < GAP_HEIGHTS_MIN),
+    sample
+  ]
 
   return samples.slice(Math.max(0, samples.findLastIndex(({ atMs }) => atMs <= sample.atMs - RATE_MS)))
 }

@@ -4,24 +4,30 @@ import { NotAllowedError } from '../../../../base/errors.js'
 import { sourceOfGroupStream } from '../../../../chain/index.js'
 import { HISTORY_EVERY_MS, METRICS_EVERY_MS } from '../../../../protocols/observe/intervals.js'
 import { RECENT_EVENTS } from '../messages.js'
-import { openStream } from './confirmed-or-linked.js'
+import { hasTooFewCopies } from '../view/problems.js'
+import { openWhole } from './confirmed-or-linked.js'
 import { CatalogEvents, NodeLogs } from './events.js'
 import { readGroup, readGroups } from './groups.js'
 import { KafkaGroups } from './kafka-groups.js'
 import { permissionsOf } from './permissions.js'
 import { readPipelines } from './pipelines.js'
 import { merged } from './series.js'
+import { FactReader } from './stream-facts.js'
 import { WriteRates } from './write-rates.js'
 import type { Series } from '../../../../protocols/observe/service.js'
 import type { FromWorker } from '../messages.js'
 import type { Place } from '../view/address.js'
 import type { ClusterWatch } from './cluster-watch.js'
 import type { Connected } from './connect.js'
-import type { Overview } from './overview.js'
+import type { Overview, StreamRow } from './overview.js'
 
 /** how often the main content of a page is read again, and everything else on it, in ms */
 const MAIN_MS = 3_000
 const ASIDE_MS = 15_000
+/** how often it looks for streams whose facts it lacks */
+const FACTS_MS = 1_000
+/** the page of the cluster reads the sizes of its streams if it has no more than this */
+const FEW_STREAMS = 256
 
 type Source = readonly [
   everyMs: number,
@@ -33,6 +39,7 @@ export class Pages {
   readonly #cluster: ClusterWatch
   readonly #catalog: CatalogEvents
   readonly #kafka: KafkaGroups
+  readonly #facts: FactReader
   /** the lag of all groups, and how far each node has reported it */
   #lags: Series | undefined
   readonly #lagsEndMs = new Map<string, number>()
@@ -42,6 +49,7 @@ export class Pages {
     this.#cluster = cluster
     this.#catalog = new CatalogEvents(connected)
     this.#kafka = new KafkaGroups(connected.client)
+    this.#facts = new FactReader(connected.client)
   }
 
   /** Reads for a page until the signal aborts, and sends it what has changed. */
@@ -63,7 +71,7 @@ export class Pages {
   }
 
   #sourcesOf (place: Place): readonly Source[] {
-    const { client, connector, pool } = this.#connected
+    const { client } = this.#connected
     const groups: Source[1] = async ({ names }, signal) => ({
       type: 'groups',
       ...await readGroups(client, [...names.values()], signal)
@@ -72,41 +80,45 @@ export class Pages {
       type: 'pipelines',
       ...await readPipelines(client, names, signal)
     })
-    const sizes: Source[1] = async (_, signal) => ({
-      type: 'sizes',
-      sizes: (await pool.askAll(
-        this.#cluster.peers,
-        signal,
-        async (peer, signal) => await connector.sizes(peer, signal)
-      )).flat()
-    })
+    const facts = (isWanted: (row: StreamRow, overview: Overview) => boolean = () => true): Source => [
+      FACTS_MS,
+      async (overview, signal) => {
+        const facts = await this.#facts.read(overview.streams.filter(row => isWanted(row, overview)), signal)
+        return facts.length === 0 ? undefined : { type: 'facts', facts }
+      }
+    ]
+    // a stream may seem to lack copies because it is locked, or its settings have changed
+    const lacking = facts((row, { nodes, streams }) =>
+      row.open?.number !== 0 && (streams.length <= FEW_STREAMS || hasTooFewCopies(row, nodes.length))
+    )
     const lags: Source = [ASIDE_MS, async (_, signal) => await this.#readLags(signal)]
 
     switch (place.page) {
       case 'cluster':
         return [
+          lacking,
           [ASIDE_MS, groups],
           [ASIDE_MS, pipelines],
           [MAIN_MS, async (overview, signal) => await this.#readRecent(overview, signal)]
         ]
       case 'node':
-        return [this.#metricsOf(place.peerId)]
+        return [lacking, this.#metricsOf(place.peerId)]
       case 'streams':
-        return [[ASIDE_MS, groups], [ASIDE_MS, sizes], this.#byteRates(), this.#permissions()]
-      case 'stream':
+        return [[ASIDE_MS, groups], facts(), this.#byteRates(), this.#permissions()]
+      case 'stream': {
+        const isShown = ({ name, whole, id }: StreamRow): boolean => [name, whole, id].includes(place.name)
         return [
-          [ASIDE_MS, sizes],
+          facts(isShown),
           this.#erasuresOf(place.name),
           [MAIN_MS, async ({ names, streams }, signal) => {
-            const first = `${place.name}/0`
-            const stream = names.get(place.name) ??
-              (streams.some(({ name, whole }) => name === first && whole != null) ? first : place.name)
-            const own = [...names.values()].filter(name => sourceOfGroupStream(name) === stream)
-            return { type: 'groups', of: stream, ...await readGroups(client, own, signal) }
+            const shown = new Set<string | undefined>(streams.filter(isShown).map(({ name }) => name))
+            const own = [...names.values()].filter(name => shown.has(sourceOfGroupStream(name)))
+            return { type: 'groups', of: place.name, ...await readGroups(client, own, signal) }
           }]
         ]
+      }
       case 'groups':
-        return [[MAIN_MS, groups], lags, [
+        return [[MAIN_MS, groups], facts(({ id }) => this.#kafka.sources.has(id)), lags, [
           MAIN_MS,
           async ({ names }, signal) => ({ type: 'kafka-groups', ...await this.#kafka.read(names, signal) })
         ]]
@@ -190,10 +202,24 @@ export class Pages {
         return undefined
       }
       try {
-        const { stream } = await openStream(this.#connected.client, name, signal)
-        const erasures = await stream.erasures.list({ signal })
+        const stream = await openWhole(this.#connected.client, name, signal)
+        const { base } = stream.parts
+        // a refresh of the partitions would need a majority of the catalog
+        const erasures =
+          (await stream.parts.each(async ({ erasures }, index) =>
+            (await erasures.list({ signal })).map(erasure => ({ ...erasure, partition: base + index }))
+          )).flat()
+            .sort((a, b) => a.height - b.height)
         const dueCount = erasures.filter(({ due }) => due != null).length
-        const due = dueCount === 0 ? [] : await stream.erasures.confirmedDue(signal).catch(() => [])
+        const due =
+          (await stream.parts.each(async (part, index) =>
+            erasures.some(({ due, partition }) => due != null && partition === base + index)
+              ? (await part.erasures.confirmedDue(signal).catch(() => [])).map(due => ({
+                ...due,
+                partition: base + index
+              }))
+              : []
+          )).flat()
         readAsOf = due.length < dueCount ? -1 : catalogEnd // other nodes may learn of it later
         return { type: 'erasures', stream: stream.id, erasures, due }
       } catch {

@@ -15,6 +15,7 @@ export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): Block
   const { key, value } = contentOf(block, isRecord)
 
   return {
+    partition: block.partition,
     height: block.height,
     timestamp: block.timestamp,
     key: key == null ? undefined : preview(key),

@@ -19,13 +19,13 @@ import type { Search } from '../view/address.js'
 import type { OpenedStream } from './confirmed-or-linked.js'
 
 /** number of blocks that the page shows of a search */
-const ROWS_MAX = 100
+export const ROWS_MAX = 100
 /** limit of the memory that shown blocks keep: each keeps the frame that it arrived in */
 const KEPT_BYTES_MAX = 32 * 1024 * 1024
 /** how often the page gets an update, in ms, and how often while it shows a sample */
-const UPDATE_MS = 250
+export const UPDATE_MS = 250
 const SAMPLE_MS = 1_000
-const INFO_MS = 3_000
+export const INFO_MS = 3_000
 /** A long history is listed less often, because a node takes about a tenth of this time for each segment. */
 const INFO_MS_PER_SEGMENT = 1.5
 /** a live tail that is further behind, in blocks and in ms, continues at the end */
@@ -52,6 +52,8 @@ export interface WatchOptions {
   readonly name: string
   /** @default the live tail */
   readonly search: Search | undefined
+  /** the number of partitions that the page reads, which share the requests for their segments @default 1 */
+  readonly partitions?: number
   readonly onView: (view: StreamView) => void
   /** called with the number of blocks that a majority has confirmed since the last call */
   readonly onVerified: (blocks: number) => void
@@ -120,7 +122,9 @@ export class StreamWatch {
 
   async #keepLearning (): Promise<void> {
     while (!this.#signal.aborted) {
-      await systemClock.delay(Math.max(INFO_MS, INFO_MS_PER_SEGMENT * this.#info!.segments.length), this.#signal)
+      const { partitions = 1 } = this.#options
+      const pauseMs = partitions * Math.max(UPDATE_MS, INFO_MS_PER_SEGMENT * this.#info!.segments.length)
+      await systemClock.delay(Math.max(INFO_MS, pauseMs), this.#signal)
       await this.#learn().catch(() => {/* the next attempt may succeed */})
       await this.#confirmName()
     }
@@ -145,7 +149,7 @@ export class StreamWatch {
     // this also compares the stream with what the browser remembers
     await this.#stream.provenDescriptor(this.#signal)
     for (let next = 0; !this.#signal.aborted; await systemClock.delay(INFO_MS, this.#signal)) {
-      const to = this.#info!.segments.at(-1)!.number + (this.#info!.locked ? 1 : 0)
+      const to = this.#info!.segments.at(-1)!.number
       const from = Math.max(next, to - SEALS_MAX)
       // seals that no node has yet are drawn as linked
       const seals = await withTimeout(
@@ -239,26 +243,33 @@ export class StreamWatch {
   /** Searches from the end of the stream to its start, part by part. */
   async #findBackward (isWanted: (block: StreamBlock) => boolean): Promise<void> {
     let { end: until } = await endOf(this.#stream, this.#signal)
+    /** the first height that isn't trimmed, as far as it is known */
+    let start = 0
     for (
       let size = SEARCH_BLOCKS_FIRST;
-      until > 0 && this.#kept.length < ROWS_MAX;
+      until > start && this.#kept.length < ROWS_MAX;
       size = Math.min(2 * size, SEARCH_BLOCKS_MAX)
     ) {
       const { from, to } = rangeBelow(this.#recoveries, until, size)
       const newer = this.#kept
       this.#kept = []
       try {
-        for await (const batch of batchesOf(this.#stream, { from, until: to, signal: this.#signal })) {
+        for await (const batch of batchesOf(this.#stream, {
+          from: Math.min(to, Math.max(from, start)),
+          until: to,
+          signal: this.#signal
+        })) {
           this.#take(batch, isWanted)
         }
+        until = from
       } catch (err) {
         if (!(err instanceof TrimmedError)) {
           throw err
         }
-        until = 0 // the rest no longer exists
+        start = Math.max(err.height, start + 1)
+        this.#kept = [] // what is left of this part is read again
       }
       this.#kept = limited([...this.#kept, ...newer], ROWS_MAX)
-      until = Math.min(until, from)
     }
   }
 
@@ -277,7 +288,7 @@ export class StreamWatch {
       const bytes = batch.frames.reduce((sum, { length }) => sum + length, 0)
       this.#search = {
         ...this.#search,
-        blocks: this.#search.blocks + batch.to - batch.from,
+        blocks: this.#search.blocks + (batch instanceof VerifiedBatch ? batch.to - batch.from : batch.count),
         bytes: this.#search.bytes + bytes,
         at: batch.from
       }
@@ -335,14 +346,21 @@ export class StreamWatch {
       settings,
       locked,
       master: master?.peerId,
-      segments: segments.map(reported => {
+      segments: segments.map((reported, at) => {
         const { number, baseHeight, shards } = this.#seals.get(reported.number - 1)?.successor ?? reported
-        const reason = this.#seals.get(number)?.reason
+        // nodes don't list the seal that ends a stream, but a read of its last blocks verifies it
+        const isLockVerified = locked && at === segments.length - 1 && this.#verified?.to === this.#end
+        const reason = isLockVerified ? SealReason.locked : this.#seals.get(number)?.reason
         return {
           number,
           baseHeight,
           sealed: reported.sealed,
-          nodes: shards.map(({ peerId }) => peerId),
+          isArchived: reported.archived === true,
+          end: this.#recoveries.find(({ resumeAt }) => resumeAt === segments[at + 1]?.baseHeight)?.end,
+          // other nodes may have taken over the copies of a sealed segment
+          nodes: (reported.archived === true ? [] : reported.sealed ? reported.shards : shards).map(({ peerId }) =>
+            peerId
+          ),
           seal: reason == null ? undefined : SealReason[reason]
         }
       }),

@@ -9,16 +9,17 @@ import { verifySignature } from '../../../../transport/signatures.js'
 import { preview } from '../value.js'
 import { counted } from '../view/format.js'
 import { ClusterWatch } from './cluster-watch.js'
-import { confirmedOrLinked, markOf, openStream } from './confirmed-or-linked.js'
+import { confirmedOrLinked, markOf, openStream, openWhole } from './confirmed-or-linked.js'
 import { connect, OtherClusterError } from './connect.js'
 import { Pages } from './pages.js'
 import { blocksOf, detailOf } from './rows.js'
-import { StreamWatch } from './stream-watch.js'
+import { watchValues } from './table-values.js'
+import { watchWhole } from './whole-watch.js'
 import { ANY_HORIZON } from '../../../../client/read/stream-reads.js'
 import { PartHandle } from '../../../pipelines/client/pipeline-handle.js'
 import type { Proven } from '../../../../chain/index.js'
-import type { FromWorker, FullCheck, Invalid, Lineage, ToWorker } from '../messages.js'
-import type { Place } from '../view/address.js'
+import type { FromWorker, FullCheck, Invalid, Lineage, TableValues, ToWorker } from '../messages.js'
+import type { Place, StreamPlace } from '../view/address.js'
 import type { Connected } from './connect.js'
 
 const RETRY_MS = 2_000
@@ -158,7 +159,7 @@ async function keepConnecting (base: URL, pinned: string | undefined): Promise<v
 }
 
 async function readStream (
-  { name, search, hasAccess }: Extract<Place, { page: 'stream' }>,
+  { name, search, hasAccess }: StreamPlace,
   { client }: Connected,
   signal: AbortSignal
 ): Promise<void> {
@@ -170,7 +171,7 @@ async function readStream (
     )
     postToPage({ type: 'access', stream: name, entries: await client.access.list({ pattern, signal }) })
   }
-  await StreamWatch.run({
+  await watchWhole({
     client,
     name,
     search,
@@ -179,6 +180,26 @@ async function readStream (
       postToPage({ type: 'stream', view })
     }
   }, signal)
+}
+
+/** Reads the values if the stream is a table. The rest of the page doesn't depend on them, so errors aren't thrown. */
+async function readValues (
+  { name, find = '' }: StreamPlace,
+  { client }: Connected,
+  signal: AbortSignal
+): Promise<void> {
+  const stream = await openWhole(client, name, signal)
+  for (; !signal.aborted; await systemClock.delay(RETRY_MS, signal)) {
+    const send = (values: Omit<TableValues, 'name' | 'find'>): void => {
+      postToPage({ type: 'values', values: { name, find, ...values } })
+    }
+    if (stream.settings.keyIndex === true && !stream.parts.isFixed) {
+      await watchValues(stream, find, signal, send).catch((err: unknown) => {
+        signal.throwIfAborted()
+        send({ keys: undefined, rows: [], failure: (err as Error).message })
+      })
+    }
+  }
 }
 
 function watch (place: Place): void {
@@ -199,7 +220,7 @@ function watch (place: Place): void {
   void repeat('page', { name: stream ?? `the ${place.page}`, stream }, signal, async (session, signal) => {
     await Promise.all([
       session.pages.read(place, signal, postToPage),
-      place.page === 'stream' ? readStream(place, session, signal) : undefined
+      ...place.page === 'stream' ? [readStream(place, session, signal), readValues(place, session, signal)] : []
     ])
   })
 }
@@ -207,7 +228,8 @@ function watch (place: Place): void {
 async function showBlock (name: string, token: string, isWhole: boolean): Promise<void> {
   try {
     const { client } = await connected
-    const { stream } = await openStream(client, name)
+    const whole = await openWhole(client, name)
+    const stream = (whole.parts.count === 1 ? whole : await whole.partitionOf(token)).parts.first
     const isRecord = stream.settings.content === 'records'
     await confirmedOrLinked(async trust => {
       for await (const batch of stream.batches({ from: token, limit: 1, horizon: ANY_HORIZON, trust })) {
@@ -244,17 +266,22 @@ async function checkAll (name: string): Promise<void> {
   postToPage({ type: 'check', check })
   try {
     const { client } = await connected
-    const { to } = await (await openStream(client, name, signal)).stream.verify({
-      signal,
-      onProgress: ({ height, end }) => {
-        check = { ...check, height, end }
-        if (systemClock.nowMs() - toldMs >= PROGRESS_MS) {
-          toldMs = systemClock.nowMs()
-          postToPage({ type: 'check', check })
+    const { all } = (await openWhole(client, name, signal)).parts
+    for (const [index, stream] of all.entries()) {
+      check = { ...check, height: 0, end: 0, partition: all.length === 1 ? undefined : index }
+      const { to } = await stream.verify({
+        signal,
+        onProgress: ({ height, end }) => {
+          check = { ...check, height, end }
+          if (systemClock.nowMs() - toldMs >= PROGRESS_MS) {
+            toldMs = systemClock.nowMs()
+            postToPage({ type: 'check', check })
+          }
         }
-      }
-    })
-    postToPage({ type: 'check', check: { ...check, height: to, end: to, isDone: true } })
+      })
+      check = { ...check, height: to, end: to }
+    }
+    postToPage({ type: 'check', check: { ...check, isDone: true } })
   } catch (err) {
     if (!signal.aborted) {
       postToPage({

@@ -30,7 +30,11 @@ describe("a node's service for observers", () => {
       shards: {
         owners: [orders, ownerOf('secret')]
       },
-      catalog: { byStream: () => undefined, state: { end: 1, parts: new Map([['members', { members: new Map() }]]) } },
+      catalog: {
+        byStream: () => undefined,
+        ownNameOf: () => undefined,
+        state: { end: 1, parts: new Map([['members', { members: new Map() }]]) }
+      },
       members: { all: () => [] },
       listeners: [],
       host: { addresses: () => [] },

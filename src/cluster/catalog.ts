@@ -257,8 +257,9 @@ export class CatalogActor extends Actor<CatalogMessage> implements ShardCatalog 
   predatesRestore (stream: StreamId): boolean {
     const { restoredAt = 0 } = partOf(this.state, members)
     const recoveredAt = partOf(this.state, recoveries).get(stream)?.all.at(-1)?.height ?? 0
+    const named = this.byStream(stream)
 
-    return this.wasPurged(stream) || Math.max(this.byStream(stream)?.height ?? Infinity, recoveredAt) < restoredAt
+    return named != null && (this.wasPurged(stream) || Math.max(named.height, recoveredAt) < restoredAt)
   }
 
   isBeforeReturn (stream: StreamId, baseHeight: Height): boolean {

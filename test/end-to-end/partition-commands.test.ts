@@ -110,13 +110,13 @@ describe('the commands, for a stream with partitions', () => {
     expect(await linesOf('read rates --last 3')).to.deep.equal(['3', '4', '5'])
     expect(await linesOf('read rates --last 2 --until 0:1,1:1,2:1')).to.deep.equal(['2', '3'])
     expect(await linesOf('follow rates --last 1 --limit 1')).to.deep.equal(['5'])
-    await catenary('table delete rates a')
+    await catenary('table delete rates b')
     await catenary('stream alter rates --keep-tombstones 0')
     await catenary('stream compact rates')
-    await catenary('table put rates a 6')
+    await catenary('table put rates e 6')
     await catenary('stream compact rates')
     expect(await linesOf('read rates --last 2')).to.deep.equal(['5', '6'])
-    expect(await linesOf('read rates --last 9')).to.deep.equal(['2', '3', '5', '6'])
+    expect(await linesOf('read rates --last 9')).to.deep.equal(['3', '4', '5', '6'])
   })
 
   it('name the first of several partitions as they do the others', async () => {

@@ -179,6 +179,30 @@ describe('a compacted table', () => {
   })
 })
 
+describe('a table that was recovered', () => {
+  it('resets a resumed watch that has records which were lost', async () => {
+    const cluster = await LocalCluster.start(3)
+    try {
+      const operator = await cluster.operator()
+      const stream = await operator.createStream('prices', { keyIndex: true, replication: 1 })
+      await stream.table().put('lost', '1')
+      const { position } = await untilReady(stream.table(), {})
+      const { peerId } = (await stream.info()).master!
+      await cluster.stopNode(cluster.indexOf(peerId))
+      await operator.cluster.remove(peerId, { force: true, acceptLoss: true })
+      await operator.recoverStream('prices', { acceptLoss: true })
+      const table = (await (await cluster.operator()).openStream('prices')).table()
+      await table.put('new', '1')
+
+      const resumed = await untilReady(table, { from: position })
+      expect(resumed.changes).to.deep.equal(['reset', 'put new'])
+      expect((await untilReady(table, { from: resumed.position })).changes).to.deep.equal([])
+    } finally {
+      await cluster.stop()
+    }
+  })
+})
+
 describe('a counter in a compacted stream', () => {
   it('loses no increment and repeats none, while masters are killed and compactions run', async function () {
     this.timeout(patienceMs(120_000))

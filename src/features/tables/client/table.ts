@@ -13,7 +13,7 @@ import { TABLE_OPTIONS } from './table-options.js'
 import { TableQueue } from './table-queue.js'
 import { TableView } from './table-view.js'
 import { TableWatch } from './table-watch.js'
-import type { Height, Proof } from '../../../chain/index.js'
+import type { Proof } from '../../../chain/index.js'
 import type { ClientContext } from '../../../client/client-context.js'
 import type { CloseOptions } from '../../../client/closing.js'
 import type { Read } from '../../../client/partitions/partitioned-reader.js'
@@ -46,8 +46,6 @@ const encode = bytesFor('records')
  */
 const PAUSE_FACTOR_MAX = 64
 const PAUSE_MS_MAX = 2_000
-/** pause between two requests for the committed end, in ms */
-const COMMIT_POLL_MS = 5
 
 /** A key or a value. Text is written as UTF-8. */
 export type TableData = NonNullable<RecordData['value']>
@@ -62,8 +60,6 @@ interface Part {
   readonly number: number
   readonly stream: Partition
   readonly appender: PartitionAppender
-  /** the height after the last record that was acknowledged before it was committed; 0 once it is */
-  provisionalEnd: Height
 }
 
 /**
@@ -86,8 +82,7 @@ export class Table {
     this.#parts = partitions.all.map((stream, number) => ({
       number,
       stream,
-      appender: stream.makeAppender(),
-      provisionalEnd: 0
+      appender: stream.makeAppender()
     }))
     this.#context = partitions.context
     this.#queue = new TableQueue(partitions.count, this.#context.options.clock)
@@ -289,7 +284,6 @@ export class Table {
     const { fresh, proof, signal, trust = fresh ? this.#context.options.trust : 'node' } = options
     const { context } = part.stream
     const finder = new KeyFinder(context, { key, from: 0, limit: 1, newestFirst: true, fresh, trust })
-    await (fresh ? this.#committed(part, signal) : undefined)
     const { blocks: [block] } = await context.calls.run(signal, async signal => await finder.find(signal))
     if (block?.record().value == null) {
       return undefined
@@ -310,26 +304,11 @@ export class Table {
           this.#parts.map(async part =>
             await this.#queue.run(
               { partition: part.number, kind: 'read', bytes: 0, signal },
-              async turn =>
-                await turn.send('read', async () => {
-                  await this.#committed(part, signal)
-                  return await read(part.stream, signal)
-                })
+              async turn => await turn.send('read', async () => await read(part.stream, signal))
             )
           )
         )
     )
-  }
-
-  /** Waits until writes with a weak acknowledgement can be read. They may have been lost, so it doesn't wait long. */
-  async #committed (part: Part, signal: AbortSignal | undefined): Promise<void> {
-    const { clock, requestTimeoutMs } = this.#context.options
-    const end = part.provisionalEnd
-    const untilMs = clock.nowMs() + requestTimeoutMs
-    while (end > 0 && (await part.stream.tail({ signal })).end < end && clock.nowMs() < untilMs) {
-      await clock.delay(COMMIT_POLL_MS, signal)
-    }
-    part.provisionalEnd = part.provisionalEnd === end ? 0 : part.provisionalEnd
   }
 
   async #write (call: string, record: RecordData, { signal, ...options }: AppendOptions): Promise<AppendResult> {
@@ -352,12 +331,7 @@ export class Table {
 
 /** It takes no signal, because later calls must wait for its outcome. */
 async function append (part: Part, turn: Turn, data: Uint8Array, options: AppendOptions): Promise<AppendResult> {
-  const result = await turn.send('write', async () => await part.appender.append(data, options))
-  if (options.ack === 'none' || options.ack === 'master') {
-    part.provisionalEnd = Math.max(part.provisionalEnd, result.height + 1)
-  }
-
-  return result
+  return await turn.send('write', async () => await part.appender.append(data, options))
 }
 
 /** Proves a record by its token. A survivor has left the chain that its token names, so it is proven by its height. */

@@ -72,7 +72,7 @@ try {
   await take('stream')
 
   await browser.open(`${server.url}#/stream/firmware`)
-  await browser.textWith('Verified up to')
+  await browser.textWith(/^firmware[^]*Verified up to/m)
   await browser.run("document.querySelector('.blocks a').click()")
   await browser.textWith('Block 0 ◆ verified')
   await take('bytes')

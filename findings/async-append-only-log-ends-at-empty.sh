@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: an empty entry is an entry: append() takes it and returns where it is.
-# What comes: streams end there, without an error, and leave out what follows. When the log is opened again, the next
-#   entry is written over what they left out. In the file a length of 0 means that nothing more comes.
-# With: async-append-only-log 4.3.10
-# What to do: a codec that puts a byte before each entry.
+# Expected: an empty entry is stored like any other, because append() accepts it and returns its offset.
+# Actual: streams end at that entry, without an error. After the log is reopened, the next entry overwrites the hidden
+#   ones. In the file, a length of 0 marks the end.
+# Versions: async-append-only-log 4.3.10
+# Workaround: use a codec that puts a byte before each entry.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a cuckoo filter can take something for known that it has never seen, but never the other way round.
-# What comes: of 1000 names that were added to a filter made for 1000, bloom-filters doesn't know a third, and libp2p
-#   some 70. add() says true for each. When a bucket is full, one moves a name to where it won't look for it, the
-#   other keeps nothing. Half full, they still miss a few.
-# With: bloom-filters 3.0.4, @libp2p/utils 7.4.6
-# What to do: the Bloom filter, which both have, too.
+# Expected: a cuckoo filter can have false positives, but no false negatives.
+# Actual: of 1000 names in a filter for 1000, bloom-filters misses a third, and libp2p about 70, although add() returned
+#   true for each. If a bucket is full, the first moves a name to a place where it doesn't search, and the second drops
+#   it. Half full, they still miss a few.
+# Versions: bloom-filters 3.0.4, @libp2p/utils 7.4.6
+# Workaround: use the Bloom filter, which both packages also have.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

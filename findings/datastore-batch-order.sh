@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a batch is carried out in its order: a key that is deleted and then put is there afterwards.
-# What comes: it is gone. The MemoryDatastore of datastore-core puts first and deletes then; datastore-level keeps the
-#   order. What works with the one in production fails in tests with the other, or the other way round.
-# With: datastore-core 12.0.1, datastore-level 13.0.1, which libp2p and Helia keep their data in
-# What to do: each key once in a batch.
+# Expected: a batch is applied in its order, so a key that is deleted and then put exists afterwards.
+# Actual: the MemoryDatastore of datastore-core applies all puts before the deletes, so the key is missing.
+#   datastore-level keeps the order. So tests with one and production with the other behave differently.
+# Versions: datastore-core 12.0.1 and datastore-level 13.0.1, which libp2p and Helia use
+# Workaround: use each key once in a batch.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: of two values that are put under one key at the same time one is there afterwards.
-# What comes: a mix of both: the short one, and then what the long one has beyond its length. Both puts succeed. Files
-#   are written under another name and then renamed, but this name is the same for both.
-# With: datastore-fs 12.0.1
-# What to do: one put() after the other for each key.
+# Expected: if two values are put under one key concurrently, one of them is stored.
+# Actual: both puts succeed, and the result is the short value followed by the end of the long one. Files are written
+#   under a temporary name and then renamed, but both puts use the same name.
+# Versions: datastore-fs 12.0.1
+# Workaround: run the puts of each key one after the other.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a datastore keeps a value for each key, also for keys that are made of bytes: new Key() takes a Uint8Array.
-# What comes: keys are kept by their text, and in a text all bytes that aren't UTF-8 look the same. Values with numbers
-#   for keys replace each other: of 256 that are put one after the other, 130 are left.
-# With: interface-datastore 10.0.1, datastore-core 12.0.1, datastore-level 13.0.1
-# What to do: write the bytes as a text: new Key(`/${bytes.toString('hex')}`). In hex, numbers keep their order.
+# Expected: a datastore keeps a value for each key, including binary ones, because new Key() accepts a Uint8Array.
+# Actual: keys are stored as text, in which all invalid UTF-8 looks the same. Of 256 values with consecutive numbers as
+#   keys, 130 are left.
+# Versions: interface-datastore 10.0.1, datastore-core 12.0.1, datastore-level 13.0.1
+# Workaround: encode the bytes as text: new Key(`/${bytes.toString('hex')}`). Hex keeps the order of numbers.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Expected: query({ prefix: '/names/' }) finds all keys that begin so, whatever datastore it is.
-# What comes: datastore-level leaves out those that go on with ÿ or a letter behind it: Łukasz, Жанна, 王. They are
-#   there, and get() and a query without a prefix find them. The MemoryDatastore, which tests use, finds them with the
-#   prefix, too.
-# With: datastore-level 13.0.1, datastore-core 12.0.1
-# What to do: leave the slash off its end: prefix: '/names', and filter what else begins so. Or encode the names:
-#   encodeURIComponent(name).
+# Expected: query({ prefix: '/names/' }) finds all keys with this prefix, in every datastore.
+# Actual: datastore-level omits those that continue with ÿ or a later character: Łukasz, Жанна, 王. get() and a query
+#   without a prefix find them, and so does the MemoryDatastore, which tests use.
+# Versions: datastore-level 13.0.1, datastore-core 12.0.1
+# Workaround: query the prefix '/names' without the slash, and filter the result. Or encode names with
+#   encodeURIComponent().
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

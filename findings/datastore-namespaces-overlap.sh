@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Expected: /job and /jobs are two namespaces that have nothing to do with each other.
-# What comes: Key.isAncestorOf() compares text, so /job is an ancestor of /jobs/1. The MountDatastore keeps this one in
-#   the datastore that is mounted at /job, and if that is the one in memory, it's gone after a restart. Of a
-#   NamespaceDatastore for /job no query works any more once there is a key in /jobs.
-# With: datastore-core 12.0.1, interface-datastore 10.0.1
-# What to do: no namespace whose name begins with another's. In a MountDatastore the longer one can come first.
+# Expected: /job and /jobs are unrelated namespaces.
+# Actual: Key.isAncestorOf() compares text, so /job is an ancestor of /jobs/1. The MountDatastore stores this key in the
+#   datastore that is mounted at /job, and if that one is in memory, a restart loses it. All queries of a
+#   NamespaceDatastore for /job fail once /jobs has a key.
+# Versions: datastore-core 12.0.1, interface-datastore 10.0.1
+# Workaround: don't let the name of one namespace be a prefix of another. In a MountDatastore, you can list the longer
+#   one first.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -36,9 +37,9 @@ const ofJob = new NamespaceDatastore(both, job)
 await ofJob.put(new Key('/a'), Buffer.from('a value'))
 const alone = await keys(ofJob)
 await new NamespaceDatastore(both, jobs).put(new Key('/b'), Buffer.from('a value'))
-const beside = await keys(ofJob).catch(err => err.message)
-console.log(`keys of /job: ${alone}, with another in /jobs: ${beside}`)
+const together = await keys(ofJob).catch(err => err.message)
+console.log(`keys of /job: ${alone}, with another in /jobs: ${together}`)
 
-process.exitCode = kept.atJob.length === 1 && kept.atJobs.length === 0 && beside === 'Invalid key' ? 0 : 1
+process.exitCode = kept.atJob.length === 1 && kept.atJobs.length === 0 && together === 'Invalid key' ? 0 : 1
 EOF
 timeout 50 node finding.mjs

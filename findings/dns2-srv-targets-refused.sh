@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a DNS server that answers Node.js 20 with SRV records answers Node.js 26, too.
-# What comes: the resolver of Node.js 26 says EBADRESP to SRV records whose targets are shortened by a pointer to an
-#   earlier name, as dns2 writes them; that of Node.js 20 takes them. RFC 2782 has such names whole.
-# With: dns2 3.0.0, Node.js 20.20.2 and 26.10.0 (c-ares 1.34.6 and 1.34.8)
-# What to do: write the targets of SRV records whole.
+# Expected: SRV records that Node.js 20 accepts also work with Node.js 26.
+# Actual: Node.js 26 fails with EBADRESP if a target is compressed by a pointer to an earlier name, as dns2 writes it.
+#   RFC 2782 forbids this compression.
+# Versions: dns2 3.0.0, Node.js 20.20.2 and 26.10.0 (c-ares 1.34.6 and 1.34.8)
+# Workaround: write the targets of SRV records without compression.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Expected: an event comes back from the store as it was appended. A parcel's number that was a text is that text.
-# What comes: a text that reads as a large number becomes a BigInt: leading zeros are gone, and so is what was a
-#   hexadecimal hash or address. From then on it is so for all JSON that pg reads in the process, of other tables, too.
-#   The store in memory, which tests use, leaves texts alone.
-# With: @event-driven-io/emmett-postgresql 0.42.0 with its @event-driven-io/dumbo 0.12.7, pg 8.23.1, PostgreSQL 15
-# What to do: setNodePostgresTypeRawParser({ force: true }) of dumbo. What was appended as a BigInt is a text then.
+# Expected: the store returns an event as it was appended, so a parcel number that was text stays text.
+# Actual: text that looks like a large number becomes a BigInt, which loses leading zeros and hexadecimal notation. This
+#   then applies to all JSON that pg reads in the process, also from other tables. The in-memory store, which tests use,
+#   keeps the text.
+# Versions: @event-driven-io/emmett-postgresql 0.42.0 with its @event-driven-io/dumbo 0.12.7, pg 8.23.1, PostgreSQL 15
+# Workaround: call setNodePostgresTypeRawParser({ force: true }) of dumbo. Values that were appended as BigInt then
+#   become text.
 set -euo pipefail
 for bin in /usr/lib/postgresql/*/bin; do :; done
 [ -x "$bin/initdb" ] || { echo 'It needs PostgreSQL: apt-get install postgresql'; exit 2; }

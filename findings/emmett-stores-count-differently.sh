@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a test with Emmett's store in memory reads the events that PostgreSQL would give.
-# What comes: the first event is at position 1 in both, but in memory `from: 1n` begins behind it. Who goes on at the
-#   position after the last one that was seen misses an event there; who goes on at the last one gets it again from
-#   PostgreSQL. With `from`, `maxCount: 2n` gives 2 events in memory, and 3 from PostgreSQL.
-# With: @event-driven-io/emmett 0.42.0, @event-driven-io/emmett-postgresql 0.42.0, PostgreSQL 15
-# What to do: read from the last position that was seen, and leave out what isn't behind it.
+# Expected: Emmett's in-memory store returns the same events as its store for PostgreSQL.
+# Actual: the first event is at position 1 in both, but in memory, `from: 1n` starts after it. A reader that resumes
+#   after its last position misses an event in memory, and one that resumes at it gets a repeat from PostgreSQL. With
+#   `from`, `maxCount: 2n` returns 2 events in memory, and 3 from PostgreSQL.
+# Versions: @event-driven-io/emmett 0.42.0, @event-driven-io/emmett-postgresql 0.42.0, PostgreSQL 15
+# Workaround: read from the last position that you have seen, and skip events that aren't after it.
 set -euo pipefail
 for bin in /usr/lib/postgresql/*/bin; do :; done
 [ -x "$bin/initdb" ] || { echo 'It needs PostgreSQL: apt-get install postgresql'; exit 2; }
@@ -38,7 +38,7 @@ const read = async (name, store) => {
   const next = await positions({ from: seen + 1n })
   const page = await positions({ from: 1n, maxCount: 2n })
   const left = (await positions({ from: seen })).filter(position => position > seen)
-  console.log(`${name}: all ${await positions()}; from 3: ${next}; 2 from 1: ${page}; from 2, but behind it: ${left}`)
+  console.log(`${name}: all ${await positions()}; from 3: ${next}; 2 from 1: ${page}; from 2, but after it: ${left}`)
   return [next, page, left].join(' ')
 }
 const inMemory = await read('in memory', getInMemoryEventStore())

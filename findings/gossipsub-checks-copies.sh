@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Expected: a message that a node has seen costs it next to nothing when other neighbours send it, too.
-# What comes: its signature is checked first, each time: between six nodes 460 times for 100 messages that are read.
-# With: @libp2p/gossipsub 17.2.2, libp2p 3.5.2
-# What to do: give gossipsub a `fastMsgIdFn`, such as one that returns the signature's text.
+# Expected: further copies of a message that a node has seen cost it almost nothing.
+# Actual: it verifies the signature of each copy first: six nodes verify 460 signatures for 100 delivered messages.
+# Versions: @libp2p/gossipsub 17.2.2, libp2p 3.5.2
+# Workaround: give gossipsub a `fastMsgIdFn`, such as one that returns the signature as text.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -55,7 +55,7 @@ const checksWith = async options => {
       await node.dial(other.getMultiaddrs()[0])
     }
   }
-  await delay(3_000) // the mesh is there
+  await delay(3_000) // the mesh has formed
   checks = 0
   for (let message = 0; message < MESSAGES; message++) {
     await nodes[0].services.pubsub.publish('news', Buffer.from(`message ${message}`))

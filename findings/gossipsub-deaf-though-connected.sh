@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: two nodes with two connections to each other gossip on when one of them is closed.
-# What comes: they are connected, and hear nothing of each other any more. Gossipsub's streams stay on the connection
-#   where they began, and libp2p tells it that a peer is gone when the last connection is. Nodes that dial each other
-#   at the same time have two.
-# With: @libp2p/gossipsub 17.2.2, libp2p 3.5.2
-# What to do: when a connection closes and another one to that peer is left, close that as well, and dial anew.
+# Expected: two nodes with two connections to each other continue to gossip when one connection is closed.
+# Actual: they stay connected, but no longer receive each other's messages. Gossipsub's streams stay on the connection
+#   where they began, and libp2p only notifies it when the last connection closes. Nodes that dial each other at the
+#   same time have two connections.
+# Versions: @libp2p/gossipsub 17.2.2, libp2p 3.5.2
+# Workaround: when a connection closes and another one to that peer is left, close that one too, and dial again.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a libp2p node that is stopped and started again does what it did before: it serves its protocols, and
-#   hears of its topics.
-# What comes: the protocols are served, the topics are gone. Nothing arrives any more, and nothing says so.
-# With: @libp2p/gossipsub 17.2.2, libp2p 3.5.2
-# What to do: subscribe after every start().
+# Expected: a libp2p node that is stopped and started again serves its protocols, and receives the messages of its
+#   topics.
+# Actual: it serves its protocols, but has silently lost its subscriptions.
+# Versions: @libp2p/gossipsub 17.2.2, libp2p 3.5.2
+# Workaround: subscribe after every start().
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

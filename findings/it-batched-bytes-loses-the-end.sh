@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: all bytes of the source come out, in fewer and larger pieces.
-# What comes: if the source ends while the reader is busy with a piece, as it is when it writes to a disk or a network,
-#   all that has come since is dropped, and the loop ends as if it was all. A reader that doesn't wait gets everything.
-# With: it-batched-bytes 2.0.12
-# What to do: collect the bytes in the loop itself, and write what is left after it.
+# Expected: all bytes of the source are yielded, in fewer and larger chunks.
+# Actual: if the source ends while the reader is busy with a chunk, as when it writes to a disk, everything that has
+#   arrived since is dropped, and the loop ends normally. A reader that doesn't wait gets everything.
+# Versions: it-batched-bytes 2.0.12
+# Workaround: collect the bytes in the loop itself, and write the rest after it.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

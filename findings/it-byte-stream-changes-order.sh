@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: what is read from a stream comes in the order in which it was sent, however much each read() asks for.
-# What comes: a read() of a few bytes keeps the rest of their piece for the next read() of a given size. A read()
-#   without a size in between skips it and returns the piece behind it. A header and then "all there is" gives the wrong
-#   bytes, unless the header came alone.
-# With: it-byte-stream 3.0.0. byteStream() of @libp2p/utils, which has the same methods, keeps the order.
-# What to do: always ask for a size.
+# Expected: bytes are read in the order in which they were sent, whatever size each read() requests.
+# Actual: a read() of a few bytes keeps the rest of their chunk for the next read() with a size. A read() without a size
+#   skips this rest, and returns the next chunk. So the bytes after a header are wrong, unless the header arrived alone.
+# Versions: it-byte-stream 3.0.0. byteStream() of @libp2p/utils, which has the same methods, keeps the order.
+# Workaround: always pass a size.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,11 +1,9 @@
 #!/usr/bin/env bash
-# Expected: decode() fails with UnexpectedEOFError when the stream ends within a message.
-# What comes: it does, but for one place: between a message's length and its data. There it ends as if all was well, and
-#   a message that was announced is missing. encode() hands out just these two as pieces of their own, so what breaks
-#   off between two writes breaks off there.
-# With: it-length-prefixed 11.0.1
-# What to do: end with a message that says that it is the last. Or pass onLength and onData, and compare how often each
-#   was called.
+# Expected: decode() fails with UnexpectedEOFError if the stream ends within a message.
+# Actual: it ends normally if the stream ends between a message's length and its data, so a message is missing. encode()
+#   yields these two as separate chunks, so a stream that breaks off between two writes can end exactly there.
+# Versions: it-length-prefixed 11.0.1
+# Workaround: mark the last message. Or pass onLength and onData, and compare how often each was called.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

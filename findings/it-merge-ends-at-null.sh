@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: merge() returns all values of all sources.
-# What comes: if one of them yields null or undefined, say for a key that isn't there, all end at this place, the others
-#   too, as if they had no more values. Where all sources are arrays it returns everything, nulls too.
-# With: it-merge 3.0.15
-# What to do: yield an object with the value in it.
+# Expected: merge() yields all values of all sources.
+# Actual: if one source yields null or undefined, for example for a missing key, all sources end there. If all sources
+#   are arrays, it yields everything, including nulls.
+# Versions: it-merge 3.0.15
+# Workaround: wrap each value in an object.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

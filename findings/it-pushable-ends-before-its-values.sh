@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: onEnd is called once all values have been read, the buffered ones too: its description says so.
-# What comes: it is called within end(), before anybody has read them. What it closes, a file or a connection, is closed
-#   for the values that are still to come.
-# With: it-pushable 3.2.4
-# What to do: clean up after the loop that reads, in a finally.
+# Expected: onEnd is called once all values have been read, including buffered ones, as its documentation states.
+# Actual: it is called within end(), before they are read. A file or connection that it closes is unavailable for the
+#   remaining values.
+# Versions: it-pushable 3.2.4
+# Workaround: clean up in a finally block around the loop that reads.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

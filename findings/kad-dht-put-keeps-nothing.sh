@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Expected: contentRouting.put() fails if the DHT won't have the value.
-# What comes: without a validator for the first part of the key, put() succeeds, every other node refuses the value,
-#   and no get() finds it, not even where it was put.
-# With: @libp2p/kad-dht 16.4.5
-# What to do: kadDHT({ validators: { jobs: check }, selectors: { jobs: choose } }) on every node, for keys in /jobs/.
+# Expected: contentRouting.put() fails if the DHT rejects the value.
+# Actual: without a validator for the first part of the key, put() succeeds, but every other node rejects the value. No
+#   get() finds it, not even on the same node.
+# Versions: @libp2p/kad-dht 16.4.5
+# Workaround: for keys in /jobs/, set kadDHT({ validators: { jobs: check }, selectors: { jobs: choose } }) on every
+#   node.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Expected: messages with the same key go to the same partition, whichever client sends them: kafkajs chooses it as the
-#   Java client does, so that an order's messages stay in their order.
-# What comes: @platformatic/kafka hashes the key as they do, and then keeps a bit that they clear. For half of all keys
-#   it chooses another partition, unless there are 2, 4, 8 or the like. Who moves to it has such keys in two partitions.
-# With: @platformatic/kafka 2.15.0, kafkajs 2.2.4
-# What to do: new Producer({ partitioner: compatibilityPartitioner }). It is exported; the page on the producer doesn't
-#   name it.
+# Expected: messages with the same key go to the same partition with every client. kafkajs chooses it as the Java client
+#   does.
+# Actual: @platformatic/kafka uses the same hash, but keeps a bit that the others clear. So it chooses another partition
+#   for half of all keys, unless the count is a power of two. After a switch to this client, such keys are in two
+#   partitions.
+# Versions: @platformatic/kafka 2.15.0, kafkajs 2.2.4
+# Workaround: use new Producer({ partitioner: compatibilityPartitioner }). It is exported, but the producer's
+#   documentation omits it.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -25,7 +26,7 @@ const others = (partitioner, partitions) => {
   let others = 0
   for (let order = 0; order < KEYS; order++) {
     const message = { key: Buffer.from(`order-${order}`), value: 'paid' }
-    // the producer takes the remainder of what its partitioner says
+    // the producer takes the remainder of what its partitioner returns
     const partition = partitioner(message, message.key) % partitions
     others += partition === partitionOfKafkajs({ topic: 'orders', partitionMetadata, message }) ? 0 : 1
   }

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Expected: ListOffsets with MAX_TIMESTAMP names a record that exists, as a lookup by time does.
-# What comes: after DeleteRecords, Kafka still names a deleted record while its segment exists. The offset is below the
+# Actual: after DeleteRecords, Kafka still names a deleted record while its segment exists. The offset is below the
 #   start of the partition, so a consumer that seeks to it gets OFFSET_OUT_OF_RANGE.
-# With: Apache Kafka 4.4.0
-# What to do: compare the result with the earliest offset, and treat a lower one as unknown.
+# Versions: Apache Kafka 4.4.0
+# Workaround: compare the result with the earliest offset, and treat a lower one as unknown.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'set +e; kill -9 ${broker:-} 2> /dev/null; wait 2> /dev/null; rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: Protobuf messages that one client of Confluent's schema registry writes the other reads.
-# What comes: before the message goes the number of its type in the schema. @kafkajs/confluent-schema-registry doesn't
-#   write it, so that others refuse its messages. It doesn't read it either: it takes each message for one of the first
-#   type, and those of the second lose their first field, some in silence.
-# With: @kafkajs/confluent-schema-registry 3.9.0, @confluentinc/schemaregistry 1.10.1
-# What to do: @confluentinc/schemaregistry at both ends.
+# Expected: two clients of Confluent's schema registry can read each other's Protobuf messages.
+# Actual: each message must begin with the index of its type in the schema. @kafkajs/confluent-schema-registry doesn't
+#   write it, so other clients reject its messages. It doesn't read it either, and decodes every message as the first
+#   type. Messages of the second type lose their first field, sometimes silently.
+# Versions: @kafkajs/confluent-schema-registry 3.9.0, @confluentinc/schemaregistry 1.10.1
+# Workaround: use @confluentinc/schemaregistry at both ends.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a node looks for the peers of its bootstrap list until it has one.
-# What comes: it dials each of them once, a second after its start, and never again. Two nodes that are started
-#   together, each with the other in its list, may stay alone.
-# With: @libp2p/bootstrap 12.0.34. The peer comes 2 seconds after its only chance, and has 10 more.
-# What to do: dial the list yourself while there is no connection.
+# Expected: a node dials the peers of its bootstrap list until it reaches one.
+# Actual: it dials each of them once, a second after its start. Two nodes that start together, each with the other in
+#   its list, may never connect.
+# Versions: @libp2p/bootstrap 12.0.34. The peer starts 2 seconds after the only attempt, and waits for 10 more.
+# Workaround: dial the list yourself while the node has no connection.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

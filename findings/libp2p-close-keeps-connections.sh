@@ -1,11 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a connection that was closed is let go, also if close({ signal }) was given the signal that ends the
-#   process.
-# What comes: the signal keeps a listener for each of them, and with it the connection and all that it holds, for as
-#   long as there is the signal. p-event, which waits for the end, never takes its listener back. hangUp() does the
-#   same.
-# With: libp2p 3.5.2, p-event 8.0.2
-# What to do: a signal for each call: AbortSignal.any([stopping, AbortSignal.timeout(5000)]).
+# Expected: a closed connection is freed, even if close({ signal }) got a signal that lives as long as the process.
+# Actual: the signal keeps a listener for each connection, and with it the connection's memory. p-event, which waits for
+#   the end, never removes its listener. hangUp() does the same.
+# Versions: libp2p 3.5.2, p-event 8.0.2
+# Workaround: use a new signal for each call: AbortSignal.any([stopping, AbortSignal.timeout(5000)]).
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: /dns6 is a name's IPv6 address and /dns4 its IPv4 address: that is what tells them from /dns.
-# What comes: TCP takes all three for the same, and connects to whatever address of the name answers first. Here /dns6
-#   reaches a node that has no IPv6 address at all.
-# With: @libp2p/tcp 11.0.30
-# What to do: resolve the name yourself and dial /ip6 or /ip4, where the family matters.
+# Expected: /dns6 means a name's IPv6 address, and /dns4 its IPv4 address, unlike /dns.
+# Actual: the TCP transport treats all three alike, and connects to the address that answers first. Here /dns6 reaches a
+#   node that has no IPv6 address.
+# Versions: @libp2p/tcp 11.0.30
+# Workaround: if the family matters, resolve the name yourself and dial /ip6 or /ip4.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

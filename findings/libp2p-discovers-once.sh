@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: libp2p tells of a peer that is discovered again at another address: it has been restarted, or has moved.
-# What comes: peer:discovery fires once for each peer, whatever is found later. The new address is kept beside the old
-#   one, in silence. Who dials in that event never finds a peer that was away.
-# With: libp2p 3.5.2, whatever discovers: mDNS, bootstrap, or, as here, a few lines that say what mDNS would.
-# What to do: dial by peer id, again and again while it is missing; listen to peer:update for new addresses.
+# Expected: libp2p reports a peer that is discovered again at another address, after it has restarted or moved.
+# Actual: peer:discovery is emitted once for each peer. A new address is silently added to the old one. A program that
+#   dials on that event never reconnects to a peer that was away.
+# Versions: libp2p 3.5.2, with any discovery: mDNS, bootstrap, or a few lines that imitate mDNS, as here.
+# Workaround: keep dialling a missing peer by its id, and listen to peer:update for new addresses.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
@@ -47,7 +47,7 @@ for (const port of [4001, 4002]) {
   await sleep(500)
 }
 const { addresses } = await here.peerStore.get(there.peerId)
-console.log('told:', told)
+console.log('reported:', told)
 console.log('known:', addresses.map(({ multiaddr }) => `${multiaddr}`))
 await Promise.all([here.stop(), there.stop()])
 

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Expected: a node whose clock was an hour ahead, and is corrected, keeps its connections.
-# What comes: it closes every connection at its next ping, also new ones, until it is restarted. The timeout of a ping
-#   follows a moving average whose weights come from the wall clock. The step makes it NaN, and it stays so.
-# With: libp2p 3.5.2. Here it pings every 200 ms instead of every 10 s.
-# What to do: connectionMonitor: { enabled: false }, or give MovingAverage of @libp2p/utils a monotonic time.
+# Actual: it closes every connection at its next ping, including new ones, until it is restarted. The timeout of a ping
+#   follows a moving average whose weights come from the wall clock. The step makes it NaN, permanently.
+# Versions: libp2p 3.5.2. Here it pings every 200 ms instead of every 10 s.
+# Workaround: set connectionMonitor: { enabled: false }, or give MovingAverage of @libp2p/utils a monotonic time.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

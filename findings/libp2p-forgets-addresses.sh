@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a peer whose address is put into libp2p's peer store can be dialled by its id.
-# What comes: an hour after an address was first put there it is left out, and it can't be put there again: what is
-#   told anew keeps the time of the first. A client that loses a connection of some hours fails to dial, with the
-#   right address at hand.
-# With: libp2p 3.5.2, @libp2p/peer-store 12.0.33. Here the hour is a second.
-# What to do: dial the addresses themselves; or peerStore.merge(id, {}) first, which lets go of the old entry.
+# Expected: a peer whose address is in libp2p's peer store can be dialled by its id.
+# Actual: an address expires an hour after it was first stored, and storing it again keeps the original time. A client
+#   that loses a connection after some hours fails to dial, although it has the right address.
+# Versions: libp2p 3.5.2, @libp2p/peer-store 12.0.33. Here addresses expire after a second.
+# Workaround: dial the addresses directly, or first call peerStore.merge(id, {}), which drops the expired entry.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a peer with a keep-alive tag is dialled until it is back.
-# What comes: after six tries, half a minute with the usual pauses, libp2p removes the tag. A peer that is away for
-#   longer is never dialled again, and a restart doesn't help: the tag is gone from the store.
-# With: libp2p 3.5.2. Here the pauses are short.
-# What to do: listen to peer:reconnect-failure, set the tag again and dial; or dial yourself.
+# Expected: a peer with a keep-alive tag is dialled until it returns.
+# Actual: after six attempts, or half a minute by default, libp2p removes the tag from its store. A peer that is away
+#   for longer is never dialled again, even after a restart.
+# Versions: libp2p 3.5.2. Here the pauses are short.
+# Workaround: on peer:reconnect-failure, set the tag again and dial. Or do all dialling yourself.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

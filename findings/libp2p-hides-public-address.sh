@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a node that listens on a machine's public address tells it to others: getMultiaddrs() has it, and so has what
-#   identify sends.
-# What comes: only private addresses are told. A public one waits until somebody has confirmed that one is reached there,
-#   and without a service for that nobody does: others hear of 127.0.0.1, or of nothing at all.
-# With: libp2p 3.5.2. It runs in a network namespace of its own, whose loopback has a public address as well.
-# What to do: addresses.announce with the public address; or @libp2p/autonat, where others run it, too.
+# Expected: a node that listens on a public address announces it, in getMultiaddrs() and through identify.
+# Actual: it announces only private addresses. A public one must first be confirmed as reachable, which needs a service
+#   for that purpose. Without one, other nodes learn of 127.0.0.1, or of no address.
+# Versions: libp2p 3.5.2. It runs in a network namespace of its own, whose loopback has a public address as well.
+# Workaround: put the public address into addresses.announce, or use @libp2p/autonat if other nodes run it too.
 set -euo pipefail
 unshare --map-root-user --net true 2> /dev/null || { echo 'It needs network namespaces'; exit 2; }
 folder=$(mktemp -d)

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a peer that is restarted at another port, and connects, can be dialled there by its id afterwards.
-# What comes: it can't if its clock was ahead before, as that of a small device without a battery may be. Its addresses
-#   carry the time at which they were signed, and the latest counts. Until that time has come, the old ones are kept,
-#   whatever the peer says now.
-# With: @libp2p/identify 4.1.19, libp2p 3.5.2. Here the clock is half an hour ahead for the first of two runs.
-# What to do: peerStore.delete(id) when such a peer connects, and then services.identify.identify(connection).
+# Expected: a peer that restarts at another port, and connects, can then be dialled there by its id.
+# Actual: this fails if its clock was ahead before, as that of a device without a battery may be. Addresses carry the
+#   time at which they were signed, and the latest ones count. So the old ones are kept until that time has passed.
+# Versions: @libp2p/identify 4.1.19, libp2p 3.5.2. Here the clock is half an hour ahead for the first of two runs.
+# Workaround: call peerStore.delete(id) when such a peer connects, and then services.identify.identify(connection).
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Expected: a node may serve a protocol for each of its rooms, and whoever connects to it learns of them.
-# What comes: with some 200 protocols nobody learns anything of it: no protocols, no addresses, no peer:identify. What
-#   waits for its peers by register(), as gossipsub and the DHT do, never hears of this one. A node says all that it
-#   serves in one message, and the others refuse that from 8 KiB on, without an event.
-# With: @libp2p/identify 4.1.19, libp2p 3.5.2
-# What to do: one protocol, with the room in its first message; or identify({ maxMessageSize: 65536 }) at all others.
+# Expected: a node may serve a protocol for each of its chat rooms, and its peers learn of all of them.
+# Actual: with about 200 protocols, peers get no protocols, no addresses and no peer:identify. Services that wait for
+#   peers with register(), such as gossipsub and the DHT, never see the node. It lists all protocols in one message, and
+#   peers silently reject messages of 8 KiB or more.
+# Versions: @libp2p/identify 4.1.19, libp2p 3.5.2
+# Workaround: use one protocol, with the room in its first message. Or set identify({ maxMessageSize: 65536 }) on all
+#   peers.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

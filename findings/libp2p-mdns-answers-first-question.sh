@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a node that announces itself by mDNS answers who asks for _p2p._udp.local.
-# What comes: only if this is the first question of the packet. A browser that looks for several kinds of services puts
-#   them all in one, as RFC 6762 allows, and sees the node or not, by their order. _P2P._UDP.local, which is the same
-#   name, gets no answer either.
-# With: @libp2p/mdns 12.0.34, libp2p 3.5.2. It needs Linux, for 127.0.0.2.
-# What to do: ask for it alone, and in small letters.
+# Expected: a node that uses mDNS answers every query for _p2p._udp.local.
+# Actual: it only answers if this is the first question of the packet. A program that asks for several services in one
+#   packet, as RFC 6762 allows, finds the node or not depending on their order. _P2P._UDP.local, which is the same name,
+#   gets no answer either.
+# Versions: @libp2p/mdns 12.0.34, libp2p 3.5.2. It needs Linux, for 127.0.0.2.
+# Workaround: ask for this name alone, in lower case.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

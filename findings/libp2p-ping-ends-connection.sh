@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a ping tells how far a peer is, and does no harm.
-# What comes: libp2p pings each connection itself, every 10 seconds, and closes those where it can't. A peer has one
-#   ping at a time. So a ping of your own that is on its way at that moment costs the connection, with all its
-#   streams.
-# With: libp2p 3.5.2, @libp2p/ping 3.1.13. Here libp2p pings five times a second, so that nobody has to wait for long.
-# What to do: ping({ maxInboundStreams: 8, maxOutboundStreams: 8 }) at both ends.
+# Expected: a ping measures the round trip to a peer, and has no other effect.
+# Actual: libp2p itself pings each connection every 10 seconds, and closes it if that fails. A peer allows one ping at a
+#   time. So if an application's ping is in flight at that moment, the connection is closed with all its streams.
+# Versions: libp2p 3.5.2, @libp2p/ping 3.1.13. Here libp2p pings five times a second, to keep the script short.
+# Workaround: set ping({ maxInboundStreams: 8, maxOutboundStreams: 8 }) at both ends.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a relay that has passed on as much as it allows ends the stream with an error, at both ends.
-# What comes: only the writer gets an error. The reader sees the same clean end as after a whole file, and keeps a
-#   part of it.
-# With: @libp2p/circuit-relay-v2 4.2.13, which allows 128 KiB by default
-# What to do: say how long an answer is, or give it an end of its own, and check that on the other side.
+# Expected: a relay that has reached its limit of bytes ends the stream with an error at both ends.
+# Actual: only the writer gets an error. The reader sees the same clean end as after a whole file, and keeps a part of
+#   it.
+# Versions: @libp2p/circuit-relay-v2 4.2.13, which allows 128 KiB by default
+# Workaround: send the length of a response or an end marker, and check it at the other end.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a client that sends the protocol's name, its request and a half-close together, as go-libp2p does, is served.
-# What comes: if that arrives while the server still sets up the connection, the stream is reset, and its handler is
-#   never called. The negotiation reads the request too, and can't put it back into a stream that has ended.
-# With: libp2p 3.5.2. Here a connection gater takes 200 ms.
-# What to do: close the half after the answer, or set the stream's readStatus to 'readable' before its unshift.
+# Expected: a client is served if it sends the protocol's name, its request and a half-close together, as go-libp2p
+#   does.
+# Actual: if these arrive while the server still sets up the connection, the stream is reset, and its handler is never
+#   called. The negotiation reads the request too, and can't put it back into a stream that has ended.
+# Versions: libp2p 3.5.2. Here a connection gater takes 200 ms.
+# Workaround: half-close after the response, or set the stream's readStatus to 'readable' before its unshift.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a node that stops while a peer has some streams open to it says nothing.
-# What comes: from eleven streams on, Node.js warns of a "possible EventTarget memory leak". There is none: the streams
-#   are ended by one signal, to which each of them listens.
-# With: libp2p 3.5.2, @libp2p/utils 7.4.1
-# What to do: end the connections first, by close({ signal }) with a signal of one's own that may have more listeners:
-#   setMaxListeners(0, signal), from node:events. Then abort what doesn't close in time.
+# Expected: a node stops without a warning while a peer has some streams open to it.
+# Actual: with eleven streams or more, Node.js warns of a "possible EventTarget memory leak". There is no leak: one
+#   signal ends all streams, and each of them listens to it.
+# Versions: libp2p 3.5.2, @libp2p/utils 7.4.1
+# Workaround: first close the connections with close({ signal }), after setMaxListeners(0, signal) of node:events. Then
+#   abort those that don't close in time.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

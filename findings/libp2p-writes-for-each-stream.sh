@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: to open a stream over a connection that is there costs a message or two.
-# What comes: before the stream is handed over, libp2p reads the peer from its datastore, adds the stream's protocol,
-#   which it knew, and writes the peer back. The other side does the same. With a datastore on disk each question
-#   costs a write at both ends.
-# With: libp2p 3.5.2, @libp2p/peer-store 12.0.33
-# What to do: one long stream for many questions, or libp2p's peers in a datastore in memory.
+# Expected: opening a stream on an existing connection costs a message or two.
+# Actual: before it returns the stream, libp2p reads the peer from its datastore, adds the stream's protocol even if it
+#   is known, and writes the peer back. The other side does the same. With a datastore on disk, each request costs a
+#   write at both ends.
+# Versions: libp2p 3.5.2, @libp2p/peer-store 12.0.33
+# Workaround: use one stream for many requests, or keep libp2p's peers in a datastore in memory.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

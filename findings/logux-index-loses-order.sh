@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: an action that arrives late is put where it belongs by its time, also in the log's indexes.
-# What comes: in the whole log it is in its place, but in its index it is put before the one that should precede it. So
-#   who asks the index for the last title of a task gets the one before. It takes a newer action about something else:
-#   with nothing but the actions of one index, all is well.
-# With: @logux/core 0.12.2
-# What to do: read the log without the index, and leave out by `meta.indexes` what isn't in there.
+# Expected: an action that arrives late is sorted in by its time, also in the log's indexes.
+# Actual: its place in the whole log is correct, but in its index it comes before its predecessor. So a query for the
+#   last title of a task returns the previous one. This only happens if the log has a newer action of another index.
+# Versions: @logux/core 0.12.2
+# Workaround: read the log without the index, and filter by `meta.indexes`.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: what is in a Merkle tree can be proved: verify() accepts the proof that getProof() has made.
-# What comes: with `complete` it refuses those of most leaves, 7 of 9, and so with `duplicateOdd` for the last leaves.
-#   It depends on their number: 4, 7 or 8 are fine, and so may be a test. For several leaves at once the library itself
-#   recommends `complete`.
-# With: merkletreejs 0.6.0
-# What to do: neither option for trees of which single leaves are to be proved. Without them all proofs hold.
+# Expected: verify() accepts the proof that getProof() has created for a leaf.
+# Actual: with `complete`, it rejects the proofs of 7 of 9 leaves, and with `duplicateOdd` those of the last leaves.
+#   Trees of 4, 7 or 8 leaves work, so a test may pass. The library recommends `complete` for proofs of several leaves.
+# Versions: merkletreejs 0.6.0
+# Workaround: use neither option if you need proofs of single leaves.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

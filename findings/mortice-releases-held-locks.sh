@@ -1,11 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a signal that is given to writeLock() limits how long one waits for the lock, as with navigator.locks. Who
-#   has got it holds it until it is released.
-# What comes: when the signal aborts later, the lock goes to the next one, while the first is still at work and isn't
-#   told. Two write at once, and an update is lost. With readLock() one writes while another reads.
-# With: mortice 3.3.1, which libp2p's peer store locks with
-# What to do: no AbortSignal.timeout() in there, but the signal of a controller whose timer is cleared once the lock is
-#   there.
+# Expected: the signal of writeLock() only limits the wait for the lock, as with navigator.locks.
+# Actual: if the signal aborts later, the lock passes to the next waiter, and its holder isn't notified. Both write
+#   concurrently, and an update is lost. With readLock(), one writes while the other reads.
+# Versions: mortice 3.3.1, which libp2p's peer store uses
+# Workaround: don't pass AbortSignal.timeout(), but the signal of a controller whose timer you clear once you have the
+#   lock.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

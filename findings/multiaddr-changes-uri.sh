@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a URI that is turned into a multiaddr and back names the same resource.
-# What comes: what was escaped in its path and query is unescaped: a%2Fb becomes a/b, and a value with an ampersand
-#   becomes two values. A / at the end is lost.
-# With: @multiformats/uri-to-multiaddr 10.0.0, @multiformats/multiaddr-to-uri 12.0.0
-# What to do: keep the URI beside the multiaddr; only host and port survive for certain.
+# Expected: a URI that is converted to a multiaddr and back names the same resource.
+# Actual: its path and query are unescaped: a%2Fb becomes a/b, and a value with an ampersand becomes two values. A final
+#   / is lost.
+# Versions: @multiformats/uri-to-multiaddr 10.0.0, @multiformats/multiaddr-to-uri 12.0.0
+# Workaround: store the URI in addition to the multiaddr. Only the host and the port are always preserved.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: deepEqual() of node:assert fails for two addresses that differ.
-# What comes: any two multiaddrs are deeply equal, by node:assert and by chai: all that is in them is private, and
-#   neither looks there. A test that compares what a node listens on can't fail.
-# With: @multiformats/multiaddr 13.0.3, chai 6.3.0
-# What to do: compare address.toString(), or a.equals(b).
+# Expected: deepEqual() of node:assert fails for two different addresses.
+# Actual: any two multiaddrs are deeply equal for node:assert and for chai, because all their fields are private. A test
+#   that compares the addresses of a node can't fail.
+# Versions: @multiformats/multiaddr 13.0.3, chai 6.3.0
+# Workaround: compare address.toString(), or use a.equals(b).
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

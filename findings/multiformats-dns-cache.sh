@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: an answer with an hour to live is asked for once an hour: there is a cache, and it is on by default.
-# What comes: every query is asked again. Answers are kept by the name of their type, "A", and looked for by its
-#   number, 1.
-# With: @multiformats/dns 1.0.15, with its resolver for DNS over HTTPS
-# What to do: a cache of your own around query().
+# Expected: a response with a TTL of an hour is requested once an hour, because the cache is on by default.
+# Actual: every query is sent again. Responses are stored by the name of their type, "A", and looked up by its number,
+#   1.
+# Versions: @multiformats/dns 1.0.15, with its resolver for DNS over HTTPS
+# Workaround: cache the results of query() yourself.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a resolver for the names in "local" is asked for "web.default.svc.cluster.local." as well: it is the same
-#   name, and the dot at its end is how one keeps Kubernetes from trying it with every search domain first.
-# What comes: the dot hides the domain. The question goes to the resolver for all other names, which doesn't know that
-#   one.
-# With: @multiformats/dns 1.0.15, which resolves libp2p's /dnsaddr
-# What to do: take the dot off before the query.
+# Expected: the resolver for "local" also gets "web.default.svc.cluster.local.". This is the same name, and the final
+#   dot keeps Kubernetes from trying all search domains first.
+# Actual: the dot hides the domain, so the query goes to the default resolver, which doesn't know the name.
+# Versions: @multiformats/dns 1.0.15, which resolves libp2p's /dnsaddr
+# Workaround: remove the dot before the query.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: the text of an id takes as many bytes of memory as it has characters, and a little more.
-# What comes: 1.4 KB for 53 characters. base32, base58btc and the others put a text together character by character, and
-#   V8 keeps it in as many pieces until something looks into it. Ids that are only kept stay that way: CIDs in a map's
-#   values, peer ids in lists.
-# With: multiformats 14.0.5
-# What to do: have V8 put ids that are kept together, once: Buffer.from(id, 'latin1').toString('latin1').
+# Expected: the text of an id takes about one byte of memory per character.
+# Actual: 53 characters take 1.4 KB. base32, base58btc and the others concatenate single characters, and V8 keeps all
+#   these parts until the text is read. So ids that are only stored stay large, such as CIDs in the values of a map.
+# Versions: multiformats 14.0.5
+# Workaround: flatten ids before you store them: Buffer.from(id, 'latin1').toString('latin1').
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

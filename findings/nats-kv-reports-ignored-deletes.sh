@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: watch({ ignoreDeletes: true }) reports what keys are set to, and nothing of keys that are removed.
-# What comes: it leaves out what delete() removes, but not what purge() does. That arrives as an entry with an empty
-#   value, so whoever keeps a copy sets the key to '' instead.
-# With: @nats-io/kv 3.4.0, NATS 2.9
-# What to do: look at the operation of each entry: only PUT has a value.
+# Expected: watch({ ignoreDeletes: true }) reports new values, and no removed keys.
+# Actual: it omits keys that delete() removes, but not those of purge(). These arrive as entries with an empty value, so
+#   a program that keeps a copy sets the key to ''.
+# Versions: @nats-io/kv 3.4.0, NATS 2.9
+# Workaround: check the operation of each entry: only PUT has a value.
 set -euo pipefail
 command -v nats-server > /dev/null || { echo 'It needs NATS: apt-get install nats-server'; exit 2; }
 folder=$(mktemp -d)

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: an ordered consumer with the policy "new" gets what is published after it began, and nothing older. When the
-#   server is restarted, it goes on.
-# What comes: if there was no message yet, it gets the whole stream, from its first message on. The client makes the
-#   consumer anew where it had stopped; as it has seen nothing, that is the beginning.
-# With: @nats-io/jetstream 3.4.0, NATS 2.9
-# What to do: begin after the stream's last sequence: deliver_policy StartSequence with opt_start_seq.
+# Expected: an ordered consumer with the policy "new" only gets messages that are published after its start, also after
+#   a restart of the server.
+# Actual: if it hasn't received a message yet, it gets the whole stream after the restart. The client creates the
+#   consumer again after its last message, and without one, at the beginning.
+# Versions: @nats-io/jetstream 3.4.0, NATS 2.9
+# Workaround: start after the stream's last sequence, with the deliver_policy StartSequence and opt_start_seq.
 set -euo pipefail
 command -v nats-server > /dev/null || { echo 'It needs NATS: apt-get install nats-server'; exit 2; }
 folder=$(mktemp -d)

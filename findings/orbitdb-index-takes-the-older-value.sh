@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: replicas that have the same entries have the same values.
-# What comes: get() of a KeyValueIndexed returns what was written first and arrived last, while all() of the same
-#   database returns the newer value, and so does get() at the other replica. The index compares an entry that arrives
-#   only with others that aren't indexed yet. It stays so until the key is put again.
-# With: @orbitdb/core 4.0.0
-# What to do: a KeyValue, whose get() reads the log.
+# Expected: replicas with the same entries have the same values.
+# Actual: get() of a KeyValueIndexed returns the value that was written first and arrived last, until the key is put
+#   again. all() returns the newer value, and so does get() on the other replica. The index compares a new entry only
+#   with others that aren't indexed yet.
+# Versions: @orbitdb/core 4.0.0
+# Workaround: use a KeyValue, whose get() reads the log.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
-# Expected: a service with flow control, whose handler works on one change after another, gets all of them, though its
-#   connection breaks off: it subscribes again, as the README shows, and PostgreSQL sends what wasn't confirmed.
-# What comes: the changes that waited for the handler are skipped. They are dropped with the connection, and the service
-#   asks PostgreSQL to go on behind the last one that it had received.
-# With: pg-logical-replication 2.5.0, pg 8.23.1, PostgreSQL 15
-# What to do: subscribe(plugin, slot, '0/0'), which goes on behind what was confirmed. A change that was being handled
-#   comes twice.
+# Expected: a service with flow control gets all changes, even if its connection breaks and it subscribes again, as the
+#   README shows. PostgreSQL resends what wasn't confirmed.
+# Actual: the changes that were waiting for the handler are skipped. They are dropped with the connection, and the
+#   service asks PostgreSQL to continue after the last one that it had received.
+# Versions: pg-logical-replication 2.5.0, pg 8.23.1, PostgreSQL 15
+# Workaround: call subscribe(plugin, slot, '0/0'), which continues after the last confirmed change. A change that was
+#   being handled is repeated.
 set -euo pipefail
 for bin in /usr/lib/postgresql/*/bin; do :; done
 [ -x "$bin/initdb" ] || { echo 'It needs PostgreSQL: apt-get install postgresql'; exit 2; }

@@ -1,9 +1,8 @@
 #!/usr/bin/env bash
-# Expected: enableExemplars lets a counter take exemplars, too; inc(5) and inc({ queue: 'a' }, 5) count 5 as before.
-# What comes: both count 1, and the label is lost, without an error: with exemplars on, a counter takes a single
-#   object.
-# With: prom-client 15.1.3
-# What to do: inc({ value: 5, labels: { queue: 'a' } }) at every place, before exemplars are switched on.
+# Expected: with enableExemplars, inc(5) and inc({ queue: 'a' }, 5) still count 5.
+# Actual: both count 1, and the label is silently lost, because such a counter takes a single object.
+# Versions: prom-client 15.1.3
+# Workaround: change every call to inc({ value: 5, labels: { queue: 'a' } }) when you enable exemplars.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: two sets of labels that differ are two series, whatever text is in them.
-# What comes: prom-client tells sets apart by a text of names and values with : and , between them. Where a value has
-#   these, as a filter or a list may, two sets can have the same text, and both are counted under the labels of the
-#   first.
-# With: prom-client 15.1.3
-# What to do: no free text in labels, or all colons and commas replaced in it.
+# Expected: two different sets of labels are two series, whatever their values are.
+# Actual: prom-client identifies a set by joining its names and values with colons and commas. If values contain these,
+#   two sets can have the same text, and both are counted under the labels of the first.
+# Versions: prom-client 15.1.3
+# Workaround: don't put free text into labels, or replace its colons and commas.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Expected: Registry.merge() of two nodes' registries gives what both would give, each with its default labels.
-# What comes: the default labels are gone, so nobody can tell whose metrics these are.
-# With: prom-client 15.1.3
-# What to do: the text of each registry by itself, or the label on the metrics themselves.
+# Expected: Registry.merge() returns the metrics of both registries, each with its default labels.
+# Actual: the default labels are lost, so the metrics of two nodes can't be distinguished.
+# Versions: prom-client 15.1.3
+# Workaround: render each registry separately, or put the label on the metrics.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,9 @@
 #!/usr/bin/env bash
-# Expected: a registry can answer each scrape in the format that it asks for, by setContentType() and metrics().
-# What comes: the first answer in OpenMetrics takes "_total" off the counters themselves. From then on the classic
-#   format has them under another name, so whoever scrapes that loses its series because somebody else has asked for
-#   the other.
-# With: prom-client 15.1.3
-# What to do: one format for all, or a registry with counters of its own for each.
+# Expected: with setContentType() and metrics(), a registry can answer each scrape in the requested format.
+# Actual: the first response in OpenMetrics removes "_total" from the names of the counters themselves. From then on,
+#   scrapes in the classic format get other names, and lose their series.
+# Versions: prom-client 15.1.3
+# Workaround: use one format, or a registry with its own counters for each format.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a uint64 field that protons writes is read again as the number it was.
-# What comes: everything from 2 ** 31 to 2 ** 32 - 1 is written as another number, 2 ** 31 itself as 0. Smaller and
-#   larger ones are right, so tests with 1 and with 2 ** 40 pass, and a counter breaks when it gets there. So does
+# Expected: a uint64 field that protons writes is read as the same number.
+# Actual: every value from 2 ** 31 to 2 ** 32 - 1 is written as another one, and 2 ** 31 as 0. Smaller and larger ones
+#   are correct, so tests with 1 and 2 ** 40 pass, and a counter breaks when it reaches that range. The same applies to
 #   int64.
-# With: protons-runtime 7.1.2, which protons 9 and libp2p use, and 8.0.1. protobufjs shows which bytes would be right.
-# What to do: [jstype = JS_NUMBER] behind the field, if its numbers stay below 2 ** 53; that way of writing is right.
+# Versions: protons-runtime 7.1.2, which protons 9 and libp2p use, and 8.0.1. protobufjs shows the correct bytes.
+# Workaround: add [jstype = JS_NUMBER] to the field, if its values stay below 2 ** 53.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Expected: two Uint8ArrayLists with the same bytes are equal.
-# What comes: they are only if these bytes came in the same pieces. What libp2p reads comes in pieces as the network
-#   had them, so the comparison holds in tests with short messages, and fails now and then elsewhere.
-# With: uint8arraylist 3.0.2
-# What to do: compare subarray() of both.
+# Actual: they are only equal if they also have the same chunks. The chunks that libp2p reads depend on the network, so
+#   a comparison passes in tests with short messages, and occasionally fails elsewhere.
+# Versions: uint8arraylist 3.0.2
+# Workaround: compare subarray() of both.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Expected: whoever only receives writes now and then that there is room for more: a window holds 256 KiB at first.
-# What comes: every message is answered with an update of the window, however small it was. With noise that is two writes
-#   to the socket for each, so that a stream of small messages costs its receiver more writes than its sender.
-# With: libp2p 3.5.2, @libp2p/yamux 8.0.3
-# What to do: many small messages in one; there is no setting.
+# Expected: a receiver updates its window only occasionally, because the window starts at 256 KiB.
+# Actual: it answers every message with an update, however small the message is. With Noise, each update takes two
+#   writes to the socket, so the receiver of small messages writes more often than their sender.
+# Versions: libp2p 3.5.2, @libp2p/yamux 8.0.3
+# Workaround: combine small messages. There is no setting for this.
 set -euo pipefail
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT

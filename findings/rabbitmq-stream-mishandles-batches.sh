@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Expected: a consumer is given all messages of a stream, also those that came in batches: the README says so.
-# What comes: of batches that RabbitMQ took at the same time, and keeps in one piece, the first is read, and the others
-#   are passed over in silence. With one batch after the other nothing is missing; under load a good part is.
-# With: rabbitmq-stream-js-client 1.0.0, RabbitMQ 3.10
-# What to do: wait for each batch's confirmation before the next; or send(). What is there already can be read with
-#   another client.
+# Expected: every message of sendSubEntries() is stored once and delivered with its offset, as the client's README
+#   describes.
+# Actual: with a publisherRef, all batches are confirmed, but only the first is stored, because they have the same id.
+#   Offsets restart at 0 in each batch, so a consumer that starts at a true offset drops the batches. Of batches that
+#   RabbitMQ stores in one chunk, as it does under load, only the first is read.
+# Versions: rabbitmq-stream-js-client 1.0.0, RabbitMQ 3.10
+# Workaround: use send(), which batches automatically.
 set -euo pipefail
 server=/usr/lib/rabbitmq/bin/rabbitmq-server
 [ -x "$server" ] || server=$(command -v rabbitmq-server) ||
@@ -25,7 +26,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { connect, Offset } from 'rabbitmq-stream-js-client'
 import connections from 'rabbitmq-stream-js-client/dist/connection.js'
 
-// for RabbitMQ 3.10, which doesn't know this question
+// for RabbitMQ 3.10, which doesn't support this request
 connections.Connection.prototype.exchangeCommandVersions = async () => {}
 
 const free = async () => {
@@ -71,30 +72,58 @@ stream.advertised_port = ${port}
 
 const port = await start()
 const client = await connect({ hostname: '127.0.0.1', port, username: 'guest', password: 'guest', vhost: '/' })
-await client.createStream({ stream: 'news', arguments: {} })
-const read = async offset => {
+const read = async (stream, offset = Offset.first()) => {
   const messages = []
-  const consumer = await client.declareConsumer({ stream: 'news', offset }, message => { messages.push(message) })
+  const consumer = await client.declareConsumer({ stream, offset }, message => { messages.push(message) })
   await sleep(1500)
   await consumer.close()
   return messages
 }
+const publisherOf = async options => {
+  await client.createStream({ stream: options.stream, arguments: {} })
+  const publisher = await client.declarePublisher(options)
+  publisher.confirmed = 0
+  publisher.on('publish_confirm', (err, ids) => { publisher.confirmed += err == null ? ids.length : 0 })
+  return publisher
+}
+const sendDays = async publisher => {
+  for (const day of ['Monday', 'Tuesday', 'Wednesday']) {
+    await publisher.sendSubEntries(['morning', 'evening'].map(time => ({ content: Buffer.from(`${day}, ${time}`) })))
+    await sleep(200)
+  }
+}
 
-const publisher = await client.declarePublisher({ stream: 'news' })
-let confirmed = 0
-publisher.on('publish_confirm', (err, ids) => { confirmed += err == null ? ids.length : 0 })
+const named = await publisherOf({ stream: 'named', publisherRef: 'reporter' })
+await sendDays(named)
+const stored = (await read('named')).map(({ content }) => content.toString())
+console.log(`${named.confirmed} batches of 2 were confirmed; the stream has:`, stored)
+
+const plain = await publisherOf({ stream: 'plain' })
+await sendDays(plain)
+await plain.send(Buffer.from('Thursday'))
+await sleep(200)
+const list = messages => messages.map(({ offset, content }) => `${offset}: ${content}`)
+const all = list(await read('plain'))
+const later = list(await read('plain', Offset.offset(2n)))
+console.log('from the start:', all)
+console.log('from offset 2, which is Tuesday morning:', later)
+
+const busy = await publisherOf({ stream: 'busy' })
 const batch = Array.from({ length: 3 }, () => ({ content: Buffer.from('news') }))
-await Promise.all(Array.from({ length: 300 }, async () => { await publisher.sendSubEntries(batch) }))
-while (confirmed < 300) {
+await Promise.all(Array.from({ length: 300 }, async () => { await busy.sendSubEntries(batch) }))
+while (busy.confirmed < 300) {
   await sleep(100)
 }
-await publisher.send(Buffer.from('the last'))
+await busy.send(Buffer.from('the last'))
 await sleep(500)
-const messages = await read(Offset.first())
+const messages = await read('busy')
 const last = messages.pop()
 console.log(`${last.offset} messages are before '${last.content}', and ${messages.length} of them were read`)
 await client.close()
 
-process.exit(last.offset === 900n && messages.length < 900 ? 0 : 1)
+const drops = named.confirmed === 3 && stored.join() === 'Monday, morning,Monday, evening'
+const miscounts = all[2] === '0: Tuesday, morning' && all[6] === '6: Thursday' && later.join() === '6: Thursday'
+const skips = last.offset === 900n && messages.length < 900
+process.exit(drops && miscounts && skips ? 0 : 1)
 EOF
 SERVER="$server" timeout 100 node finding.mjs

@@ -1,8 +1,10 @@
 #!/usr/bin/env bash
-# Expected: a PUT of an object into a bucket that doesn't exist fails with NoSuchBucket, as a listing of it does.
-# What comes: with keys that may create buckets, it creates the bucket. A mistyped name goes unnoticed.
-# With: SeaweedFS 4.18
-# What to do: list the bucket, or read a known object, before the first write.
+# Expected: as in S3, a listing is sorted by key, and "start-after" returns all greater keys. A PUT into a bucket that
+#   doesn't exist fails with NoSuchBucket.
+# Actual: keys are sorted by folder, so "a/1" comes before "a.1". A listing after "a.1" lacks "a/1", and one after "b"
+#   lacks "b/1". With keys that may create buckets, a PUT creates the bucket, so a mistyped name goes unnoticed.
+# Versions: SeaweedFS 4.18
+# Workaround: list by prefix, and filter and sort the keys yourself. List the bucket before the first write.
 set -euo pipefail
 command -v micromamba > /dev/null || { echo 'It needs micromamba'; exit 2; }
 folder=$(mktemp -d)
@@ -33,6 +35,20 @@ s3 () {
     -H 'content-type: text/plain' "${@:2}" "http://127.0.0.1:${ports[0]}/$1"
 }
 s3 logs -X PUT --fail --retry 90 --retry-delay 1 --retry-all-errors --output /dev/null
+keys () { s3 "logs?list-type=2$1" | grep -o '<Key>[^<]*' | cut -c 6- | xargs || true; }
+
+for key in a.1 a/1 b/1 c; do
+  s3 "logs/$key" -X PUT --data-binary text --fail --retry 30 --retry-delay 1
+done
+all=$(keys '')
+echo "all keys: $all"
+after_a=$(keys '&start-after=a.1')
+echo "after a.1: $after_a"
+after_b=$(keys '&start-after=b')
+echo "after b: $after_b"
+
+[ "$all" = 'a/1 a.1 b/1 c' ] && [ "$after_a" = 'b/1 c' ] && [ "$after_b" = c ] || exit 1
+
 status () { s3 "$@" --output /dev/null --write-out '%{http_code}'; }
 
 before=$(status 'lgos?list-type=2')
@@ -40,4 +56,4 @@ written=$(status lgos/first -X PUT --data-binary text)
 after=$(status 'lgos?list-type=2')
 echo "a listing of the mistyped bucket: $before, a write to it: $written, another listing: $after"
 
-[ "$before $written $after" = '404 200 200' ]
+[ "$before $written $after" = '404 200 200' ] || exit 1

@@ -1,6 +1,6 @@
 /**
  * `npm run reference`: writes `docs/reference/commands.md` from the declarations of the commands and of the node
- * options, and the table of APIs in `docs/reference/kafka.md`.
+ * options, and the list of APIs in `docs/reference/kafka.md`.
  */
 import '../../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'
@@ -13,6 +13,9 @@ import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
 
 const REFERENCE_FILE = new URL('../../../docs/reference/commands.md', import.meta.url)
 export const KAFKA_FILE = new URL('../../../docs/reference/kafka.md', import.meta.url)
+
+/** A shorter description is repeated, because a link would be no easier to read. */
+const REPEATED_LENGTH_MAX = 40
 
 const INTRODUCTION = `# Reference of the command line
 
@@ -36,31 +39,33 @@ export async function reference (): Promise<string> {
     { flags, description }
   ) => [code(flags), prose(description)])
   const overview = program.subcommands.map(command => [
-    `[${command.name()}](#${command.path.replace(' ', '-')})`,
+    linkTo(command),
     prose(command.description())
   ])
+  const explained = new Map<string, SyntaxCommand>()
   const parts = [
     INTRODUCTION,
-    table(['command', 'purpose'], overview),
+    list(overview),
     '## Options of all commands',
-    table(['option', 'meaning'], common),
-    ...program.subcommands.flatMap(command => sectionsOf(command, '##'))
+    list(common),
+    ...program.subcommands.flatMap(command => sectionsOf(command, '##', explained))
   ]
 
   return `${parts.join('\n\n')}\n`
 }
 
-/** Returns the page for Kafka users with the current table at its end. */
+/** Returns the page for Kafka users with the current list of APIs at its end. */
 export async function kafkaPage (): Promise<string> {
   const page = await readFile(KAFKA_FILE, 'utf8')
-  const rows = [...APIS.values()].sort((a, b) => a.key - b.key).map((
-    { name, key, versions: { min, max } }
-  ) => [name, `${key}`, min === max ? `${min}` : `${min} to ${max}`])
+  const apis = [...APIS.values()].sort((a, b) => a.key - b.key).map((
+    { name, versions: { min, max } }
+  ) => `${name} ${min === max ? min : `${min}–${max}`}`)
 
-  return `${page.slice(0, page.lastIndexOf('| API |'))}${table(['API', 'key', 'versions'], rows)}\n`
+  return `${page.slice(0, page.lastIndexOf('\n\n'))}\n\n${wrapped(`${apis.join(', ')}.`)}\n`
 }
 
-function sectionsOf (command: SyntaxCommand, level: string): string[] {
+/** @param explained - the first command with each row of an argument or option. Later commands link to it */
+function sectionsOf (command: SyntaxCommand, level: string, explained: Map<string, SyntaxCommand>): string[] {
   const { syntax, examples } = command
   const description = command.description().replace(/^./, letter => letter.toUpperCase())
   const flagOf = (name: string): string => code(command.options.find(({ long }) => long === `--${name}`)!.flags)
@@ -88,9 +93,33 @@ function sectionsOf (command: SyntaxCommand, level: string): string[] {
       ? [`${level}# Node options`, VARIABLES, table(['option', 'variable', 'in a program', 'meaning'], nodeRows())]
       : rows.length === 0
       ? []
-      : [table(['argument or option', 'meaning'], rows)],
-    ...command.subcommands.flatMap(each => sectionsOf(each, `${level}#`))
+      : [list(withoutRepeats(rows, command, explained))],
+    ...command.subcommands.flatMap(each => sectionsOf(each, `${level}#`, explained))
   ]
+}
+
+/** Replaces the long rows that earlier commands have explained by one link to each of these commands. */
+function withoutRepeats (rows: string[][], command: SyntaxCommand, explained: Map<string, SyntaxCommand>): string[][] {
+  const repeats = new Map<SyntaxCommand, string[]>()
+  const own = rows.filter(([name, meaning]) => {
+    const first = explained.get(`${name} ${meaning}`)
+    if (first == null || meaning!.length < REPEATED_LENGTH_MAX) {
+      explained.set(`${name} ${meaning}`, command)
+      return true
+    }
+    repeats.set(first, [...repeats.get(first) ?? [], name!])
+    return false
+  })
+
+  return [...own, ...[...repeats].map(([first, names]) => [names.join(', '), `see ${linkTo(first)}`])]
+}
+
+function linkTo ({ path }: SyntaxCommand): string {
+  return `[${path.replace('catenary ', '')}](#${path.replaceAll(' ', '-')})`
+}
+
+function list (rows: ReadonlyArray<readonly string[]>): string {
+  return rows.map(row => `- ${row.join(': ')}`).join('\n')
 }
 
 /** Returns the option of `createNode` that a flag sets; nothing if only the command has it. */

@@ -4,6 +4,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { reference } from '../../scripts/build/reference.js'
 import { STREAM_OPTIONS } from '../../src/client/read/read-options.js'
 import { APPEND_OPTIONS, resolveWriterOptions } from '../../src/client/write/write-options.js'
 import { BATCH_OPTIONS, CONSUME_OPTIONS, GROUP_OPTIONS } from '../../src/features/groups/client/group-options.js'
@@ -39,6 +40,12 @@ describe('docs/', () => {
 
     expect(paths.filter(path => path.length === 1)).to.have.length.within(1, 8)
     expect([...new Set(paths.filter(path => path.length > 1).map(([folder]) => folder))]).to.have.members(FOLDERS)
+  })
+
+  it('has at most 110,000 words, including the generated pages', async () => {
+    const texts = [options, await reference(), ...pages.map(page => readFileSync(join(ROOT, page), 'utf8'))]
+
+    expect(texts.join('\n').match(/\S+/g)!.length).to.be.at.most(110_000)
   })
 
   it('has no generated page in the repository', () => {

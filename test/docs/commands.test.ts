@@ -7,15 +7,16 @@ const OPERATIONS = [
   'kubernetes',
   'nodes',
   'kafka',
-  'monitoring',
+  'console',
   'troubleshooting',
   'backup',
   'disaster-recovery'
 ]
 const PAGES = [
-  'README.md',
-  'docs/learn/tour.md',
-  'docs/reference/guide.md',
+  'docs/reference/command-line.md',
+  'docs/reference/erasure.md',
+  'docs/reference/groups.md',
+  'docs/reference/proofs.md',
   'docs/reference/kafka.md',
   ...OPERATIONS.map(name => `docs/operations/${name}.md`)
 ]
@@ -29,7 +30,7 @@ function commandsOf (page: string): string[] {
   return blocks.map(block => block.replaceAll(/ *\\\n */g, ' ')).flatMap(
     block => [
       ...block.matchAll(
-        /(?:^|[ $|])(?:npx )?catenary ((?:node|cluster|restore|stream|append|read|follow|fetch|status|scrub|verify-proof|testnet|top|bench|completion)\b.*)$/gm
+        /(?:^|[ $|])(?:npx )?catenary ((?:node|cluster|restore|stream|append|read|follow|fetch|status|scrub|verify-proof|testnet|top|bench|group|prove|publish|completion)\b.*)$/gm
       )
     ]
   )

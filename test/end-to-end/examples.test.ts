@@ -1,17 +1,17 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'chai'
 import { build } from 'esbuild'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { compile } from '../compiler.js'
 import { Postgres } from '../faults/postgres.js'
-import { outputOf, WITHOUT_ADDON } from '../docs/snippets.js'
-import {} from '../needs.js'
 import { lacks } from '../needs.js'
+import { outputOf, snippetsOf, WITHOUT_ADDON } from '../docs/snippets.js'
 
 const FOLDER = join(import.meta.dirname, '../../../examples')
 
@@ -69,6 +69,27 @@ describe('examples', () => {
       expect(found).to.deep.equal(lines)
     })
   }
+
+  it('include the program of docs/reference/library.md, which compiles and runs as pasted', async () => {
+    // It is within the package, so that it finds `catenary` by name, as a user's files do.
+    const file = join(import.meta.dirname, 'library-page/example.ts')
+    await mkdir(dirname(file), { recursive: true })
+    await writeFile(file, snippetsOf('docs/reference/library.md', 'ts')[0]!)
+    expect(await compile(file)).to.equal('')
+    const lines = await outputOf(cluster, [file.replace(/ts$/, 'js')])
+    await rm(dirname(file), { recursive: true })
+    await using client = await cluster.connect()
+    const [first] = await (await client.openStream('sales')).poll({ limit: 1 })
+
+    expect(lines).to.deep.equal([
+      `block 0 is ${first!.token}`,
+      '0 order 1',
+      '1 order 2',
+      '2 order 3',
+      '10 and 989 blocks, order 1, 11 blocks',
+      'verified 1000 blocks in 1 segment(s)'
+    ])
+  })
 
   it('orders/ books each order once, has the bad one as a dead letter, and invoices the others (where PostgreSQL and pg are installed)', async function () {
     const postgres = await Postgres.start()

@@ -1,11 +1,10 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
-import { snippetsOf } from '../docs/snippets.js'
 import type { CommandOptions } from '../cluster/run-command.js'
 
 /** With three partitions, `a` is in partition 1, `b` and `d` in 2, and `g` in 0. */
@@ -34,18 +33,6 @@ describe('the commands, for a stream with partitions', () => {
     await catenary(`stream create ${name} --partitions 3 --content records --segment-size 1MiB`)
     return (await catenary(`append ${name} --key-separator : --tokens`, INPUT)).trim().split('\n')
   }
-
-  it('work as the page about scaling shows them, whose program is the example', async () => {
-    let output = ''
-    for (const line of snippetsOf('docs/learn/partitions.md', 'sh')[0]!.trim().split('\n')) {
-      const [, input = '', command] = /^(?:printf '(.*)' \| )?catenary (.*)$/.exec(line)!
-      output = await catenary(command!, input.replaceAll('\\n', '\n'))
-    }
-
-    expect(output.replace('two\n', '')).to.equal('one\nthree\n')
-    const example = await readFile(join(import.meta.dirname, '../../../examples/partitions.js'), 'utf8')
-    expect(example.slice(example.indexOf('\n') + 1)).to.equal(snippetsOf('docs/learn/partitions.md', 'js')[0])
-  })
 
   it('append by key, print tokens in the order of the input, and read all partitions or one', async () => {
     const tokens = await fill('clicks')

@@ -7,7 +7,7 @@ import type { Delivery } from '../../src/api/surface.js'
 
 const BLOCKS = 40
 
-/** as `docs/reference/guide.md` has it, in one statement */
+/** as `docs/reference/groups.md` has it, in one statement */
 const TABLES =
   'CREATE TABLE handled (token text PRIMARY KEY, height bigint NOT NULL); CREATE TABLE account (total bigint); INSERT INTO account VALUES (0);'
 const EFFECT = `BEGIN;

@@ -1,6 +1,6 @@
 /**
  * Ends a segment and begins the next one, starting at the certified seal: `Roll.follow` has a line for each step in
- * `docs/architecture.md`. The `ShardManager` knows which shards exist.
+ * `src/actors/README.md`. The `ShardManager` knows which shards exist.
  */
 import { retry } from '../../base/retry.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'

@@ -56,7 +56,7 @@ describe('a published log, for tools that know nothing of Catenary', () => {
       await run('prove orders 270 --log public --out order.json')
       await writeFile(join(shell.cwd, 'log.vkey'), await readFile(join(shell.cwd, 'public/log.vkey')))
 
-      return snippetsOf('docs/reference/guide.md', 'sh').find(code => code.includes('spicy-litetlog -verify'))!
+      return snippetsOf('docs/reference/proofs.md', 'sh').find(code => code.includes('spicy-litetlog -verify'))!
     }
 
     it(`has ${content} whose entries the commands in the guide compute (where OpenSSL is installed)`, async function () {

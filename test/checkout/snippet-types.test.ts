@@ -2,19 +2,18 @@ import { mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { expect } from 'chai'
 import { compile } from '../compiler.js'
-import { snippetsOf } from './snippets.js'
+import { snippetsOf } from '../docs/snippets.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 /** The folder is within the package, so that its files find `catenary` by name, as a user's files do. */
 const FOLDER = join(import.meta.dirname, 'snippet-types')
 
-/** The names that the guide's fragments use without defining them, and the module that the console serves to pages. */
+/** The names that the pages' fragments use without defining them, and the module that the console serves to pages. */
 const CONTEXT = `
   declare const connect: typeof import('catenary').connect
-  declare const createCipheriv: typeof import('node:crypto').createCipheriv
   declare const log: import('catenary').Client
-  declare const orders: import('catenary').Stream, keys: import('catenary').Stream
-  declare const peers: string[], order: string, tokenOfKey: string, iv: Uint8Array
+  declare const orders: import('catenary').Stream
+  declare const peers: string[], order: string
   declare const database: any, logger: Console
   declare function amountOf (block: import('catenary').StreamBlock): number
   declare function handle (delivery: import('catenary').Delivery): void
@@ -60,7 +59,7 @@ describe('the JavaScript in the documents and examples', () => {
       ...(await filesIn('examples', '.js')).map(name => join(ROOT, name))
     ]
 
-    expect([...sources.keys()]).to.include.members(['README.md-1.mjs', 'guide.md-9.mjs', 'kafka.md-1.mjs'])
+    expect([...sources.keys()]).to.include.members(['README.md-1.mjs', 'groups.md-4.mjs', 'kafka.md-1.mjs'])
     expect(await compile(files, '--allowJs', '--checkJs', '--noEmit', '--strict', 'false', '--target', 'esnext'))
       .to.equal('')
   })

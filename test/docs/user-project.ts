@@ -1,0 +1,99 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { WITHOUT_ADDON } from './snippets.js'
+import type { ChildProcessByStdio } from 'node:child_process'
+import type { Readable } from 'node:stream'
+
+const ROOT = join(import.meta.dirname, '../../..')
+
+type Shell = ChildProcessByStdio<null, Readable, null>
+
+/** A temporary project in which Catenary is installed, with one terminal for the testnet and one for all else. */
+export class UserProject {
+  readonly #folder: string
+  #testnet: { readonly shell: Shell, readonly closed: Promise<unknown> } | undefined
+
+  static async create (): Promise<UserProject> {
+    const folder = await mkdtemp(join(tmpdir(), 'catenary-project-'))
+    await mkdir(join(folder, 'node_modules'))
+    await symlink(ROOT, join(folder, 'node_modules/catenary'))
+
+    return new UserProject(folder)
+  }
+
+  private constructor (folder: string) {
+    this.#folder = folder
+  }
+
+  async save (name: string, text: string): Promise<void> {
+    await writeFile(join(this.#folder, name), text)
+  }
+
+  /**
+   * Returns what a command line prints to the terminal; for the testnet, until it is ready. Fails unless the command
+   * succeeds, or prints an error of Catenary, which the page then has to show.
+   */
+  async enter (line: string): Promise<string> {
+    if (line === 'npx catenary testnet') {
+      return await this.#startTestnet(line)
+    }
+    // A broken command may wait forever, and must not outlive the tests.
+    const shell = this.#spawn(line, 120_000)
+    const [chunks] = await Promise.all([shell.stdout.toArray(), once(shell, 'close')])
+    const output = chunks.join('')
+    expect(shell.exitCode, `${line}\n${output}`).to.equal(/^catenary: /.test(output) ? 1 : 0)
+
+    return output
+  }
+
+  async stopTestnet (): Promise<void> {
+    this.#testnet?.shell.kill('SIGINT')
+    await this.#testnet?.closed
+    this.#testnet = undefined
+  }
+
+  async remove (): Promise<void> {
+    await this.stopTestnet()
+    await rm(this.#folder, { recursive: true })
+  }
+
+  async #startTestnet (line: string): Promise<string> {
+    const shell = this.#spawn(`exec ${line}`)
+    const closed = once(shell, 'close')
+    this.#testnet = { shell, closed }
+    let output = ''
+    await Promise.race([
+      closed,
+      new Promise<void>(resolve => {
+        shell.stdout.on('data', (text: string) => {
+          output += text
+          if (output.includes('press Ctrl-C\n')) {
+            resolve()
+          }
+        })
+      })
+    ])
+
+    return output
+  }
+
+  /** Starts the package's program without npx, which would take longer than most commands. */
+  #spawn (line: string, timeout?: number): Shell {
+    const node = `"${process.execPath}" ${WITHOUT_ADDON.join(' ')}`
+    const script = line.replace(/^node /, `${node} `)
+      .replaceAll('npx catenary ', `${node} node_modules/catenary/dist/src/bin/catenary.js `)
+    const shell = spawn('sh', ['-c', `exec 2>&1; ${script}`], {
+      cwd: this.#folder,
+      env: { PATH: process.env.PATH, HOME: this.#folder, NODE_COMPILE_CACHE: join(this.#folder, '.cache') },
+      stdio: ['ignore', 'pipe', 'inherit'],
+      timeout
+    })
+    shell.stdout.setEncoding('utf8')
+
+    return shell
+  }
+}

@@ -1,0 +1,59 @@
+/** Follows the README and the pages of `docs/learn/` word for word, as a user does in a project with the package. */
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { expectOutput, stepsOf } from '../docs/steps.js'
+import { UserProject } from '../docs/user-project.js'
+import { needs } from '../needs.js'
+
+const learn = (...names: string[]): string[] => names.map(name => `docs/learn/${name}.md`)
+/** The pages that a reader follows in one project. The first of each starts the testnet. */
+const PROJECTS = [
+  ['README.md'],
+  learn('tutorial'),
+  learn('tour', 'partitions', 'tables', 'event-sourcing', 'transactions')
+]
+
+describe('the learning pages', () => {
+  it('are all run here', async () => {
+    const names = await readdir(join(import.meta.dirname, '../../../docs/learn'))
+
+    expect(PROJECTS.flat()).to.have.members(['README.md', ...names.map(name => `docs/learn/${name}`)])
+  })
+
+  for (const pages of PROJECTS) {
+    describe(`from ${pages[0]} on`, () => {
+      let project: UserProject | undefined
+
+      before(async function () {
+        needs(this, 'a Unix shell')
+        project = await UserProject.create()
+      })
+      after(async () => {
+        await project?.remove()
+      })
+
+      for (const page of pages) {
+        it(`print what ${page} shows, and its programs still do after its last step`, async () => {
+          /** what each run of a program has printed last */
+          const programs = new Map<string, string>()
+          for (const step of stepsOf(page)) {
+            if (step.kind === 'file') {
+              await project!.save(step.name, step.text)
+            } else if (step.kind === 'interrupt') {
+              await project!.stopTestnet()
+            } else {
+              expectOutput(step.line, await project!.enter(step.line), step.shown)
+              if (step.line.startsWith('node ')) {
+                programs.set(step.line, step.shown)
+              }
+            }
+          }
+          for (const [line, shown] of programs) {
+            expectOutput(`${line}, again`, await project!.enter(line), shown)
+          }
+        })
+      }
+    })
+  }
+})

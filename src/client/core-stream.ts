@@ -101,13 +101,14 @@ export class CoreStream {
     this.#appender = new Appender(
       {
         check: (given?: StreamAppendOptions) => {
-          const { partition, ...rest } = given ?? {}
-          return partition === undefined && !('partition' in Object(given))
-            ? APPEND_OPTIONS.of(given)
-            : { ...APPEND_OPTIONS.of(rest), partition: partitionNumber.check(partition, 'append: partition') }
+          if (given == null || !('partition' in Object(given))) {
+            return APPEND_OPTIONS.of(given)
+          }
+          const { partition, ...rest } = given
+          return { ...APPEND_OPTIONS.of(rest), partition: partitionNumber.check(partition, 'append: partition') }
         },
         makeWriter: () => new AppendingWriter(parts, appendingOptions(options)),
-        send: async (writer, data, checked) => await writer.add(data, checked),
+        send: (writer, data, checked) => writer.add(data, checked),
         sendIf: async (writer, data, checked) => await this.#appendIf(writer, data, checked)
       },
       bytesFor(first.settings.content),

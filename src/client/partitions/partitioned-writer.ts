@@ -204,17 +204,14 @@ export class StreamWriter {
     return await this.add(data, ROUTE_OPTIONS.of(options))
   }
 
-  /** Like `append`, with options for the block's frame. @internal */
-  async add (data: BlockData, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
+  /** Like `append`, with options for the block's frame. It throws instead of rejecting a refused block. @internal */
+  add (data: BlockData, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
     const result = Promise.withResolvers<StreamAppendResult>()
-    this.#take(data, { ...options, result })
-    try {
-      return await result.promise
-    } catch (err) {
-      this.#isReported ||= this.#failure != null
-      this.#appendError = err
-      throw err
-    }
+    // spreading the options here, and the result in `#onAnswer`, would make many small appends a third slower
+    const { ack, ackTimeoutMs, proof, partition } = options
+    this.#take(data, { ack, ackTimeoutMs, proof, partition, result })
+
+    return result.promise
   }
 
   /** Resolves when the writer accepts more blocks. @throws the error that ended the writer; {@link ClosedError} */
@@ -471,17 +468,26 @@ export class StreamWriter {
       this.#onAck?.(part, partition)
       if (this.#wishes.size > 0) {
         part.sequences().forEach((sequence, index) => {
-          this.#takeWishes(sequence)?.result?.resolve({ ...part.result(index), partition })
+          this.#takeWishes(sequence)?.result?.resolve(Object.assign(part.result(index), { partition }))
         })
       }
     }
     if (err != null && !(err instanceof PartitionsChangedError)) {
       for (const cursor = new BlockCursor(pending.frame); this.#wishes.size > 0 && cursor.next();) {
-        this.#takeWishes(cursor.sequence)?.result?.reject(err)
+        this.#reject(this.#takeWishes(cursor.sequence), err)
       }
     }
     this.#count(lane)
     this.#notify()
+  }
+
+  /** Passes an error to the caller of an `append`, if there is one. */
+  #reject (wishes: Wishes | undefined, err: Error): void {
+    if (wishes?.result != null) {
+      this.#isReported ||= this.#failure != null
+      this.#appendError = err
+      wishes.result.reject(err)
+    }
   }
 
   #takeWishes (sequence: Sequence): Wishes | undefined {
@@ -581,7 +587,9 @@ export class StreamWriter {
     this.#failure = err
     this.#ending.abort(err)
     void this.#answered().then(() => {
-      this.#wishes.forEach(({ result }) => result?.reject(err))
+      this.#wishes.forEach(wishes => {
+        this.#reject(wishes, err)
+      })
       this.#wishes.clear()
     })
     this.#notify()

@@ -32,5 +32,5 @@ for package in "$folder"/*.deb; do
   dpkg-deb --extract "$package" "$folder/root"
 done
 
-PATH="$folder/root/usr/bin:$PATH" npx mocha --reporter spec dist/test/features/publish/outside-tools.test.js \
+PATH="$folder/root/usr/bin:$PATH" npx mocha --reporter spec dist/test/end-to-end/outside-tools.test.js \
   dist/test/end-to-end/disaster.test.js

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { NotAllowedError, StreamExistsError, StreamNotFoundError, StreamRemovedError } from '../../src/base/errors.js'
 import { collect } from '../client/support.js'
-import { eventually, failureOf, refusalOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/api/surface.js'
 
 const texts = (blocks: ReadonlyArray<{ readonly data: Uint8Array }>): string[] =>

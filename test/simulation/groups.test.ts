@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { BROKEN_RULES, simulate } from './simulation.js'
+import { BROKEN_RULES, simulate } from '../features/groups/simulation.js'
 
 const SEEDS = 25
 /** seeds in which a broken rule must show at the latest */

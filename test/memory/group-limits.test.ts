@@ -1,13 +1,13 @@
 import { expect } from 'chai'
-import { decodeGroupBlock, encodeGroupBlock } from '../../../src/features/groups/rules/codec.js'
-import { GroupState, SPANS_MAX } from '../../../src/features/groups/rules/group-state.js'
-import { whyFull } from '../../../src/features/groups/rules/hand-out.js'
-import { countOf, heightsOf, runsOf } from '../../../src/chain/heights.js'
-import { step, neededKeys, needsSource, CREDIT_MAX } from '../../../src/features/groups/rules/step.js'
-import { snapshotOf } from '../../../src/features/groups/rules/snapshot.js'
-import { DEAD_LETTERS_MAX } from '../../../src/chain/pb/options.pb.js'
-import type { Run } from '../../../src/chain/heights.js'
-import type { GroupCommand, GroupEvent, GroupOrder, GroupReady } from '../../../src/features/groups/rules/types.js'
+import { decodeGroupBlock, encodeGroupBlock } from '../../src/features/groups/rules/codec.js'
+import { GroupState, SPANS_MAX } from '../../src/features/groups/rules/group-state.js'
+import { whyFull } from '../../src/features/groups/rules/hand-out.js'
+import { countOf, heightsOf, runsOf } from '../../src/chain/heights.js'
+import { step, neededKeys, needsSource, CREDIT_MAX } from '../../src/features/groups/rules/step.js'
+import { snapshotOf } from '../../src/features/groups/rules/snapshot.js'
+import { DEAD_LETTERS_MAX } from '../../src/chain/pb/options.pb.js'
+import type { Run } from '../../src/chain/heights.js'
+import type { GroupCommand, GroupEvent, GroupOrder, GroupReady } from '../../src/features/groups/rules/types.js'
 
 const HASH = '00'.repeat(32)
 const [A, F, G] = ['a', 'f', 'g'].map(letter => letter.repeat(32)) as [string, string, string]

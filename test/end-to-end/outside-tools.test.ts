@@ -4,13 +4,13 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { FakeShell } from '../../cli/support.js'
-import { eventually } from '../../cluster/eventually.js'
-import { snippetsOf } from '../../docs/snippets.js'
-import { hasSigsum, sigsumOrigin, startSigsum } from './sigsum-witness.js'
-import { lacks, needs } from '../../needs.js'
+import { FakeShell } from '../cli/support.js'
+import { eventually } from '../cluster/eventually.js'
+import { snippetsOf } from '../docs/snippets.js'
+import { hasSigsum, sigsumOrigin, startSigsum } from '../features/publish/sigsum-witness.js'
+import { lacks, needs } from '../needs.js'
 
-const ROOT = join(import.meta.dirname, '../../../..')
+const ROOT = join(import.meta.dirname, '../../..')
 
 /** Runs a program that isn't ours. Returns undefined if it isn't installed. */
 async function runTool (

@@ -5,8 +5,8 @@ import { InvalidDescriptorError, StreamExistsError } from '../../src/base/errors
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
 import { giveUpSignal } from '../patience.js'
-import { startPeer } from './clients.js'
-import { LocalCluster } from './local-cluster.js'
+import { startPeer } from '../cluster/clients.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 
 describe('names of streams', () => {
   let cluster: LocalCluster

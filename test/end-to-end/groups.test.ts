@@ -8,8 +8,8 @@ import {
 } from '../../src/base/errors.js'
 import { encodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { patientClock } from '../patient-clock.js'
-import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client, Delivery, Group, Stream } from '../../src/api/surface.js'
 
 const BLOCKS = 200

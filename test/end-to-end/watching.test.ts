@@ -1,8 +1,8 @@
 import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
-import { eventually } from './eventually.js'
-import { lineOf } from './lines.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { lineOf } from '../cluster/lines.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/api/surface.js'
 
 const BLOCKS = 1_000

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { dataFiles } from './data-files.js'
-import { eventually } from './eventually.js'
-import { expectLines, lineOf, numberOf, writeLines } from './lines.js'
-import { LocalCluster } from './local-cluster.js'
+import { dataFiles } from '../cluster/data-files.js'
+import { eventually } from '../cluster/eventually.js'
+import { expectLines, lineOf, numberOf, writeLines } from '../cluster/lines.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client, Stream, StreamBlock, StreamInfo } from '../../src/api/surface.js'
 
 const LINES = 6_000

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
-import { eventually } from './eventually.js'
-import { expectLines, LineWriter } from './lines.js'
-import { ProcessCluster } from './process-cluster.js'
+import { eventually } from '../cluster/eventually.js'
+import { expectLines, LineWriter } from '../cluster/lines.js'
+import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { Client } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 256 * 1024

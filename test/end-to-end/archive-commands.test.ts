@@ -5,9 +5,9 @@ import { BlockKind } from '../../src/chain/index.js'
 import { collect } from '../client/support.js'
 import { connect } from '../../src/api/connect.js'
 import { startTestCluster } from '../../src/api/node/test-cluster.js'
-import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
-import { runCommand } from './run-command.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { runCommand } from '../cluster/run-command.js'
 import type { ArchiveStatus, Stream } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024

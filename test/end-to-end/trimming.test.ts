@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { InvalidArgumentError, StreamLockedError, TailMismatchError, TrimmedError } from '../../src/base/errors.js'
 import { verifyProof, verifySignature } from '../../src/api/index.js'
-import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const KiB = 1024

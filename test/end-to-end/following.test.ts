@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { lineOf, writeLines } from './lines.js'
-import { LocalCluster } from './local-cluster.js'
+import { lineOf, writeLines } from '../cluster/lines.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024

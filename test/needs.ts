@@ -32,7 +32,7 @@ const TOOLS_OF_CHECKS = {
   'spicy-litetlog': 'npm run check -- verifiers'
 }
 
-/** What `needs` can find out by itself. */
+/** How `needs` detects each feature. */
 const CHECKS = {
   '/proc': () => IS_LINUX,
   '/dev/full': () => IS_LINUX,
@@ -72,7 +72,7 @@ export function needs (running: Mocha.Context, feature: keyof typeof CHECKS): vo
   }
 }
 
-/** Like `needs`, for a test that has found out by itself that something is missing. */
+/** Like `needs`, for a test that has its own check. */
 export function lacks (running: Mocha.Context, need: Need): never {
   const { CATENARY_TEST_ALL_TOOLS: isRequired, CATENARY_TEST_SKIPS: file } = process.env
   const remedy = ({ ...TOOLS, ...TOOLS_OF_CHECKS } as Partial<Record<Need, string>>)[need]

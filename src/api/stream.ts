@@ -1,5 +1,5 @@
 import { CoreStream } from '../client/core-stream.js'
-import { CALL_OPTIONS } from '../client/options.js'
+import { CALL_OPTIONS, signalOf } from '../client/options.js'
 import { partsOf } from '../client/partitions/partitions.js'
 import { checkKeyIndex } from '../protocols/find/service.js'
 import { Group } from '../features/groups/client/group.js'
@@ -8,12 +8,16 @@ import { listPipelines, PipelineHandle } from '../features/pipelines/client/pipe
 import { Pipeline } from '../features/pipelines/client/pipeline.js'
 import { compact } from '../features/tables/client/compaction.js'
 import { Table } from '../features/tables/client/table.js'
+import { recordKey } from '../client/validators.js'
 import type { CloseOptions } from '../client/closing.js'
 import type { CallOptions } from '../client/options.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
 import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
 import type { StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
 import type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
+import type { EraseKeyOptions } from '../client/admin/key-erasure.js'
+import type { StreamErasure } from '../client/partitions/stream-erasures.js'
+import type { TableData } from '../features/tables/client/table.js'
 
 /**
  * A stream with all its partitions, or one of them. Returned by `Client`. Records with the same key go to the same
@@ -43,6 +47,15 @@ export class Stream extends CoreStream {
     checkKeyIndex(this.settings)
 
     return this.#table ??= new Table(this.parts)
+  }
+
+  override async eraseKey (key: TableData, options?: EraseKeyOptions): Promise<StreamErasure[]> {
+    const erase = async (): Promise<StreamErasure[]> => await super.eraseKey(key, options)
+
+    // otherwise it could find and erase what a later call of the table writes
+    return this.settings.keyIndex === true && !this.parts.isFixed
+      ? await this.table().inTurn(recordKey.needed.check(key, 'eraseKey: key'), signalOf(options), erase)
+      : await erase()
   }
 
   /**

@@ -555,6 +555,7 @@ export class CoreStream {
    * Like `erase`, for all records with a key that the stream has now, in all partitions. Without a key index it reads
    * the whole stream. It returns no erasure if there is no such record. It doesn't find trimmed records that backups
    * still have, and copies in other streams are only erased by running pipelines: `catenary stream erase` finds both.
+   * It keeps its place among the calls of the stream's table, but may include any other write that isn't finished.
    *
    * @throws {InvalidArgumentError} if the stream holds bytes, and not records
    * @throws as `erase` does

@@ -500,6 +500,19 @@ describe('keys', () => {
       )
     })
 
+    it('erases what the calls before have written to a key, and not what later ones write', async () => {
+      const stream = await create({ partitions: 2 })
+      const table = stream.table()
+      const [, erasures] = await Promise.all([
+        table.put('ada', 'old'),
+        stream.eraseKey('ada', { delayMs: 0 }),
+        table.put('ada', 'new')
+      ])
+
+      expect(erasures.map(({ blocks }) => blocks)).to.deep.equal([1])
+      expect((await table.get('ada'))?.text()).to.equal('new')
+    })
+
     it('erases a key in each partition of a stream that has grown', async () => {
       const stream = await create({ keyIndex: false, content: 'records' })
       const key = ['a', 'b', 'c', 'd'].find(key => partitionOfKey(fromText(key), 2) === 1)!

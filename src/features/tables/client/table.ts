@@ -261,6 +261,13 @@ export class Table {
     return await TableView.open(signal => this.watch({ ...wanted, signal }), signal)
   }
 
+  /** Runs `work` after the earlier calls that concern a key, and before the later ones. @internal */
+  async inTurn<T> (key: Uint8Array, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
+    const { number: partition } = this.#partOf(key)
+
+    return await this.#queue.run({ partition, key, kind: 'alone', bytes: key.length, signal }, work)
+  }
+
   /** Waits for the calls so far, and gives up their writes at the limit. Later calls remain possible. @internal */
   async close (options: CloseOptions | undefined): Promise<void> {
     const limit = closeLimit(this.#context.options.clock, options)

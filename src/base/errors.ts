@@ -243,7 +243,7 @@ export class SettingsMismatchError extends CatenaryError {
     super(
       `Stream ${streamName} already exists with different settings: ${
         differences.join('; ')
-      }. Change them with alter, or open it as it is with acceptDifferences: true`
+      }. Pass its settings, change them with alter, or open it as it is with acceptDifferences: true`
     )
   }
 }

@@ -185,14 +185,6 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     const existing = await this.#openAll(name, this.#context.options.trust, signal)
     // the catalog has the number of partitions before their segments do
     const differences = differencesOf(settings, resolved, { ...existing[0]!.settings, partitions: existing.length })
-    const { content = 'bytes' } = existing[0]!.settings
-    if (content !== resolved.content) {
-      throw new InvalidArgumentError(
-        `createStream: the existing stream ${name} has content ${content}, not ${resolved.content}, and that can't change${
-          differences.map(difference => `; ${difference}`).join('')
-        }`
-      )
-    }
     if (differences.length > 0 && !acceptDifferences) {
       throw new SettingsMismatchError(name, differences)
     }

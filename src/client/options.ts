@@ -429,10 +429,7 @@ export interface CreateStreamOptions extends CallOptions {
    * out aren't compared, except for `content` @default 'fail'
    */
   readonly ifExists?: 'fail' | 'open' | undefined
-  /**
-   * with `ifExists: 'open'`, opens the stream as it is even if its settings differ. Only `content`, which can't change,
-   * must be the same @default false
-   */
+  /** with `ifExists: 'open'`, opens the stream as it is even if its settings differ @default false */
   readonly acceptDifferences?: boolean | undefined
 }
 

@@ -4,7 +4,8 @@ import type { Settings } from '../chain/index.js'
 import type { StreamSettings } from './options.js'
 
 /**
- * Returns a sentence for each setting that was given and differs, such as `partitions is 1, not 4`.
+ * Returns a sentence for each setting that was given and differs, such as `partitions is 1, not 4`. The content
+ * is always compared, because it decides what a program can write.
  *
  * @param wanted - the given settings with their defaults
  */
@@ -15,8 +16,8 @@ export function differencesOf (given: StreamSettings, wanted: Settings, existing
     return (part == null ? given[name] : (Object(given[name]) as Record<string, unknown>)[part]) !== undefined
   }
 
-  return Object.keys(ours).filter(path => isGiven(path) && ours[path] !== theirs[path]).map(path =>
-    `${path} is ${theirs[path]}, not ${ours[path]}`
+  return Object.keys(ours).filter(path => (path === 'content' || isGiven(path)) && ours[path] !== theirs[path]).map(
+    path => `${path} is ${theirs[path]}, not ${ours[path]}`
   )
 }
 
@@ -27,6 +28,7 @@ function comparable (settings: Settings): Record<string, string> {
   const limits = Object.entries(retention ?? {}).filter(([, limit]) => limit > 0).sort()
   const listed = (peers: readonly string[]): string => `[${[...new Set(peers)].sort().join(', ')}]`
   const values = {
+    content: settings.content ?? 'bytes',
     partitions: partitionCountOf(settings),
     replication,
     segmentBytes,

@@ -156,12 +156,9 @@ describe('a client', () => {
       expect(existing).to.equal(all.stream)
       expect(existing.settings.replication).to.equal(3)
       expect((await all.client.createStream('new', {}, { ifExists: 'open' })).name).to.equal('new')
-      expect(await rejection(all.client.createStream('orders', { content: 'records' }, accepting))).to.be
-        .instanceOf(InvalidArgumentError)
-        .with.property(
-          'message',
-          "createStream: the existing stream orders has content bytes, not records, and that can't change"
-        )
+      expect(await all.client.createStream('orders', { content: 'records' }, accepting)).to.equal(all.stream)
+      expect(await rejection(all.client.createStream('orders', { keyIndex: true }, { ifExists: 'open' })))
+        .to.have.deep.property('differences', ['content is bytes, not records', 'keyIndex is false, not true'])
     })
 
     it('sends no request for invalid settings', async () => {

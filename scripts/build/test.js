@@ -18,6 +18,8 @@ const SUITES = {
 }
 /** These folders take longest. They begin first, so that nothing is left alone at the end. */
 const LONGEST = [...SUITES['--faults'], 'docs', 'features', 'cluster', 'cli', 'actors', 'client', 'storage']
+/** These files need the whole machine, so they run alone, after the others. */
+const ALONE = ['faults/large-cluster.test.ts']
 /** the limit of one test in these suites. `.mocharc.json` has that of all others */
 const SLOW_TIMEOUT_MS = 600_000
 /** tests with real nodes wait more than they work */
@@ -63,16 +65,30 @@ const env = {
   ...process.argv.includes('--all-tools') ? { CATENARY_TEST_ALL_TOOLS: '1' } : {}
 }
 
-const { status, error } = spawnSync(process.execPath, [
-  ...V8,
-  join(root, 'node_modules/mocha/bin/mocha.js'),
-  '--parallel',
-  '--jobs',
-  PROCESSES,
-  ...suite == null ? [] : ['--timeout', SLOW_TIMEOUT_MS],
-  ...args.slice(suite == null ? 0 : 1),
-  ...files.map(file => join('dist/test', file.replace(/ts$/, 'js')))
-], { cwd: root, env, stdio: 'inherit' })
+/** Runs mocha, and returns its exit code. */
+function run (selected) {
+  const { status, error } = spawnSync(process.execPath, [
+    ...V8,
+    join(root, 'node_modules/mocha/bin/mocha.js'),
+    '--parallel',
+    '--jobs',
+    PROCESSES,
+    ...suite == null ? [] : ['--timeout', SLOW_TIMEOUT_MS],
+    ...args.slice(suite == null ? 0 : 1),
+    ...selected.map(file => join('dist/test', file.replace(/ts$/, 'js')))
+  ], { cwd: root, env, stdio: 'inherit' })
+  if (error != null) {
+    throw error
+  }
+
+  return status ?? 1
+}
+
+const turns = [
+  files.filter(file => !ALONE.includes(file)),
+  ...files.filter(file => ALONE.includes(file)).map(file => [file])
+]
+process.exitCode = Math.max(...turns.map(run))
 
 const missing = readFileSync(skips, 'utf8').split('\n').slice(0, -1).sort()
 rmSync(folder, { recursive: true })
@@ -80,7 +96,3 @@ for (const need of new Set(missing)) {
   const count = missing.filter(line => line === need).length
   console.log(`  ${count} pending ${count === 1 ? 'test needs' : 'tests need'} ${need}`)
 }
-if (error != null) {
-  throw error
-}
-process.exitCode = status ?? 1

@@ -152,6 +152,9 @@ function adviceOn (err: unknown): string[] {
   if (!(err instanceof StreamNotFoundError)) {
     return []
   }
+  if (err.stream.endsWith(', removed,')) {
+    return ['to list the streams that can be undeleted: catenary stream list --removed']
+  }
   const [, owner, kind] = /^(.+)\/(group|pipeline)s\/[^/]+$/.exec(err.stream) ?? []
 
   return owner == null

@@ -139,7 +139,7 @@ export function changedSettings (descriptor: Descriptor, change: SettingsChange)
   const after = frameBytesMax({ capacity: settings.segmentBytes, settings })
   if (after < before) {
     throw new InvalidDescriptorError(
-      `frames of at most ${after} bytes are less than the ${before} that the stream's writers may send`
+      `frames would shrink from ${before} to ${after} bytes, but writers may still send larger ones. Choose a larger segmentBytes or frameBytesMax`
     )
   }
 

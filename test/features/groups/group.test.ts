@@ -36,6 +36,24 @@ describe('a consumer group', () => {
     expect(left).to.deep.equal([])
   })
 
+  it('fails with what `onError` throws, also while it waits for more blocks', async () => {
+    const all = await setup()
+    all.log.put([Buffer.from('x')])
+    groupOf(all)
+    const failure = new Error('the handler failed')
+    const consuming = all.stream.group('billing').consume(() => {
+      throw failure
+    }, {
+      concurrency: 2,
+      onError: err => {
+        throw err
+      }
+    })
+
+    expect(await consuming.catch((err: unknown) => err)).to.equal(failure)
+    await all.client.close()
+  })
+
   for (
     const [what, isTaken] of [
       ['is done if no other member has the block by then', false],

@@ -76,19 +76,24 @@ export abstract class GroupConsumer {
     await runAsMember(this.#membership, this.#context.calls, checked, async member => {
       const running = new Set<Promise<void>>()
       let next = Promise.withResolvers<void>()
+      // aborts with what `onError` throws, which ends the call
+      const failing = new AbortController()
+      const { signal } = failing
       const handle = async (delivery: Delivery): Promise<void> => {
-        await settleAfter([delivery], async () => handler(delivery), onError)
+        await settleAfter([delivery], async () => handler(delivery), onError).catch((err: unknown) => {
+          failing.abort(err)
+        })
       }
       try {
-        for (
-          let taken = await member.take(concurrency);
-          taken.length > 0;
-          taken = await member.take(concurrency - running.size)
-        ) {
+        while (!signal.aborted) {
+          const taken = await member.take(concurrency - running.size, { signal })
+          if (taken.length === 0) {
+            break
+          }
           for (const delivery of taken) {
             const handling = handle(delivery).finally(() => {
               running.delete(handling)
-              next.resolve(handling)
+              next.resolve()
             })
             running.add(handling)
           }
@@ -99,9 +104,9 @@ export abstract class GroupConsumer {
           }
         }
       } finally {
-        next.promise.catch(() => {/* thrown below, by the handler that it stands for */})
         await Promise.all(running)
       }
+      signal.throwIfAborted()
     })
   }
 

@@ -89,7 +89,7 @@ describe('changed settings', () => {
 
   it('are rejected without any effect if they are invalid', async () => {
     expect(await failureOf(stream.alter({ frameBytesMax: 1024 }))).to.be.instanceOf(InvalidDescriptorError).with
-      .property('message').that.includes('writers may send')
+      .property('message').that.includes('Choose a larger segmentBytes')
     expect((await stream.info()).settings).to.include({ frameBytesMax: 1024 * KiB })
   })
 

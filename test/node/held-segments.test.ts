@@ -25,7 +25,7 @@ describe('segments that still need a node, as computed by another node', () => {
         sealedSegments: {},
         shards: { owners: [{ stream: stream.stream, store, status: { sealAppended: true } }] },
         members: { all: () => [] },
-        catalog: { streams: [], byStream: () => ({ name: 'orders' }) },
+        catalog: { streams: [], ownNameOf: () => 'orders' },
         storage
       } as unknown as HeldOptions
       const next = {

@@ -99,6 +99,8 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   const [source] = await findSources([file], terminal)
   const sources = await findSources(data, terminal)
   const chunks = (await source!.open())[Symbol.asyncIterator]() as AsyncIterableIterator<Uint8Array>
+  // closes the file if it is refused before its end
+  await using _ = { [Symbol.asyncDispose]: async () => void await chunks.return?.() }
   const start = await startOf(chunks)
   const content = (async function* () {
     yield start

@@ -100,8 +100,8 @@ async function checkProofFile (options: VerifyProofArguments, terminal: Terminal
   const sources = await findSources(data, terminal)
   const chunks = (await source!.open())[Symbol.asyncIterator]() as AsyncIterableIterator<Uint8Array>
   // closes the file if it is refused before its end
-  await using _ = { [Symbol.asyncDispose]: async () => void await chunks.return?.() }
-  const start = await startOf(chunks)
+  await using reading = { chunks, [Symbol.asyncDispose]: async () => void await chunks.return?.() }
+  const start = await startOf(reading.chunks)
   const content = (async function* () {
     yield start
     yield* chunks

@@ -1,8 +1,8 @@
 /** A lookup asks at most twelve nodes before it reads the DHT, so only a larger cluster shows that the DHT works. */
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
+import { TailCache } from '../../src/directory/cache.js'
 import { KadDirectory } from '../../src/directory/dht.js'
-import { CONNECTED_MAX } from '../../src/directory/lookup.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
 import { startPeer } from '../cluster/clients.js'
@@ -31,6 +31,7 @@ describe('a cluster of 16 nodes without gossip', () => {
   let cluster: LocalCluster
   let peer: Awaited<ReturnType<typeof startPeer>>
   const getTail = Object.getOwnPropertyDescriptor(KadDirectory.prototype, 'getTail')!
+  const cache = Object.getOwnPropertyDescriptors(TailCache.prototype)
 
   before(async () => {
     Object.assign(systemClock, slow)
@@ -40,6 +41,7 @@ describe('a cluster of 16 nodes without gossip', () => {
 
   after(async () => {
     Object.defineProperty(KadDirectory.prototype, 'getTail', getTail)
+    Object.defineProperties(TailCache.prototype, cache)
     await peer.host.stop()
     await cluster.stop()
     Object.assign(systemClock, usual)
@@ -51,16 +53,18 @@ describe('a cluster of 16 nodes without gossip', () => {
       await dialCalls(peer.network, DIRECTORY).lookup(asked, { key: { stream: id }, limit: 1 }, giveUpSignal())
         .then(({ master }) => master?.peerId, (err: unknown) => err as Error)
 
-    // each stream is on one node, and these are more nodes than a lookup asks
+    // each of the other nodes has a stream, and they are more than a lookup asks
     const client = await cluster.connect([0])
     const streams = new Map<string, Stream>()
-    for (let number = 0; streams.size <= CONNECTED_MAX; number++) {
+    for (let number = 0; streams.size < NODES - 1; number++) {
       const stream = await client.createStream(`single-${number}`, { replication: 1, segmentBytes: 64 * 1024 })
       await stream.append(stream.name)
       streams.set((await stream.info()).master!.peerId, stream)
       streams.delete(asked.peerId)
     }
 
+    // some nodes have looked the streams up for the client, and would tell the others
+    Object.assign(TailCache.prototype, { tailOf: () => undefined, readTail: () => undefined })
     KadDirectory.prototype.getTail = async () => undefined
     const hidden = new Map<string, Stream>()
     for (const [master, stream] of streams) {

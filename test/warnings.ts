@@ -1,6 +1,6 @@
 /**
- * Many tests provoke Catenary's warnings, so these are printed only after a test that has failed. Warnings of Node.js
- * and of libraries are always printed.
+ * Many tests provoke Catenary's warnings, so these are printed only after a test that has failed. Unexpected warnings
+ * of Node.js and of libraries are always printed.
  */
 const printers = process.listeners('warning')
 let held: Error[] = []
@@ -12,7 +12,9 @@ function print (warning: Error): void {
 }
 
 process.removeAllListeners('warning').on('warning', warning => {
-  if (warning.name === 'CatenaryWarning') {
+  // kafkajs 2.2.4 sets a timer for a throttle that it never got, which later versions of Node.js report
+  const isOfKafkaJs = warning.name === 'TimeoutNegativeWarning' && warning.stack?.includes('kafkajs') === true
+  if (warning.name === 'CatenaryWarning' || isOfKafkaJs) {
     held.push(warning)
   } else {
     print(warning)

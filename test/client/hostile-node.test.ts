@@ -344,12 +344,15 @@ describe('a hostile node', () => {
   })
 
   it("can't add a partition of its own to a new stream", async () => {
-    const client = connect({
-      createStream: async (peer, request, signal) => {
-        const created = await honest.createStream(peer, request, signal)
-        return { ...created, laterGeneses: [created.genesisBytes] }
-      }
-    })
+    const client = connect(
+      {
+        createStream: async (peer, request, signal) => {
+          const created = await honest.createStream(peer, request, signal)
+          return { ...created, laterGeneses: [created.genesisBytes] }
+        }
+      },
+      { deadlineMs: 200 }
+    )
 
     expect((await rejection(client.createStream('wide', { partitions: 2 }))).message).to.contain(
       "the catalog doesn't have stream"

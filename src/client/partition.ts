@@ -744,7 +744,7 @@ export class Partition {
   /**
    * Removes the whole stream with its groups and the checkpoints of pipelines that write to it. It can no longer be
    * read or written, and its name is free. Its blocks are deleted after `graceMs`; until then `Client.undeleteStream`
-   * restores it.
+   * brings it back.
    *
    * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already
    * removed

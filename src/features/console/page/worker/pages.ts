@@ -26,7 +26,7 @@ const MAIN_MS = 3_000
 const ASIDE_MS = 15_000
 /** how often it looks for streams whose facts it lacks */
 const FACTS_MS = 1_000
-/** the page of the cluster reads the sizes of its streams if it has no more than this */
+/** most streams for which the page of the cluster reads all sizes */
 const FEW_STREAMS = 256
 
 type Source = readonly [

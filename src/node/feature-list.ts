@@ -1,6 +1,7 @@
 import { InvalidArgumentError } from '../base/errors.js'
 import type { ColdStorage } from '../actors/sealed/cold-storage.js'
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
+import type { StreamId } from '../chain/index.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Served } from './served.js'
 import type { Service } from './service-list.js'
@@ -47,6 +48,14 @@ export class FeatureList {
       (inner, { rules }) => rules?.change == null ? inner : async () => await rules.change!(owner, change, inner),
       apply
     )()
+  }
+
+  async checkGrowth (stream: StreamId): Promise<void> {
+    await Promise.all(this.#features.map(async ({ rules }) => await rules?.checkGrowth?.(stream)))
+  }
+
+  async beforeFence (stream: StreamId, partitions: number): Promise<void> {
+    await Promise.all(this.#features.map(async ({ rules }) => await rules?.beforeFence?.(stream, partitions)))
   }
 
   /** Appends a frame that has `expectKey`. @throws {InvalidArgumentError} if no feature handles that */

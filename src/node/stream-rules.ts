@@ -1,5 +1,5 @@
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
-import type { Height } from '../chain/index.js'
+import type { Height, StreamId } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 
@@ -13,6 +13,10 @@ export type StreamChange =
 export interface StreamRules {
   /** Throws to refuse the change, or returns the result of `apply`, with its own work before and after. */
   change?<T>(owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T>
+  /** Throws to refuse more partitions for a stream, before any is created. */
+  checkGrowth?(stream: StreamId): Promise<void>
+  /** Delays the seal with which a partition states a higher count. It must not reject while the node runs. */
+  beforeFence?(stream: StreamId, partitions: number): Promise<void>
   /** Handles the appends that have `expectKey`. Other appends pass through no hook. */
   appendIf?(owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult>
 }

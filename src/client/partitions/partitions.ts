@@ -152,7 +152,11 @@ export class Partitions {
 
   /** Returns true if records may be routed by this count, as far as that is known without a request. */
   isSealed (count: number): boolean {
-    return count <= this.#sealed || this.#all.every(stream => hasCount(stream, count))
+    if (count > this.#sealed && this.#all.every(stream => hasCount(stream, count))) {
+      this.#sealed = count
+    }
+
+    return count <= this.#sealed
   }
 
   /**

@@ -48,7 +48,9 @@ function rulesOf (service: NodeTransactionService): StreamRules {
       }
 
       return result
-    }
+    },
+    checkGrowth: async stream => await service.checkGrowth(stream),
+    beforeFence: async (stream, partitions) => await service.beforeFence(stream, partitions)
   }
 }
 

@@ -46,6 +46,7 @@ import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { Placement } from '../../placement/placement.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
+import type { FeatureList } from '../feature-list.js'
 import type { CatalogStream } from '../catalog-stream.js'
 import type { ChangeQuota } from './change-quota.js'
 
@@ -65,6 +66,7 @@ const CONCURRENCY = 32
 const AWAITED_MAX = 16
 
 export interface StreamCreatorOptions {
+  readonly features: Pick<FeatureList, 'checkGrowth'>
   /** peer id of this node */
   readonly self: string
   readonly access: Pick<Access, 'may'>
@@ -269,6 +271,7 @@ export class StreamCreator {
         } can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Pipe it into a new stream with more partitions`
       )
     }
+    await this.#options.features.checkGrowth(partitions[0]!.stream)
 
     return all
   }

@@ -132,12 +132,17 @@ export class Transaction {
   }
 
   /**
-   * Returns the records by their targets, with the partitions that the handles know now.
+   * Returns the records by their targets, once the partitions that the handles know are sealed with their count.
    *
    * @param random - from 0 to below 1: chooses the partition of records without a key
    * @internal
    */
-  route (random: number): TargetRecords[] {
+  async route (random: number, signal: AbortSignal): Promise<TargetRecords[]> {
+    const unsealed = (): Partitions | undefined =>
+      this.#appended.find(({ stream, partition }) => partition == null && !stream.isSealed(stream.count))?.stream
+    for (let stream = unsealed(); stream != null; stream = unsealed()) {
+      await stream.sealed(stream.count, stream.context.options.deadlineMs, signal)
+    }
     const targets = new Map<StreamId, { stream: StreamId, records: Uint8Array[], partitions: number }>()
     for (const { stream, data, partition } of this.#appended) {
       const { all, first, isFixed } = stream
@@ -146,7 +151,9 @@ export class Transaction {
       const target = targets.get(id) ?? { stream: id, records: [], partitions: 0 }
       targets.set(id, target)
       target.records.push(data)
-      target.partitions ||= partition == null && !isFixed ? all.length : 0
+      if (partition == null && !isFixed) {
+        target.partitions = Math.min(target.partitions || Infinity, all.length) // two handles may know different counts
+      }
     }
     if (targets.size > TRANSACTION_TARGETS_MAX) {
       throw new InvalidArgumentError(`transaction: it writes to more than ${TRANSACTION_TARGETS_MAX} partitions`)

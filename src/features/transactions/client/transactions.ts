@@ -176,7 +176,7 @@ export class Transactions {
   async #send (tx: Transaction, coordinator: StreamId, limits: CallLimits): Promise<Map<StreamId, Height>> {
     const { connector, router, options: { clock } } = this.#context
     const random = clock.random()
-    let targets = tx.route(random)
+    let targets = await tx.route(random, limits.signal)
     const { name, lastCall } = this.#idle.pop() ?? { name: clock.randomHex(16), lastCall: 0 }
     const call = lastCall + 1
     /** number of attempts that may have taken effect, or may still do so */
@@ -203,7 +203,7 @@ export class Transactions {
         }
         if (err instanceof PartitionsChangedError) {
           await tx.refresh(err, signal)
-          targets = tx.route(random)
+          targets = await tx.route(random, signal)
           throw new BusyError(err.message, 1)
         }
         throw err

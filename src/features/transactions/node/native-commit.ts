@@ -126,9 +126,8 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
       release = reserved.reserve(acks)
       await coordinator.checkUnhandled(acks)
     }
-    const closed = targets.find(({ stream }) => coordinator.state.isClosed(stream))
-    if (closed != null) {
-      throw new StreamLockedError(closed.stream)
+    for (const target of targets) {
+      checkStillOpen(target, coordinator, options)
     }
     if (!isRepeat()) {
       coordinator.complete(coordinator.state.commit({ key, peer, call: number, frames, acks }, coordinator.now))
@@ -138,6 +137,22 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
     }
   } finally {
     release()
+  }
+}
+
+/** Nothing may be awaited between this and the decision: a lock or a fence only waits for decided transactions. */
+function checkStillOpen (
+  { stream, partitions }: TargetRecords,
+  { state }: TransactionCoordinator,
+  { catalog }: NativeCommitOptions
+): void {
+  if (state.isClosed(stream)) {
+    throw new StreamLockedError(stream)
+  }
+  const whole = catalog.byStream(stream)?.genesis.partitionOf ?? stream
+  const count = Math.max(catalog.partitionCount(stream), state.fenceOf(whole))
+  if (partitions > 0 && partitions < count) {
+    throw new PartitionsChangedError(whole, count)
   }
 }
 
@@ -168,17 +183,13 @@ async function checkGroup (
 
 /** Checks the records for one target as its master would, and packs them. */
 async function framesOf (
-  { stream: target, records, partitions }: TargetRecords,
+  { stream: target, records }: TargetRecords,
   { peer, coordinator }: Call,
   options: NativeCommitOptions
 ): Promise<FrameToStage[]> {
-  const { access, catalog, clock } = options
+  const { access, clock } = options
   await access.check(peer, 'append', { stream: target })
   const { name, genesis } = await namedTarget(target, options)
-  const count = catalog.partitionCount(target)
-  if (partitions > 0 && partitions < count) {
-    throw new PartitionsChangedError(genesis.partitionOf ?? target, count)
-  }
   const over = access.rates.over(peer, 'append', target)
   if (over != null) {
     throw over

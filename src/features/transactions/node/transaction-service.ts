@@ -1,6 +1,7 @@
 /**
  * Serves `transaction/1`, with the coordinators of the streams `/groups/transactions-N` that this node is master of.
  */
+import { setMaxListeners } from 'node:events'
 import { LRUCache } from 'lru-cache'
 import { unlessAborted } from '../../../base/abort.js'
 import { withDeadline, withTimeout } from '../../../base/deadline.js'
@@ -10,8 +11,11 @@ import {
   NotMasterError,
   StreamExistsError,
   StreamLockedError,
-  StreamNotFoundError
+  StreamNotFoundError,
+  StreamUnavailableError
 } from '../../../base/errors.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { retry } from '../../../base/retry.js'
 import { frameBytesMax, kindOf } from '../../../chain/index.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
@@ -71,6 +75,8 @@ const REPEAT_AFTER_MS = 50
 const FORGET_MS = 2_000
 /** how often this node looks for streams whose master it has become, in ms */
 const TAKE_OVER_EVERY_MS = 1_000
+const FENCES_KEPT = 1024
+const FENCE_RETRY_MS_MAX = 2_000
 
 export type NodeTransactionServiceOptions = NativeCommitOptions & CoordinatorTrimmerOptions & {
   readonly catalog: Pick<CatalogActor, 'byName' | 'whyGone' | 'reached' | 'lastDue'>,
@@ -95,6 +101,9 @@ export class NodeTransactionService implements TransactionService {
   readonly #maintaining = new Set<StreamId>()
   /** the streams of which this node has begun a lock that isn't complete */
   readonly #locking = new Set<StreamId>()
+  /** by stream and count, so that the partitions on this node share their calls */
+  readonly #fences = lruCache<string, Promise<void>>(FENCES_KEPT)
+  readonly #stopping = new AbortController()
   readonly #creating = new Map<string, Promise<StreamId>>()
   readonly #cache = new LRUCache<object, Uint8Array>({
     maxSize: CACHE_BYTES,
@@ -106,6 +115,7 @@ export class NodeTransactionService implements TransactionService {
   constructor (options: NodeTransactionServiceOptions) {
     const { shards, clock, meter, logger } = options
     this.#options = options
+    setMaxListeners(Infinity, this.#stopping.signal)
     this.#coordinators = new Coordinators({
       shards,
       clock,
@@ -129,6 +139,7 @@ export class NodeTransactionService implements TransactionService {
   }
 
   stop (): void {
+    this.#stopping.abort()
     this.#stopTakingOver()
     this.#coordinators.stop()
   }
@@ -224,9 +235,13 @@ export class NodeTransactionService implements TransactionService {
     })
   }
 
-  async closeTarget ({ coordinator: stream, target }: CloseTargetRequest, peer: string): Promise<void> {
+  async closeTarget ({ coordinator: stream, target, partitions }: CloseTargetRequest, peer: string): Promise<void> {
     const coordinator = await this.coordinator(stream, peer)
-    const decided = await coordinator.answer(state => state.close(target, coordinator.now))
+    // a new coordinator's catalog may lack a stream for which an earlier one has decided
+    const isPartition = (id: StreamId): boolean => (this.#wholeOf(id) ?? target) === target
+    const decided = await coordinator.answer(state =>
+      partitions == null ? state.close(target, coordinator.now) : state.fence(target, partitions, isPartition)
+    )
     for (const { key } of decided) {
       if (await coordinator.finished(key, PATIENCE_MS) == null) {
         throw new BusyError(`The committed transaction of ${idOfKey(key)} is still being written`, REPEAT_AFTER_MS)
@@ -299,7 +314,7 @@ export class NodeTransactionService implements TransactionService {
     const { shards } = this.#options
     const { segment, epoch } = shards.tail(target) ?? {}
     this.#locking.add(target)
-    await this.#callCoordinators('closeTarget', target)
+    await this.#callCoordinators('closeTarget', { target })
     const owner = shards.tail(target)
     if (owner?.segment !== segment || owner?.epoch !== epoch) {
       throw new NotMasterError(target)
@@ -316,19 +331,59 @@ export class NodeTransactionService implements TransactionService {
   async formatChanged (target: StreamId): Promise<void> {
     const { clock, logger } = this.#options
     await withTimeout(clock, FORGET_MS, undefined, async signal => {
-      await unlessAborted(this.#callCoordinators('forgetTarget', target, signal), signal)
+      await unlessAborted(this.#callCoordinators('forgetTarget', { target }, signal), signal)
     }).catch((err: unknown) => {
       logger('transactions')('could not notify all coordinators of the new settings of %s: %e', target, err)
     })
   }
 
+  /** @throws {StreamUnavailableError} unless every coordinator answers: the fence would have to wait for it */
+  async checkGrowth (target: StreamId): Promise<void> {
+    const { catalog, clock } = this.#options
+    const late = (): Error =>
+      new StreamUnavailableError(catalog.nameOf(target) ?? target, ['the coordinators of transactions'], [
+        'partitions can only be added while each of them has a master. Check catenary status, and try again'
+      ])
+    await withDeadline(clock, PATIENCE_MS, { late }, async signal => {
+      await this.#callCoordinators('forgetTarget', { target }, signal)
+    })
+  }
+
+  /** Resolves once no transaction that was routed by a lower count can write to a stream's partitions any longer. */
+  async beforeFence (stream: StreamId, partitions: number): Promise<void> {
+    const { catalog, clock, logger } = this.#options
+    const { signal } = this.#stopping
+    const target = this.#wholeOf(stream) ?? stream
+    const key = `${target} ${partitions}`
+    const closing = this.#fences.get(key) ?? retry(
+      async () => await this.#callCoordinators('closeTarget', { target, partitions }, signal),
+      {
+        maxMs: FENCE_RETRY_MS_MAX,
+        clock,
+        signal,
+        onFailure: err => {
+          logger('transactions')('could not announce the partitions of %s, will retry: %e', catalog.nameOf(target), err)
+        }
+      }
+    )
+    this.#fences.set(key, closing)
+    await closing
+  }
+
+  /** Returns partition 0 of the stream that a partition belongs to; undefined if the catalog doesn't have it. */
+  #wholeOf (stream: StreamId): StreamId | undefined {
+    const named = this.#options.catalog.byStream(stream)
+
+    return named?.genesis.partitionOf ?? named?.stream
+  }
+
   async #callCoordinators (
     call: 'closeTarget' | 'forgetTarget',
-    target: StreamId,
+    request: Omit<CloseTargetRequest, 'coordinator'>,
     signal?: AbortSignal
   ): Promise<void> {
     const { catalog, catalogStream, client } = this.#options
-    if (kindOf(catalog.nameOf(target) ?? '').holds !== 'data') {
+    if (kindOf(catalog.nameOf(request.target) ?? '').holds !== 'data') {
       return
     }
     // a coordinator that is created later asks this node first
@@ -336,7 +391,7 @@ export class NodeTransactionService implements TransactionService {
     await Promise.all(
       TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
         await callMaster(client.context, coordinator, async (connector, peer, signal) => {
-          await connector[call](peer, { coordinator, target }, signal)
+          await connector[call](peer, { coordinator, ...request }, signal)
         }, signal)
       })
     )

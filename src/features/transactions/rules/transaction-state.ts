@@ -9,7 +9,7 @@ import { invariant } from '../../../base/errors.js'
 import { FairShares } from '../../../base/fair-shares.js'
 import { TRANSACTION_GROUPS_MAX, TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { COORDINATOR_BYTES, COORDINATOR_IDS, TRANSACTION_BYTES_MAX } from './limits.js'
-import { StoredCoordinator, StoredId } from './pb/transaction-state.pb.js'
+import { StoredCoordinator, StoredFence, StoredId } from './pb/transaction-state.pb.js'
 import { Refusal } from './refusal.js'
 import { chargedBytes, parseBatchKey, Unfinished } from './unfinished.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -20,6 +20,7 @@ const SELF = 'self'
 const KAFKA = 'kafka '
 const NATIVE = 'native '
 const CLOSED = 'closed '
+const FENCE = 'fence '
 /** Kafka's epochs have 15 bits, and its sequences 31 */
 const EPOCH_MAX = 2 ** 15 - 2
 const SEQUENCES = 2 ** 31
@@ -111,6 +112,8 @@ export class TransactionState {
   readonly #usedMs = new Map<string, number>()
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #closed = new Set<StreamId>()
+  /** by the id of partition 0 */
+  readonly #fences = new Map<StreamId, number>()
   readonly #idShares = new FairShares(COORDINATOR_IDS)
   readonly #byteShares = new FairShares(COORDINATOR_BYTES)
   #changes: KeyChange[] = []
@@ -127,6 +130,8 @@ export class TransactionState {
         this.#self = StoredCoordinator.decode(value)
       } else if (key.startsWith(CLOSED)) {
         this.#closed.add(key.slice(CLOSED.length))
+      } else if (key.startsWith(FENCE)) {
+        this.#fences.set(key.slice(FENCE.length), StoredFence.decode(value).partitions)
       } else {
         ids.push([key, StoredId.decode(value)])
       }
@@ -177,6 +182,11 @@ export class TransactionState {
 
   isClosed (target: StreamId): boolean {
     return this.#closed.has(target)
+  }
+
+  /** Returns the lowest count by which records for a stream may be routed; 0 if it has no fence. */
+  fenceOf (whole: StreamId): number {
+    return this.#fences.get(whole) ?? 0
   }
 
   /** Returns the changes since the last call. */
@@ -396,6 +406,18 @@ export class TransactionState {
     )
   }
 
+  /** Raises a stream's fence. Returns the decided transactions that write to any of its partitions. */
+  fence (whole: StreamId, partitions: number, isPartition: (target: StreamId) => boolean): Unfinished[] {
+    if (partitions > this.fenceOf(whole)) {
+      this.#fences.set(whole, partitions)
+      this.#changes.push([FENCE + whole, StoredFence.encode({ partitions })])
+    }
+
+    return [...this.#unfinished.values()].filter(({ key }) =>
+      this.get(key)!.phase === 'decided' && this.get(key)!.targets.some(isPartition)
+    )
+  }
+
   /** Aborts the transactions whose time is over, and deletes what is no longer needed. Returns the aborted ids. */
   expire (now: Now, isPurged: (stream: StreamId) => boolean): string[] {
     const late = [...this.#unfinished.values()].filter(({ key, sinceMs }) =>
@@ -403,9 +425,11 @@ export class TransactionState {
     )
     while (this.#dropOldest(this.#kafkaIds, now.ms - KAFKA_ID_KEPT_MS));
     while (this.#dropOldest(this.#nativeIds, now.ms - ID_KEPT_MS_MIN));
-    for (const stream of [...this.#closed].filter(isPurged)) {
-      this.#closed.delete(stream)
-      this.#changes.push([CLOSED + stream, undefined])
+    for (const [prefix, streams] of [[CLOSED, this.#closed], [FENCE, this.#fences]] as const) {
+      for (const stream of [...streams.keys()].filter(isPurged)) {
+        streams.delete(stream)
+        this.#changes.push([prefix + stream, undefined])
+      }
     }
 
     return late.map(({ key }) => idOfKey(key))

@@ -15,6 +15,7 @@ export type {
   ArchiveStatus,
   ArchiveStatusOptions,
   EnableArchiveOptions,
+  FlushArchiveOptions,
   StreamArchivingOptions
 } from '../features/archive/client/cluster-archive.js'
 export type { DamagedObject, StreamArchiveReport } from '../features/archive/protocol/archive.pb.js'

@@ -22,7 +22,9 @@ export enum SealReason {
   memory = 9,
   /** so that the segment can be compacted, or a generation begins with the next one */
   compacting = 10,
-  compacted = 11
+  compacted = 11,
+  /** so that its blocks can be uploaded to the archive */
+  archiving = 12
 }
 
 export interface Seal {

@@ -121,6 +121,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           .option('readers', peers('peer id that may read, or *'))
           .option('admins', peers('peer id that may change and lock it, or *'))
           .option('archiving', STREAM_ARCHIVE_OPTIONS.archiving)
+          .option('archive-after', STREAM_ARCHIVE_OPTIONS.archiveAfter)
           .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
           .option('retention', retention),
       run: (
@@ -139,6 +140,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           admins,
           retention,
           archiving,
+          archiveAfter,
           keepLocal,
           ...given
         }
@@ -161,12 +163,14 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
         return async ({ client, keyFile, terminal, output }) => {
           const options = { signal: terminal.interrupt }
           const stream = await client.createStream(name, { ...settings, partitions }, options)
-          await configureArchive(client, stream, { archiving, keepLocal }, options.signal).catch((err: unknown) => {
-            output.note(
-              `created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`
-            )
-            throw err
-          })
+          await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, options.signal).catch(
+            (err: unknown) => {
+              output.note(
+                `created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`
+              )
+              throw err
+            }
+          )
           const copies = Math.min(
             ...stream.partitions.map(({ genesis }) =>
               genesis == null ? Infinity : decodeGenesis(genesis).descriptor.shards.length
@@ -239,6 +243,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           .option('readers', peers('peer id that may read, or *'))
           .option('admins', peers('peer id that may change and lock it, or *'))
           .option('archiving', STREAM_ARCHIVE_OPTIONS.archiving)
+          .option('archive-after', STREAM_ARCHIVE_OPTIONS.archiveAfter)
           .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
           .option('retention', retention),
       run:
@@ -258,6 +263,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             admins,
             retention,
             archiving,
+            archiveAfter,
             keepLocal,
             ...flags
           }
@@ -286,10 +292,10 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           if (partitions != null) {
             await confirmGrowth(stream, { partitions, yes }, terminal, output)
           }
-          if ((archiving ?? keepLocal) != null && Object.keys(change).length > 0) {
+          if ((archiving ?? archiveAfter ?? keepLocal) != null && Object.keys(change).length > 0) {
             await stream.checkAlter(change, signal)
           }
-          const rows = await configureArchive(client, stream, { archiving, keepLocal }, signal)
+          const rows = await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, signal)
           const settings = Object.keys(change).length === 0
             ? (await stream.info({ last: 1, signal })).settings
             : await stream.alter(change, { signal })
@@ -491,21 +497,27 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
 async function configureArchive (
   client: Client,
   stream: Stream,
-  { archiving, keepLocal }: { readonly archiving?: boolean, readonly keepLocal?: number | 'cluster' },
+  { archiving, archiveAfter, keepLocal }: {
+    archiving?: boolean,
+    archiveAfter?: number,
+    keepLocal?: number | 'cluster'
+  },
   signal: AbortSignal
 ): Promise<Array<Record<string, string>>> {
-  if (archiving == null && keepLocal == null) {
+  if ((archiving ?? archiveAfter ?? keepLocal) == null) {
     return []
   }
-  stream.checkWhole(archiving == null ? '--keep-local' : '--archiving')
+  stream.checkWhole(archiving != null ? '--archiving' : keepLocal != null ? '--keep-local' : '--archive-after')
   await client.cluster.archive.configureStream(stream.id, {
     archive: archiving,
+    archiveAfterMs: archiveAfter,
     keepLocalMs: keepLocal,
     signal
   })
 
   return [
     ...archiving == null ? [] : [{ archiving: archiving ? 'on' : 'off' }],
+    ...archiveAfter == null ? [] : [{ 'archive after': formatDuration(archiveAfter) }],
     ...keepLocal == null ? [] : [{ 'keep local': keepLocal === 'cluster' ? keepLocal : formatDuration(keepLocal) }]
   ]
 }

@@ -47,7 +47,7 @@ export const archive: CatalogModule<Archive> = {
         part.claimedAt = context.timestamp
       }),
 
-    streamArchiving: (_, { streamId, isOff, keepLocalMs, resetsKeepLocal }, context) => {
+    streamArchiving: (_, { streamId, isOff, keepLocalMs, resetsKeepLocal, archiveAfterMs }, context) => {
       const part = context.part(streams)
       const named = part.byId.get(streamId)
       if (named == null || named.purgeAt != null) {
@@ -60,6 +60,7 @@ export const archive: CatalogModule<Archive> = {
         checkArchivable(named) ?? (() => {
           setArchiving(part, streamId, {
             ...isOff == null ? {} : { isOff },
+            ...archiveAfterMs == null ? {} : { archiveAfterMs },
             ...keepLocalMs == null && !resetsKeepLocal ? {} : { keepLocalMs }
           })
         })

@@ -1,5 +1,7 @@
 import { InvalidArgumentError } from '../../base/errors.js'
 import { served } from '../../node/served.js'
+import { masteredOwner } from '../../node/services/mastered-owner.js'
+import { sealForArchive } from './node/archive-roller.js'
 import { ColdArchive } from './node/cold-archive.js'
 import { NodeArchive } from './node/node-archive.js'
 import { ARCHIVE } from './protocol/calls.js'
@@ -21,7 +23,10 @@ export function archive (store: ObjectStore | undefined): Feature {
         services: [...coldStorage == null ? [] : [coldStorage], archiving],
         protocols: [served(ARCHIVE, {
           claimArchive: async takeOver => await archiving.claim(takeOver),
-          archiveReport: async request => await archiving.report(request)
+          archiveReport: async request => await archiving.report(request),
+          sealForArchive: async (stream, caller) =>
+            await sealForArchive(await masteredOwner(core, stream, caller, 'archived')),
+          archiveProgress: async request => await archiving.progress(request)
         })],
         rules: {
           async change ({ stream, descriptor: { settings } }, asked, apply) {

@@ -61,6 +61,41 @@ describe('nodes with an archive', () => {
     cluster.end()
   })
 
+  it('seal and upload each partition of a quiet stream, also under a new master, but no empty segment', async () => {
+    await start()
+    await enable()
+    await cluster.until(cluster.archive.configureStream(orders.id, { archiveAfterMs: 20_000 }))
+    await cluster.until(orders.alter({ partitions: 3 }))
+    const uploaded = (): number[] => orders.partitions.map(({ id }) => cluster.bucket.objectsOf(id).length)
+    await cluster.pass(25_000)
+    expect(uploaded()).to.deep.equal([1, 0, 0])
+
+    await cluster.until(orders.append('late', { partition: 2 }))
+    await restart(...cluster.machines)
+    await cluster.pass(12_000)
+    expect(uploaded()).to.deep.equal([1, 0, 0])
+    await cluster.pass(40_000)
+    expect(uploaded()).to.deep.equal([1, 0, 1])
+  })
+
+  it('archive everything on request, also a locked stream, and name the streams that are left out', async () => {
+    await start()
+    const flush = async (stream?: string): Promise<unknown> => await cluster.until(cluster.archive.flush({ stream }))
+    expect(await refusal(cluster.archive.flush())).to.contain('the archive is disabled')
+    await enable()
+    const prices = await cluster.until(cluster.operator.createStream('prices', { keyIndex: true }))
+    expect(await refusal(cluster.archive.flush({ stream: prices.id }))).to.contain('prices is never archived')
+    await fill(2)
+
+    expect(await flush()).to.deep.equal({ flushed: ['orders'], skipped: ['prices'] })
+    expect(objects()).to.deep.equal([0, 1, 2])
+    await flush(orders.id)
+    expect(await report()).to.include({ sealedBelow: 3, archivedBelow: 2, uploaded: 3, archiveAfterMs: HOUR_MS })
+    await cluster.until(orders.lock())
+    await flush(orders.id)
+    expect(objects()).to.deep.equal([0, 1, 2, 3])
+  })
+
   it('upload each segment once, keep their copies as long as the stream says, and list only what they hold', async () => {
     await start()
     await enable(HOUR_MS)

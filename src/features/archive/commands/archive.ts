@@ -14,6 +14,10 @@ export const STREAM_ARCHIVE_OPTIONS = {
     type: 'boolean' as const,
     describe: "move sealed segments to the cluster's archive, if it has one [at first: on]"
   },
+  archiveAfter: durationOption(
+    { ...KEEP_LOCAL, min: '1s', unit: 'h' },
+    'how long a block may wait until its segment is sealed and uploaded to the archive [at first: 1h]'
+  ),
   keepLocal: {
     ...keepLocalOption,
     describe: `${keepLocalOption.describe}; cluster: as set by archive enable`,
@@ -62,6 +66,18 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
         }
       }
     }),
+    defineCommand('flush [stream]', 'archive everything that was written so far, and wait until it is uploaded', {
+      example: 'orders',
+      options: cli => cli.positional('stream', { type: 'string', describe: 'name or id of a stream [default: all]' }),
+      run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+        const stream = name == null ? undefined : (await client.openStream(name, { signal })).id
+        const { flushed, skipped } = await client.cluster.archive.flush({ stream, signal })
+        await output.summary({ flushed, skipped }, [
+          `the archive has all blocks of ${name ?? (flushed.join(', ') || 'no stream')}`,
+          ...skipped.length === 0 ? [] : [`not archived, because of their settings: ${skipped.join(', ')}`]
+        ])
+      }
+    }),
     defineCommand('disable', 'stop uploads and deletions; archived segments are still read from the archive', {
       example: '',
       run: () => async ({ client, terminal, output }) => {
@@ -87,8 +103,10 @@ function describe ({ enabled, keepLocalMs, nodes, streams }: ArchiveStatus): str
     { state: enabled ? 'enabled' : 'disabled' },
     { 'keep local': formatDuration(keepLocalMs) }
   )
-  const table = makeTable(['stream', 'archive', 'keep local', 'archived', 'local copies', 'waiting', 'missing'])
-  for (const { name, mode, keepLocalMs, archived, localCopies, waiting, oldestWaitingMs, damagedCount } of streams) {
+  const columns = ['archived', 'local copies', 'waiting', 'missing', 'uploaded', 'archive after']
+  const table = makeTable(['stream', 'archive', 'keep local', ...columns])
+  for (const stream of streams) {
+    const { name, mode, keepLocalMs, archived, localCopies, waiting, oldestWaitingMs, damagedCount } = stream
     table.push([
       name,
       mode,
@@ -96,7 +114,9 @@ function describe ({ enabled, keepLocalMs, nodes, streams }: ArchiveStatus): str
       archived,
       localCopies,
       waiting === 0 ? 0 : `${waiting}, for ${formatDuration(oldestWaitingMs)}`,
-      damagedCount
+      damagedCount,
+      stream.uploaded,
+      formatDuration(stream.archiveAfterMs)
     ])
   }
 

@@ -49,6 +49,7 @@ interface Swept {
   readonly trims: Array<{ readonly number: number, readonly atMs: number }>
   /** this node has deleted the objects of the segments before this number */
   deletedBelow: number
+  uploaded: number
   foreign: number
   unknown: number
 }
@@ -82,9 +83,9 @@ export class ArchiveSweeper extends KeyedJob<string> {
     })
   }
 
-  /** Returns how many objects with another seal, and with unknown names, this node last found in a stream. */
-  strangersOf (stream: StreamId): { readonly foreign: number, readonly unknown: number } {
-    return this.#streams.get(stream) ?? { foreign: 0, unknown: 0 }
+  /** Returns how many segments, objects with another seal and unknown names this node last found in a stream. */
+  countsOf (stream: StreamId): Readonly<Pick<Swept, 'uploaded' | 'foreign' | 'unknown'>> | undefined {
+    return this.#streams.get(stream)
   }
 
   protected due (): Iterable<string> {
@@ -140,7 +141,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
 
   #sweptOf (stream: StreamId): Swept {
     const swept = this.#streams.get(stream) ??
-      { period: this.#periodOf(stream), trims: [], deletedBelow: 0, foreign: 0, unknown: 0 }
+      { period: this.#periodOf(stream), trims: [], deletedBelow: 0, uploaded: 0, foreign: 0, unknown: 0 }
     this.#streams.set(stream, swept)
 
     return swept
@@ -229,7 +230,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
       }
     }
     const foreign = known.length - ownObjects.length
-    Object.assign(this.#sweptOf(stream), { foreign, unknown: others.filter(({ key }) => !isTemporary(key)).length })
+    const unknown = others.filter(({ key }) => !isTemporary(key)).length
+    Object.assign(this.#sweptOf(stream), { uploaded: own.size, foreign, unknown })
 
     return { own, foreign, others }
   }

@@ -29,6 +29,8 @@ const RECORDS = { perSecond: 1 / 60, most: 16 }
 const RECORD_PAUSE_MS = 100
 /** number of streams in a record, which then fits a command */
 const RECORD_STREAMS_MAX = 1_024
+/** how long a node hurries after an operator has asked for its progress, in ms */
+const HURRY_MS = 30_000
 
 /** This node's work on a stream. It is only a cache: after a restart, the node finds the objects and verifies them. */
 interface Progress {
@@ -52,6 +54,7 @@ export class Archiver extends KeyedJob<StreamId> {
   readonly #records: RateLimiter
   /** the earliest time of the next record; Infinity while one is in progress */
   #recordAtMs = 0
+  #hurriedUntilMs = 0
 
   constructor (runtime: ArchiveRuntime, objects: SegmentObjects) {
     super('archiving', { everyMs: LOOK_EVERY_MS, concurrency: STREAMS_MAX, retry: RETRY }, runtime)
@@ -64,13 +67,22 @@ export class Archiver extends KeyedJob<StreamId> {
     })
   }
 
+  /** Works as promptly as a node that is short of room, for a while, because an operator waits. */
+  hurry (): void {
+    this.#hurriedUntilMs = this.#runtime.clock.nowMs() + HURRY_MS
+  }
+
+  get #isUrgent (): boolean {
+    return this.#runtime.clock.nowMs() < this.#hurriedUntilMs || isShortOfRoom(this.#runtime)
+  }
+
   protected due (): StreamId[] {
     const { catalog, segments } = this.#runtime
     if (!catalog.archive.enabled) {
       this.#progress.clear() // the store may be another one when it is enabled again
       return []
     }
-    const isShort = isShortOfRoom(this.#runtime)
+    const isUrgent = this.#isUrgent
     for (const stream of segments.streams) {
       if (segments.firstNeeded(stream) < sealedBelow(this.#runtime, stream) && this.#isOn(stream)) {
         this.#progressOf(stream)
@@ -78,10 +90,10 @@ export class Archiver extends KeyedJob<StreamId> {
         this.#progress.delete(stream)
       }
     }
-    this.#recordIfDue(isShort)
+    this.#recordIfDue(isUrgent)
 
     return [...this.#progress.keys()].filter(stream =>
-      !this.active.has(stream) && this.#next(stream, isShort).length > 0
+      !this.active.has(stream) && this.#next(stream, isUrgent).length > 0
     )
   }
 
@@ -90,16 +102,16 @@ export class Archiver extends KeyedJob<StreamId> {
   }
 
   protected override pauseMaxMs (): number | undefined {
-    return isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : undefined
+    return this.#isUrgent ? SHORT_RETRY_MAX_MS : undefined
   }
 
-  #recordIfDue (isShort: boolean): void {
+  #recordIfDue (isUrgent: boolean): void {
     const { segments, clock } = this.#runtime
     const verified = [...this.#progress].filter(([stream, { verifiedBelow }]) =>
       verifiedBelow > segments.firstNeeded(stream) && this.#recordRetries.isDue(stream)
     )
-    if (verified.length > 0 && clock.nowMs() >= this.#recordAtMs && (isShort || this.#records.backInMs('') === 0)) {
-      this.#records.use('', isShort ? 0 : 1)
+    if (verified.length > 0 && clock.nowMs() >= this.#recordAtMs && (isUrgent || this.#records.backInMs('') === 0)) {
+      this.#records.use('', isUrgent ? 0 : 1)
       this.#recordAtMs = Infinity
       this.beside(this.#record(verified.slice(0, RECORD_STREAMS_MAX)))
     }
@@ -117,7 +129,7 @@ export class Archiver extends KeyedJob<StreamId> {
   }
 
   /** Returns the numbers of the stream's next segments, if it is this node's turn. */
-  #next (stream: StreamId, isShort: boolean): number[] {
+  #next (stream: StreamId, isUrgent: boolean): number[] {
     const { segments, sealedSegments, clock, nodeOptions } = this.#runtime
     const progress = this.#progress.get(stream)!
     const first = Math.max(segments.firstNeeded(stream), progress.verifiedBelow)
@@ -137,7 +149,7 @@ export class Archiver extends KeyedJob<StreamId> {
     }
     const transferMs = 2 * SEGMENTS_MAX * segments.newest(stream)!.settings.segmentBytes /
       nodeOptions.archiveBytesPerSecond * 1000
-    const takeoverMs = Math.min(takeoverMsOf(this.#runtime), isShort ? SHORT_TAKEOVER_MS + transferMs : Infinity)
+    const takeoverMs = Math.min(takeoverMsOf(this.#runtime), isUrgent ? SHORT_TAKEOVER_MS + transferMs : Infinity)
     const isTurnAt = (number: number): boolean => {
       const listed = segments.numbered(stream, number)
       return listed != null && number < end && sealedSegments.serves(listed.segment) &&
@@ -159,7 +171,7 @@ export class Archiver extends KeyedJob<StreamId> {
     if (progress == null) {
       return 'done'
     }
-    const numbers = this.#next(stream, isShortOfRoom(this.#runtime))
+    const numbers = this.#next(stream, this.#isUrgent)
     const verifiable = numbers.filter(number => number + 1 < sealedBelow(this.#runtime, stream))
     // if the stream has moved on, the nodes that verify the object later have no copy to replace it with
     const hasMoved = shards.tail(stream) == null && !shards.isLocked(stream)

@@ -6,6 +6,7 @@ import { groupBy } from '../../../base/group-by.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
 import { ArchiveEraser } from './archive-eraser.js'
+import { ArchiveRoller } from './archive-roller.js'
 import { policyOf, sealedBelow } from './archive-runtime.js'
 import { ArchiveSweeper } from './archive-sweeper.js'
 import { Archiver } from './archiver.js'
@@ -15,7 +16,12 @@ import { kindOf } from '../../../chain/index.js'
 import type { Job } from '../../../actors/runtime/job.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
-import type { ArchiveReportRequest, ArchiveReport, StreamArchiveReport } from '../protocol/archive.pb.js'
+import type {
+  ArchiveProgressRequest,
+  ArchiveReportRequest,
+  ArchiveReport,
+  StreamArchiveReport
+} from '../protocol/archive.pb.js'
 
 /** limit for the requests to the store that one call of an operator causes, in ms */
 const STORE_TIMEOUT_MS = 20_000
@@ -33,14 +39,21 @@ export interface ArchiveFigures {
   readonly hasInvalidClaim: boolean
 }
 
+/** The components of a node that has a store. */
+interface Parts {
+  readonly claim: ArchiveClaim
+  readonly objects: SegmentObjects
+  readonly archiver: Archiver
+  readonly sweeper: ArchiveSweeper
+  readonly eraser: ArchiveEraser
+}
+
 export class NodeArchive {
   readonly name = 'archive'
   readonly #runtime: ArchiveRuntime
   readonly #stop = new AbortController()
-  readonly #parts:
-    | { claim: ArchiveClaim, objects: SegmentObjects, sweeper: ArchiveSweeper, eraser: ArchiveEraser }
-    | undefined
-  readonly #jobs: readonly Job[] = []
+  readonly #parts: Parts | undefined
+  readonly #jobs: Job[]
 
   constructor (runtime: ArchiveRuntime) {
     this.#runtime = runtime
@@ -55,6 +68,7 @@ export class NodeArchive {
     ) {
       meter.gauge(`catenary_archive_${name}`, help, read)
     }
+    this.#jobs = [new ArchiveRoller(runtime)]
     if (store == null) {
       return
     }
@@ -63,13 +77,9 @@ export class NodeArchive {
     const objects = new SegmentObjects(runtime, store, claim, this.#stop.signal)
     const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
     const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper)
-    this.#parts = { claim, objects, sweeper, eraser }
-    this.#jobs = [
-      new Archiver(runtime, objects),
-      new LocalCopyRemover(runtime, claim, objects),
-      sweeper,
-      eraser
-    ]
+    const archiver = new Archiver(runtime, objects)
+    this.#parts = { claim, objects, archiver, sweeper, eraser }
+    this.#jobs.push(archiver, new LocalCopyRemover(runtime, claim, objects), sweeper, eraser)
   }
 
   start (): void {
@@ -105,16 +115,38 @@ export class NodeArchive {
 
   /** Claims the archive for this cluster, and returns the claim's id. @throws {InvalidArgumentError} */
   async claim (takeOver: boolean): Promise<string> {
-    const claim = this.#parts?.claim
-    if (claim == null) {
+    return await this.#limited(async signal => await this.#neededParts.claim.take(takeOver, signal))
+  }
+
+  get #neededParts (): Parts {
+    if (this.#parts == null) {
       throw new InvalidArgumentError('This node has no archive. Start every node with --archive')
     }
 
-    return await this.#limited(async signal => await claim.take(takeOver, signal))
+    return this.#parts
+  }
+
+  /** Returns how many of a stream's segments before a number this node can't confirm to be in the archive. */
+  async progress ({ stream, below }: ArchiveProgressRequest): Promise<number> {
+    const { segments, shards } = this.#runtime
+    const { archiver, objects } = this.#neededParts
+    archiver.hurry()
+    const sealed = sealedBelow(this.#runtime, stream)
+    const end = below ?? (shards.isLocked(stream) ? sealed : sealed + 1)
+    const left = Math.max(0, end - segments.firstNeeded(stream))
+    if (left !== 1 || sealed < end) {
+      return left
+    }
+
+    // the catalog never records the newest sealed segment
+    return await this.#limited(async () => {
+      const last = await objects.certified(stream, end - 1)
+      return await objects.isUploaded(last) ? await objects.confirmArchived(last).then(() => 0) : 1
+    })
   }
 
   /** Returns one page of this node's view of the archive. */
-  async report ({ after, inspect, withoutStreams }: ArchiveReportRequest): Promise<ArchiveReport> {
+  async report ({ after, inspect, withoutStreams, only }: ArchiveReportRequest): Promise<ArchiveReport> {
     const { archiveStore, catalog, catalogStream, sealedSegments, segments, clock } = this.#runtime
     await catalogStream.catchUp()
     const { enabled, keepLocalMs } = catalog.archive
@@ -128,7 +160,8 @@ export class NodeArchive {
     const untilMs = clock.nowMs() + PAGE_MS
     for (const stream of withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()) {
       const name = catalog.ownNameOf(stream)
-      if (name == null || !kindOf(name).isArchived) {
+      const isAsked = only == null || only === stream || only === catalog.byStream(stream)?.genesis.partitionOf
+      if (name == null || !kindOf(name).isArchived || !isAsked) {
         continue
       }
       const sweeper = this.#parts?.sweeper
@@ -142,7 +175,7 @@ export class NodeArchive {
         sweeper.retry(stream)
       }
       const all = damaged(stream)
-      const { foreign = 0, unknown = 0 } = sweeper?.strangersOf(stream) ?? {}
+      const { uploaded = 0, foreign = 0, unknown = 0 } = sweeper?.countsOf(stream) ?? {}
       streams.push({
         stream,
         name,
@@ -150,6 +183,7 @@ export class NodeArchive {
         sealedBelow: sealedBelow(this.#runtime, stream),
         archivedBelow: catalog.archivedBelow(stream),
         archived: segments.firstNeeded(stream) - (segments.firstKept(stream)?.number ?? 0),
+        uploaded,
         localCopies: local.get(stream)?.filter(({ number }) => segments.isArchived(stream, number)).length ?? 0,
         ...this.#waitingOf(stream),
         damagedCount: all.length,

@@ -107,10 +107,16 @@ export class SegmentObjects {
 
   /** Uploads this node's copy, unless the segment has an object. */
   async ensureUploaded (segment: CertifiedSegment): Promise<void> {
-    await this.#claim.confirmWritable(this.#signal)
-    if ((await this.#list(segment, false)).length === 0) {
+    if (!await this.isUploaded(segment)) {
       await this.#upload(segment, undefined)
     }
+  }
+
+  /** Returns true if a segment has an object, which may be invalid. It fails unless this node may write. */
+  async isUploaded (segment: CertifiedSegment): Promise<boolean> {
+    await this.#claim.confirmWritable(this.#signal)
+
+    return (await this.#list(segment, false)).length > 0
   }
 
   /**

@@ -11,5 +11,7 @@ export const ARCHIVE = defineCalls('/catenary/archive/1', {
   answer: ArchiveReply
 }, {
   claimArchive: { right: 'maintain' },
-  archiveReport: { right: 'observe' }
+  archiveReport: { right: 'observe' },
+  sealForArchive: { right: 'maintain' },
+  archiveProgress: { right: 'maintain' }
 })

@@ -30,7 +30,7 @@ const BELOW_KAFKA = ['archive', 'backup', 'publish', 'tables', 'pipelines', 'gro
 /** The folders of `src/features/`, with the other features that each may import besides the core. */
 const FEATURES = {
   archive: [],
-  backup: ['archive', 'pipelines', 'tables'],
+  backup: ['archive', 'pipelines', 'tables', 'transactions'],
   publish: ['archive'],
   tables: [],
   pipelines: [],

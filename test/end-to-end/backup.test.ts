@@ -5,7 +5,7 @@ import { expect } from 'chai'
 import { BackupFolder } from '../../src/features/backup/backup-folder.js'
 import { backedUpCatalog, backupSource } from '../../src/features/backup/backup-source.js'
 import { namedStreams } from '../../src/features/backup/catalog-replay.js'
-import { copyStream, cutStream } from '../../src/features/backup/copy-stream.js'
+import { beginCut, copyStream, endCut } from '../../src/features/backup/copy-stream.js'
 import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { Pace } from '../../src/features/backup/pace.js'
 import {
@@ -30,7 +30,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { addOffsets } from '../features/kafka/add-offsets.js'
 import type { FileHandle } from 'node:fs/promises'
-import type { StreamCut } from '../../src/features/backup/copy-stream.js'
+import type { StreamEnd } from '../../src/features/backup/copy-stream.js'
 import type { Client, Stream, StreamInfo } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
@@ -204,12 +204,12 @@ describe('a backup of a cluster', () => {
     await Promise.all([partly.remove(), wholly.remove()])
   })
 
-  it('cuts a stream again that is trimmed beyond its cut before it is copied', async () => {
+  it('moves only the start of a stream that is trimmed beyond its cut before it is copied', async () => {
     const stream = await client.createStream('brisk', { segmentBytes: SEGMENT_BYTES })
     await stream.append('an old snapshot')
-    const cut = await cutStream(stream.parts.first, undefined, SIGNAL)
+    const cut = await endCut(await beginCut(stream.parts.first, undefined, SIGNAL), undefined, SIGNAL)
     const from = await stream.trim({ before: 'end' })
-    const { height } = await stream.append('a new snapshot')
+    await stream.append('a new snapshot')
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
     try {
       const copied = await copyStream(cut, undefined, {
@@ -221,7 +221,7 @@ describe('a backup of a cluster', () => {
           await client.recoverer.openProofOf(wanted, { members: new Map(), removed: new Map() }, SIGNAL),
         signal: SIGNAL
       })
-      expect(copied).to.include({ from, end: height + 1 })
+      expect(copied).to.include({ from, end: from })
     } finally {
       await rm(path, { recursive: true })
       await stream.remove()
@@ -254,12 +254,12 @@ describe('a backup of a cluster', () => {
     const { end } = await stream.tail()
     await eventually('the other nodes know the end', async () => await stream.witnessedEnd(SIGNAL) === end)
     const info = await stream.info()
-    const lie = async (told: Partial<StreamInfo>): Promise<StreamCut> => {
+    const lie = async (told: Partial<StreamInfo>): Promise<StreamEnd> => {
       Object.assign(stream, {
         info: async () => ({ ...info, ...told }),
         heightOf: async () => 1
       })
-      return await cutStream(stream, undefined, SIGNAL).finally(() => {
+      return await endCut(await beginCut(stream, undefined, SIGNAL), undefined, SIGNAL).finally(() => {
         Reflect.deleteProperty(stream, 'info')
         Reflect.deleteProperty(stream, 'heightOf')
       })
@@ -267,7 +267,7 @@ describe('a backup of a cluster', () => {
     const { settings } = await lie({ settings: { ...info.settings, retention: { bytes: 1, ageMs: 0, segments: 0 } } })
     expect(settings.retention).to.equal(undefined)
     const cut = await lie({ segments: info.segments.slice(1), locked: true })
-    expect(cut).to.include({ firstSegment: 0, from: 0, end, isLocked: false })
+    expect(cut).to.include({ firstSegment: 0, from: 0, end })
 
     const path = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
     try {
@@ -282,6 +282,7 @@ describe('a backup of a cluster', () => {
       }
       const differing = { ...cut, receipt: { ...cut.receipt!, hash: new Uint8Array(32) } }
       expect(await failureOf(copyStream(differing, undefined, context))).to.be.instanceOf(BrokenChainError)
+      expect((await copyStream(cut, undefined, context)).isLocked).to.equal(false)
     } finally {
       await rm(path, { recursive: true })
     }

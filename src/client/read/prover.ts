@@ -98,6 +98,14 @@ export class Prover {
     return proof
   }
 
+  /** Returns a verified receipt that covers a block, without reading any. @throws as {@link prove} */
+  async receipt (height: Height, signal: AbortSignal): Promise<Proof['receipt']> {
+    return await this.#context.router.repeat(
+      signal,
+      async signal => this.#certified(await this.#segmentAt(height, signal), height, signal, async one => one.receipt)
+    )
+  }
+
   /** Returns the stream's genesis, and the seals that lead from there to its newest segment. */
   async chainToNewest (signal: AbortSignal): Promise<Pick<Proof, 'genesisBytes' | 'seals'>> {
     const { proven, router } = this.#context

@@ -106,7 +106,7 @@ async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnAppli
 }
 
 /**
- * Returns true if the catalog has removed a stream since this state. A node's error alone doesn't show that: a
+ * Returns true if the catalog has removed a stream in or since this state. A node's error alone doesn't show that: a
  * malicious one could keep a stream out of the backup while the stream's own nodes are away.
  */
 export async function wasRemoved (
@@ -117,10 +117,12 @@ export async function wasRemoved (
 ): Promise<boolean> {
   const state = copyOf(since)
   let isRemoved = false
-  await applyNew(catalog, state, signal, () => {
+  const look = (): void => {
     const named = partOf(state, streams).byId.get(stream)
     isRemoved ||= named == null || named.purgeAt != null
-  })
+  }
+  look()
+  await applyNew(catalog, state, signal, look)
 
   return isRemoved
 }

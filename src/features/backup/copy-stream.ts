@@ -11,7 +11,6 @@ import {
   fromBase64,
   hashToId,
   namedBySeal,
-  PRODUCER_BYTES,
   restOfFrame,
   toBase64
 } from '../../chain/index.js'
@@ -43,10 +42,6 @@ import type { BackedUpStream } from './manifest.js'
 import type { Pace } from './pace.js'
 import type { OpenPart, StreamFiles } from './stream-files.js'
 
-/** no producer has this id, so a proof contains no data */
-const NOBODY = new Uint8Array(PRODUCER_BYTES).fill(0xff)
-/** how often a stream is cut again because it was trimmed during its copy. Afterwards only its start moves */
-const CUTS_MAX = 4
 /** open proofs of one stream that are requested concurrently */
 const PROOFS_AT_ONCE = 2
 
@@ -60,84 +55,128 @@ interface StreamStart {
   readonly settings: SegmentSettings
 }
 
-/** Where a stream ends in this run. */
-export interface StreamCut extends StreamStart {
+/** What is known of a stream before its end. */
+export interface BegunCut extends StreamStart {
   readonly stream: Partition
   readonly genesis: Uint8Array
-  readonly isLocked: boolean
+  /** the newest segment as one node reports it, which only tells what to look for */
+  readonly reported: { readonly number: number, readonly baseHeight: Height }
+}
+
+/** Where a stream ends in this run. */
+export interface StreamEnd extends BegunCut {
   readonly end: Height
   /** those below the end, the oldest first */
   readonly recoveries: readonly Recovery[]
   /** certifies the end; absent if there are no blocks */
   readonly receipt?: Receipt | undefined
-  /** all seals up to the receipt's segment; absent if the backup has them already */
-  readonly seals?: readonly CertifiedSeal[] | undefined
   /** the last block, if that is a seal with a successor */
   readonly lastSeal?: CertifiedSeal | undefined
+}
+
+/** An end that is known to continue the previous run. */
+interface StreamCut extends StreamEnd {
+  readonly isLocked: boolean
+  /** all seals up to the receipt's segment; absent if the backup has them already */
+  readonly seals?: readonly CertifiedSeal[] | undefined
 }
 
 /** A stream's part of the manifest, without what the catalog decides. */
 export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> & Pick<StreamStart, 'settings'>
 
 /**
- * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
- * shards has signed it. A single node can't shorten the stream, or invent a trim, a lock or other settings.
+ * Determines the start of a stream. A single node can't invent a trim or other settings. It comes before the end, so
+ * that the run contains the seal that has trimmed the stream.
  *
  * @param before - the stream in the previous run
- * @throws {InvalidBackupError} if the cluster has lost blocks of that run, and no recovery has cut them off
  */
-export async function cutStream (
+export async function beginCut (
   stream: Partition,
   before: BackedUpStream | undefined,
   signal: AbortSignal
-): Promise<StreamCut> {
+): Promise<BegunCut> {
   const { genesis } = stream
   if (genesis == null) {
     throw new StreamUnavailableError(stream.name)
   }
-  // the start before the end, so that the run contains the seal that has trimmed the stream
-  const { segments, settings, locked } = await stream.info({ signal })
-  const [first, newest] = [segments[0], segments.at(-1)!]
+  const { segments, settings } = await stream.info({ signal })
+  const [first, { number, baseHeight }] = [segments[0], segments.at(-1)!]
   const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
   const known = before == null
     ? startIn(decodeGenesis(genesis).descriptor)
     : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
   // only a change has to be proven, which takes all seals
   const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
+
+  return { ...start, stream, genesis, reported: { number, baseHeight } }
+}
+
+/**
+ * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
+ * shards has signed it. A single node can't shorten the stream. Commits may be waiting, so it asks for nothing else.
+ *
+ * @throws {InvalidBackupError} if the cluster has lost blocks of the previous run, and no recovery has cut them off
+ */
+export async function endCut (
+  begun: BegunCut,
+  previous: BackedUpStream | undefined,
+  signal: AbortSignal
+): Promise<StreamEnd> {
+  const { stream, from, reported: { number, baseHeight } } = begun
   const { end, recoveries } = await endOfBlocks(stream, signal)
-  if (before != null && isRecoveredSince(before, { recoveries })) {
-    return await cutStream(stream, undefined, signal)
-  }
-  if (before != null && Math.max(end, start.from) < before.end) {
+  const before = previous != null && isRecoveredSince(previous, { recoveries }) ? undefined : previous
+  if (before != null && Math.max(end, from) < before.end) {
     throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`)
   }
-  const cut = { ...start, stream, genesis, recoveries }
-  if (end <= start.from) {
-    return { ...cut, isLocked: false, end: start.from }
+  if (end <= from) {
+    return { ...begun, recoveries, end: from }
   }
 
   try {
     // its certificate needs no block of its segment, which may be lost
-    const lastSeal = newest.number === 0 || newest.baseHeight < end
+    const lastSeal = number === 0 || baseHeight < end
       ? undefined
-      : (await stream.seals(newest.number - 1, newest.number, signal)).find(seal => seal.certificate.end === end)
-    const isUnchanged = before?.receipt != null && before.unsigned == null && before.end === end
-    const receipt = isUnchanged
-      ? decodeCertificate(fromBase64(before.receipt))
-      : lastSeal?.certificate ?? (await stream.prove({ height: end - 1, producer: NOBODY, signal })).receipt
-    const seals = isUnchanged ? undefined : await sealsBefore(stream, receipt, signal)
-    const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
-    if (before != null && before.end > start.from && !await continues(stream, before, all, signal)) {
-      throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
-    }
-    const isLocked = before?.isLocked === true || (locked && await endsWithLock(stream, receipt, signal))
-    return { ...cut, isLocked, end: receipt.end, receipt, seals, lastSeal }
+      : (await stream.seals(number - 1, number, signal)).find(seal => seal.certificate.end === end)
+    const receipt = endsAt(before, end)
+      ? decodeCertificate(fromBase64(before!.receipt!))
+      : lastSeal?.certificate ?? await stream.receipt(end - 1, signal)
+    return { ...begun, recoveries, end: receipt.end, receipt, lastSeal }
   } catch (err) {
-    if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > start.from) {
-      return await cutStream(stream, before, signal) // it was trimmed meanwhile
+    if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > from) {
+      return await endCut(await beginCut(stream, before, signal), before, signal) // it was trimmed meanwhile
     }
     throw err
   }
+}
+
+/** Returns true if a run has a receipt for this end. */
+function endsAt (before: BackedUpStream | undefined, end: Height): boolean {
+  return before?.receipt != null && before.unsigned == null && before.end === end
+}
+
+/**
+ * Adds the seals and the lock to an end. A single node can't invent a lock.
+ *
+ * @throws {InvalidBackupError} if the stream doesn't continue the previous run
+ */
+async function completeCut (
+  at: StreamEnd,
+  before: BackedUpStream | undefined,
+  signal: AbortSignal
+): Promise<StreamCut> {
+  const { stream, from, end, receipt, lastSeal } = at
+  if (receipt == null) {
+    return { ...at, isLocked: false }
+  }
+  const seals = endsAt(before, end) ? undefined : await sealsBefore(stream, receipt, signal)
+  const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
+  if (before != null && before.end > from && !await continues(stream, before, all, signal)) {
+    throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
+  }
+  const isLocked = before?.isLocked === true ||
+    (seals != null && await stream.refresh(signal) && await endsWithLock(stream, receipt, signal))
+
+  return { ...at, isLocked, seals }
 }
 
 /** Returns true if the stream has had a recovery since a run, which may have cut off blocks of that run. */
@@ -178,7 +217,7 @@ export async function hasLastBlock (
 
 /** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
 async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
-  const end = Math.max(await stream.witnessedEnd(signal), await stream.heightOf('end', { signal }))
+  const end = Math.max(...await Promise.all([stream.witnessedEnd(signal), stream.heightOf('end', { signal })]))
   const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
   const recoveries = all.filter(({ resumeAt }) => resumeAt <= end)
   const last = recoveries.at(-1)
@@ -235,29 +274,28 @@ export interface CopyContext {
 }
 
 /**
- * Copies the blocks that the backup lacks, and returns the stream's part of the manifest. A stream that is trimmed
- * meanwhile is cut again: the blocks that remain below the old cut may be useless, such as a group's without a
- * snapshot.
+ * Copies the blocks that the backup lacks, and returns the stream's part of the manifest. If the stream is trimmed
+ * meanwhile, only its start moves: a later end could have parts of transactions.
+ *
+ * @throws {InvalidBackupError} if the stream doesn't continue the previous run
  */
 export async function copyStream (
-  cut: StreamCut,
-  before: BackedUpStream | undefined,
+  end: StreamEnd,
+  previous: BackedUpStream | undefined,
   context: CopyContext
 ): Promise<CopiedStream> {
-  const { stream } = cut
   const { signal } = context
-  for (let [at, cuts] = [cut, 1];; cuts++) {
+  const before = previous != null && isRecoveredSince(previous, end) ? undefined : previous
+  for (let at = end;;) {
     try {
-      return await copyCut(at, before != null && isRecoveredSince(before, at) ? undefined : before, context)
+      return await copyCut(await completeCut(at, before, signal), before, context)
     } catch (err) {
       const mayBeTrimmed = err instanceof TrimmedError || err instanceof StreamUnavailableError
-      const start = mayBeTrimmed ? await provenStart(stream, signal) : undefined
+      const start = mayBeTrimmed ? await provenStart(end.stream, signal) : undefined
       if (start == null || start.from <= at.from) {
         throw err
       }
-      at = cuts < CUTS_MAX
-        ? await cutStream(stream, before, signal)
-        : { ...at, ...start, ...start.from < at.end ? {} : { end: start.from, receipt: undefined, seals: undefined } }
+      at = { ...at, ...start, ...start.from < at.end ? {} : { end: start.from, receipt: undefined } }
     }
   }
 }

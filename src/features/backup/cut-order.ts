@@ -1,35 +1,127 @@
 /** The order in which a run of a backup cuts and copies streams. It decides which mixtures of times a restore gets. */
 import { kindOf } from '../../chain/index.js'
 import { inParallel } from '../../base/in-parallel.js'
+import { flawOf, touchedIn } from './judge-round.js'
+import type { Decisions } from '../transactions/protocol/transaction.pb.js'
+import type { Answers, Listed, Round } from './judge-round.js'
 
 /** small requests, which mostly wait for signatures */
 const CUTS_CONCURRENTLY = 32
 const COPIES_CONCURRENTLY = 4
+const ROUNDS_MAX = 5
+/** from this round on, every stream is cut during the pause */
+const ROUND_OF_ALL = 3
 
-/** The first two steps return nothing for a stream that is left out. */
-export interface RunSteps<Named, Cut, Copy, Catalog> {
-  /** Determines where a stream ends in this run. */
-  cut(stream: Named): Promise<Cut[]>
-  copy(cut: Cut): Promise<Copy[]>
+/** `prepare` and `copy` return nothing for a stream that is left out. */
+export interface RunSteps<Cut, Copy, Catalog> {
+  /** Returns the streams in the current catalog, including those of coordinators. */
+  list(): Promise<readonly Listed[]>
+  /** Pauses a coordinator's commits, or ends that. Returns the error if it doesn't answer. */
+  pauseCommits(coordinator: Listed, isPause: boolean, since: number | undefined): Promise<Decisions | Error>
+  /** Called before each round cuts these streams. */
+  onRound?(streams: readonly Listed[]): void
+  /** Does all that can precede a cut. Returns the function that determines where the stream ends in this run. */
+  prepare(stream: Listed): Promise<Array<() => Promise<Cut[]>>>
+  /** Returns `overtaken` if a compaction or a trim has made the cut useless. */
+  copy(cut: Cut): Promise<Copy[] | 'overtaken'>
   /** Cuts and copies the catalog. */
   catalog(): Promise<Catalog>
 }
 
-/**
- * Cuts the streams of groups and pipelines first, so that the others contain all blocks that these have processed. Cuts
- * the catalog last, after copying, so that it has every recovery in the other streams, and the erasure of all data that
- * the nodes no longer served.
- */
-export async function inCutOrder<Named extends { readonly name: string }, Cut, Copy, Catalog> (
-  named: readonly Named[],
-  steps: RunSteps<Named, Cut, Copy, Catalog>
-): Promise<{ readonly streams: Copy[], readonly catalog: Catalog }> {
-  const cutAll = async (isInternal: boolean): Promise<Cut[]> => {
-    const chosen = named.filter(({ name }) => (kindOf(name).backup !== 'copy') === isInternal)
-    return (await inParallel(chosen, CUTS_CONCURRENTLY, async stream => await steps.cut(stream))).flat()
-  }
-  const cuts = [...await cutAll(true), ...await cutAll(false)]
-  const streams = (await inParallel(cuts, COPIES_CONCURRENTLY, async cut => await steps.copy(cut))).flat()
+export interface CopiedRun<Copy, Catalog> {
+  readonly streams: Copy[]
+  readonly catalog: Catalog
+  /** why the run may have parts of transactions; undefined if it is one consistent cut */
+  readonly torn: string | undefined
+  /** the streams that transactions have written to recently */
+  readonly touched: readonly Listed[]
+}
 
-  return { streams, catalog: await steps.catalog() }
+/**
+ * Cuts the streams in rounds until one counts, and copies them. Cuts the catalog last, after copying, so that it has
+ * every recovery in the other streams, and the erasure of all data that the nodes no longer served.
+ */
+export async function inCutOrder<Cut, Copy, Catalog> (
+  steps: RunSteps<Cut, Copy, Catalog>
+): Promise<CopiedRun<Copy, Catalog>> {
+  const touched = new Set<string>()
+  for (let number = 1;; number++) {
+    const { cuts, round } = await cutRound(steps, touched, number >= ROUND_OF_ALL)
+    const flaw = flawOf(round)
+    // a first call is repeated for a long time, so another round wouldn't help
+    const isLast = number === ROUNDS_MAX || round.answers.some(({ first }) => first instanceof Error)
+    if (flaw != null && !isLast) {
+      continue
+    }
+    const copies = await inParallel(cuts, COPIES_CONCURRENTLY, async cut => await steps.copy(cut))
+    const isOvertaken = copies.includes('overtaken')
+    if (!isOvertaken || isLast) {
+      return {
+        streams: copies.flatMap(copy => copy === 'overtaken' ? [] : copy),
+        catalog: await steps.catalog(),
+        torn: flaw ?? (isOvertaken ? 'a compaction or a trim has overtaken its last attempt' : undefined),
+        touched: touchedIn(round.listed, touched)
+      }
+    }
+  }
+}
+
+/**
+ * Cuts the streams of groups and pipelines first, so that the others contain all blocks that these have processed.
+ * Commits are paused only while the streams that transactions have touched are cut.
+ *
+ * @param touched - gets the ids and names that the coordinators report
+ */
+async function cutRound<Cut> (
+  steps: RunSteps<Cut, unknown, unknown>,
+  touched: Set<string>,
+  areAllBusy: boolean
+): Promise<{ readonly cuts: Cut[], readonly round: Round }> {
+  const coordinators = (await steps.list()).filter(({ name }) => kindOf(name).name === 'coordinator')
+  const ask = async (isPause: boolean, first?: Array<Answers['first']>): Promise<Array<Answers['first']>> =>
+    await Promise.all(coordinators.map(async (coordinator, index) => {
+      const before = first?.[index]
+      const answer = before instanceof Error ? before : await steps.pauseCommits(coordinator, isPause, before?.count)
+      for (const stream of answer instanceof Error ? [] : answer.touched) {
+        touched.add(stream)
+      }
+      return answer
+    }))
+  const first = await ask(false)
+  // a companion is copied with its stream
+  const streams = (await steps.list())
+    .filter(({ name }) => kindOf(name).backup !== 'omit' && kindOf(name).holds !== 'survivors')
+  steps.onRound?.(streams)
+  const busy = new Set(
+    first.some(answer => answer instanceof Error) ? [] : areAllBusy ? streams : touchedIn(streams, touched)
+  )
+  const each = async <T, R>(all: readonly T[], work: (one: T) => Promise<R[]>): Promise<R[]> =>
+    (await inParallel(all, CUTS_CONCURRENTLY, work)).flat()
+  const chosen = (isInternal: boolean, isBusy: boolean): Listed[] =>
+    streams.filter(one => (kindOf(one.name).backup !== 'copy') === isInternal && busy.has(one) === isBusy)
+  const cutIdle = async (isInternal: boolean): Promise<Cut[]> =>
+    await each(chosen(isInternal, false), async stream => await (await steps.prepare(stream))[0]?.() ?? [])
+  const prepareBusy = async (isInternal: boolean): Promise<Array<() => Promise<Cut[]>>> =>
+    await each(chosen(isInternal, true), async stream => await steps.prepare(stream))
+
+  const cuts = [await cutIdle(true)]
+  let [paused, resumed] = [first, first]
+  if (busy.size > 0) {
+    const prepared = await Promise.all([prepareBusy(true), prepareBusy(false)])
+    try {
+      paused = await ask(true, first)
+      for (const ends of prepared) {
+        cuts.push(await each(ends, async end => await end()))
+      }
+    } finally {
+      resumed = await ask(false, first)
+    }
+  }
+  cuts.push(await cutIdle(false))
+  const last = await ask(false, first)
+  const answers = coordinators.map((coordinator, index) => (
+    { coordinator, first: first[index]!, paused: paused[index]!, resumed: resumed[index]!, last: last[index]! }
+  ))
+
+  return { cuts: cuts.flat(), round: { answers, busy: [...busy], listed: await steps.list() } }
 }

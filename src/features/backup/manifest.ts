@@ -63,6 +63,8 @@ export interface Manifest {
   readonly catalog: BackedUpStream
   /** names of the streams that were unavailable; absent if there were none */
   readonly missing?: readonly string[]
+  /** why the run may have parts of transactions; absent if it is one consistent cut */
+  readonly torn?: string
 }
 
 /**

@@ -29,6 +29,7 @@ export const tables: Feature = {
           compactStream: async ({ stream, nonce }, caller) =>
             await compactor.compact(await masteredOwner(core, stream, caller, 'compacted'), nonce),
           holdCompaction: async ({ stream, release }, caller) => {
+            await core.access.check(caller, 'read', { stream })
             compactor.hold(await masteredOwner(core, stream, caller, 'compacted'), caller, release)
           },
           checkCompaction: async request => await voter.vote(request),

@@ -31,10 +31,10 @@ export const RECOVERY_MISTAKES: readonly BrokenNode[] = [
 ]
 
 /** Like `inCutOrder`, but cuts the catalog before all other streams. */
-export const catalogFirst: typeof inCutOrder = async (named, steps) => {
+export const catalogFirst: typeof inCutOrder = async steps => {
   const catalog = await steps.catalog()
 
-  return await inCutOrder(named, { ...steps, catalog: async () => catalog })
+  return await inCutOrder({ ...steps, catalog: async () => catalog })
 }
 
 /** Makes these mistakes, until the returned function is called. */

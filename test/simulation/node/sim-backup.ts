@@ -19,12 +19,14 @@ import type { CatalogState } from '../../../src/cluster/state/catalog-state.js'
 export async function backUp (client: Client, order: typeof inCutOrder, pause: () => Promise<void>): Promise<number> {
   const { cluster } = await client.cluster.catalog()
   const named = (await client.listStreams()).filter(({ stream }) => stream !== cluster)
-  const { streams, catalog } = await order(named, {
-    cut: async ({ stream: id }) => {
+  const { streams, catalog } = await order({
+    list: async () => named,
+    pauseCommits: async () => new Error('this simulation has no transactions'),
+    prepare: async ({ stream: id }) => [async () => {
       await pause()
       const stream = await client.openStream(id)
       return [{ stream, until: (await stream.tail()).end }]
-    },
+    }],
     copy: async ({ stream, until }) => {
       await pause()
       const erased = []

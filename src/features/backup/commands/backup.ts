@@ -2,7 +2,7 @@ import { resolve } from 'node:path'
 import { resolveLocation } from '../../archive/store/open-store.js'
 import { backup, listBackupRuns, verifyBackup } from '../index.js'
 import { peerIdOf } from '../../../transport/keys.js'
-import { numberOption, sizeOption } from '../../../cli/arguments.js'
+import { durationOption, numberOption, sizeOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
 import { keyOf } from '../../../cli/files.js'
 import { Progress } from '../../../cli/progress.js'
@@ -103,20 +103,27 @@ export const command = defineCommand(
         })
         .option('rate', rateOption('bytes to read per second at most [default: 16MiB]'))
         .option(
+          'pause-max',
+          durationOption({ min: '1ms', max: '30s' }, 'most time for which commits of transactions wait [default: 5s]')
+        )
+        .option(
           'keep',
           numberOption(
             { min: 1, max: 1_000_000, whole: true },
             'number of runs to keep, each of which can be restored [default: 30]'
           )
         ),
-    runLocally: ({ directory, fromData, rate, keep }) => {
+    runLocally: ({ directory, fromData, rate, keep, pauseMax }) => {
+      if (fromData != null && pauseMax != null) {
+        throw new UsageError("--from-data can't be combined with --pause-max: stopped nodes commit nothing")
+      }
       if (fromData != null && (rate != null || keep != null)) {
         throw new UsageError("--from-data can't be combined with --rate or --keep: it deletes no earlier run")
       }
       return fromData == null ? undefined : async context => await backUpData(directory, fromData, context)
     },
     needs: () => ({ isBackground: true }),
-    run: ({ directory, rate: bytesPerSecond, keep }) => async ({ client, terminal, output }) => {
+    run: ({ directory, rate: bytesPerSecond, keep, pauseMax: pauseMaxMs }) => async ({ client, terminal, output }) => {
       const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
       const report = await backup(
         client,
@@ -124,6 +131,7 @@ export const command = defineCommand(
         {
           bytesPerSecond,
           keep,
+          pauseMaxMs,
           signal: terminal.interrupt,
           onProgress: ({ streams, of, bytes }) => {
             progress.update(streams, of, { read: formatSize(bytes) })

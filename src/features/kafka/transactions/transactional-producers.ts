@@ -148,6 +148,9 @@ export class TransactionalProducers {
   async #end (fields: RequestOf<'EndTxn'>, session: Session): Promise<void> {
     const request = producerRequestOf(fields)
     const coordinator = await this.#coordinator(request.id, session)
+    if (fields.committed && coordinator.pause.isOn) {
+      await coordinator.pause.over()
+    }
     await coordinator.answer(state => {
       this.#checkSender(request, session, coordinator, state)
       const decided = state.end(request, fields.committed ? 'commit' : 'abort', coordinator.now)

@@ -11,6 +11,7 @@ export const COMPACTION = defineCalls('/catenary/compaction/1', {
   answer: CompactionReply
 }, {
   compactStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
+  // the service also checks `read` on the stream
   holdCompaction: { right: 'observe' },
   checkCompaction: { right: 'replicate' },
   tendCompanion: { right: 'replicate' }

@@ -126,6 +126,9 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
       release = reserved.reserve(acks)
       await coordinator.checkUnhandled(acks)
     }
+    if (coordinator.pause.isOn) {
+      await coordinator.pause.over()
+    }
     for (const target of targets) {
       checkStillOpen(target, coordinator, options)
     }

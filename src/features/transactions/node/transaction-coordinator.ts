@@ -9,6 +9,7 @@ import { TimeLimit } from '../../../base/deadline.js'
 import { MasterReplacedError } from '../../../base/errors.js'
 import { coordinatorProducer } from '../../../chain/index.js'
 import { idOfKey, TransactionState } from '../rules/transaction-state.js'
+import { CommitPause } from './commit-pause.js'
 import { CoordinatorTargets } from './coordinator-targets.js'
 import { ReservedBlocks } from './reserved-blocks.js'
 import { TargetWriter } from './target-writer.js'
@@ -75,6 +76,7 @@ export class TransactionCoordinator implements Coordinating {
   readonly state: TransactionState
   readonly loadedMs: number
   readonly targets: CoordinatorTargets
+  readonly pause: CommitPause
   readonly reserved = new ReservedBlocks()
   readonly #options: TransactionCoordinatorOptions
   readonly #ending = new AbortController()
@@ -91,6 +93,7 @@ export class TransactionCoordinator implements Coordinating {
     this.#options = options
     this.stream = stream
     this.log = log
+    this.pause = new CommitPause(clock)
     this.loadedMs = log.liveBytes === 0 ? -Infinity : clock.nowMs()
     setMaxListeners(Infinity, this.signal)
     this.state = new TransactionState({
@@ -133,6 +136,7 @@ export class TransactionCoordinator implements Coordinating {
   stop (): void {
     this.#ending.abort(new MasterReplacedError(this.stream))
     this.#stopExpiring()
+    this.pause.stop()
     this.log.close()
     this.#writers.forEach(writer => {
       writer.close()
@@ -178,7 +182,9 @@ export class TransactionCoordinator implements Coordinating {
   }
 
   complete (transaction: Unfinished): void {
-    const { firstSequence, acks } = this.state.get(transaction.key)!
+    const { firstSequence, acks, groups } = this.state.get(transaction.key)!
+    const positions = acks == null ? groups.map(({ streamName }) => streamName) : [acks.group]
+    this.pause.note([...transaction.byTarget.keys(), ...positions])
     const release = acks == null ? () => {} : this.reserved.reserve(acks)
     const unwritten = new Set(transaction.byTarget.keys())
     const dispatched = Promise.all([this.#dispatched, this.save()]).then(() =>

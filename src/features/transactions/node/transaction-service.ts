@@ -3,6 +3,7 @@
  */
 import { setMaxListeners } from 'node:events'
 import { LRUCache } from 'lru-cache'
+import { ALL } from '../../../access/rules.js'
 import { unlessAborted } from '../../../base/abort.js'
 import { withDeadline, withTimeout } from '../../../base/deadline.js'
 import {
@@ -42,8 +43,10 @@ import type {
   CloseTargetRequest,
   CommitOffsetsRequest,
   CommitRequest,
+  Decisions,
   InquireRequest,
   Inquiry,
+  PauseRequest,
   StageRequest,
   StageResult,
   TargetFormat,
@@ -199,6 +202,22 @@ export class NodeTransactionService implements TransactionService {
     return await coordinator.answer(() => coordinator.reports())
   }
 
+  async pauseCommits ({ coordinator: stream, ms, since }: PauseRequest, peer: string): Promise<Decisions> {
+    await this.#options.access.check(peer, 'read', { name: ALL })
+    const coordinator = await this.coordinator(stream, peer)
+
+    return await coordinator.answer(async () => {
+      const decisions = coordinator.pause.decisions(since)
+      coordinator.pause.set(peer, ms)
+      const ends = await Promise.all(coordinator.decided.map(async ({ key }) => coordinator.finished(key, PATIENCE_MS)))
+      if (ends.includes(undefined)) {
+        const target = coordinator.waits[0]?.target ?? 'its streams'
+        throw new BusyError(`A committed transaction is still being written to ${target}`, REPEAT_AFTER_MS)
+      }
+      return decisions
+    })
+  }
+
   async abortTransaction ({ coordinator: stream, id }: AbortRequest, peer: string): Promise<void> {
     const coordinator = await this.coordinator(stream, peer)
     await coordinator.answer(state => {
@@ -341,9 +360,11 @@ export class NodeTransactionService implements TransactionService {
   async checkGrowth (target: StreamId): Promise<void> {
     const { catalog, clock } = this.#options
     const late = (): Error =>
-      new StreamUnavailableError(catalog.nameOf(target) ?? target, ['the coordinators of transactions'], [
-        'partitions can only be added while each of them has a master. Check catenary status, and try again'
-      ])
+      new StreamUnavailableError(
+        catalog.nameOf(target) ?? target,
+        ['the coordinators of transactions'],
+        ['partitions can only be added while each of them has a master. Check catenary status, and try again']
+      )
     await withDeadline(clock, PATIENCE_MS, { late }, async signal => {
       await this.#callCoordinators('forgetTarget', { target }, signal)
     })

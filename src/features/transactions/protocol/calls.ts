@@ -17,6 +17,8 @@ export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   // the service checks `append` on each target, and `consume` on the group
   commitTransaction: { right: 'append', need: () => ({ right: 'describe' }) },
   listTransactions: { right: 'observe' },
+  // the service also checks `read` on all streams
+  pauseCommits: { right: 'observe' },
   abortTransaction: { right: 'append', need: ({ id }) => ({ right: 'append', name: id }) },
   stageRecords: { right: 'replicate' },
   inquireTransaction: { right: 'replicate' },

@@ -7,6 +7,8 @@ export interface Coordinating {
   /** when its state was loaded, by the monotonic clock; -Infinity if that was empty */
   readonly loadedMs: number
   readonly now: Now
+  /** While it is on, wait until it is over before deciding a commit. That fails with a `BusyError` if it takes long. */
+  readonly pause: { readonly isOn: boolean, over(): Promise<void> }
   /**
    * Handles a request. Its result or its error is passed on once the state that it has seen is committed, and is known
    * to have been the newest one.

@@ -362,13 +362,21 @@ export class Compactor extends Job {
     return this.#dirtySegments(owner).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  #isHeld ({ holds }: Progress): boolean {
-    return [...holds.values()].some(untilMs => untilMs > this.#options.clock.nowMs())
+  /** Returns the peers whose holds last. */
+  #holdersOf ({ holds }: Progress): string[] {
+    return [...holds].filter(([, untilMs]) => untilMs > this.#options.clock.nowMs()).map(([peer]) => peer)
+  }
+
+  #isHeld (progress: Progress): boolean {
+    return this.#holdersOf(progress).length > 0
   }
 
   #checkNotHeld (progress: Progress): void {
     if (this.#isHeld(progress)) {
-      throw new BusyError('A backup is copying the stream, which is not compacted until that has ended')
+      const peers = this.#holdersOf(progress).join(', ')
+      throw new BusyError(
+        `A backup is copying the stream, which is not compacted until that has ended. Its key is ${peers}`
+      )
     }
   }
 

@@ -1,0 +1,54 @@
+/** Decides whether a round of cuts has each transaction completely or not at all. It needs no clock. */
+import { kindOf } from '../../chain/index.js'
+import type { StreamId } from '../../chain/index.js'
+import type { Decisions } from '../transactions/protocol/transaction.pb.js'
+
+export interface Listed {
+  readonly name: string
+  readonly stream: StreamId
+}
+
+/** A coordinator's answers: before all cuts, at the start and the end of the pause, and after all cuts. */
+export interface Answers extends Readonly<Record<'first' | 'paused' | 'resumed' | 'last', Decisions | Error>> {
+  readonly coordinator: Listed
+}
+
+export interface Round {
+  readonly answers: readonly Answers[]
+  /** the streams that were cut during the pause */
+  readonly busy: readonly Listed[]
+  /** the catalog's streams after the last answers */
+  readonly listed: readonly Listed[]
+}
+
+/** Returns why a round doesn't count; undefined if it does. */
+export function flawOf ({ answers, busy, listed }: Round): string | undefined {
+  const touched = new Set<string>()
+  for (const { coordinator: { name }, first, paused, resumed, last } of answers) {
+    if (first instanceof Error || paused instanceof Error || resumed instanceof Error || last instanceof Error) {
+      return `${name} didn't confirm the cut: ${
+        [first, paused, resumed, last].find(one => one instanceof Error)!.message
+      }`
+    }
+    if ([paused, resumed, last].some(({ load }) => load !== first.load)) {
+      return `${name} has changed its master`
+    }
+    if (paused.count !== resumed.count) {
+      return 'the pause of commits ended before the busy streams were cut. Allow a longer one with --pause-max'
+    }
+    last.touched.forEach(stream => touched.add(stream))
+  }
+  const covered = new Set([...busy, ...answers.map(({ coordinator }) => coordinator)].map(({ stream }) => stream))
+  const others = listed.filter(({ stream }) => !covered.has(stream))
+  const added = others.find(({ name }) => kindOf(name).name === 'coordinator')
+  const [stranger] = touchedIn(others, touched)
+
+  return added != null
+    ? `${added.name} was created meanwhile`
+    : stranger && `a transaction has written to ${stranger.name}, which was cut outside the pause of commits`
+}
+
+/** @param touched - ids, and for Kafka's groups names */
+export function touchedIn (streams: readonly Listed[], touched: ReadonlySet<string>): Listed[] {
+  return streams.filter(({ name, stream }) => touched.has(stream) || touched.has(name))
+}

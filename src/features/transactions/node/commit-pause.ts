@@ -1,0 +1,106 @@
+/** Delays a coordinator's decisions for a backup, and counts them, so that the backup can tell whether its cut holds. */
+import { withDeadline } from '../../../base/deadline.js'
+import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
+import { TOUCHED_MAX } from '../../../chain/pb/options.pb.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Decisions } from '../protocol/transaction.pb.js'
+
+/** all pauses within the window may take this long, in ms */
+const [PAUSED_MS_MAX, WINDOW_MS] = [60_000, 600_000]
+/** least time that a pause counts as, in ms, which limits their number */
+const PAUSE_MS_MIN = 10
+/** how long a commit waits in one call, in ms: then its client repeats it */
+const WAIT_MS = 2_000
+
+interface Pause {
+  readonly peer: string
+  readonly fromMs: number
+  untilMs: number
+  readonly ended: PromiseWithResolvers<void>
+}
+
+export class CommitPause {
+  readonly #clock: Clock
+  #load: string | undefined
+  #count = 0
+  /** the last decision that has touched each stream, by its id or name */
+  readonly #touched = new Map<string, { readonly count: number, readonly atMs: number }>()
+  /** those within the window */
+  #pauses: Pause[] = []
+  readonly #running = new Map<string, Pause>()
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  get isOn (): boolean {
+    return this.#running.size > 0
+  }
+
+  /** Counts a decision. */
+  note (touched: readonly string[]): void {
+    const last = { count: ++this.#count, atMs: this.#clock.nowMs() }
+    touched.forEach(stream => this.#touched.set(stream, last))
+    if (this.#touched.size > TOUCHED_MAX) {
+      this.#touched.clear()
+      this.#load = undefined // so that no backup relies on what is forgotten
+    }
+  }
+
+  /** Describes the decisions so far. `touched` covers those after `since`, or without it those of ten minutes. */
+  decisions (since: number | undefined): Decisions {
+    const fromMs = this.#clock.nowMs() - WINDOW_MS
+    const touched = [...this.#touched].filter(([, { count, atMs }]) => since == null ? atMs > fromMs : count > since)
+
+    return { load: this.#load ??= this.#clock.randomHex(16), count: this.#count, touched: touched.map(([key]) => key) }
+  }
+
+  /**
+   * Replaces a peer's pause with one of at most `ms`; 0 only ends it.
+   *
+   * @throws {InvalidArgumentError} if the pauses of the last ten minutes have taken a minute
+   */
+  set (peer: string, ms: number): void {
+    const nowMs = this.#clock.nowMs()
+    this.#end(this.#running.get(peer))
+    if (ms === 0) {
+      return
+    }
+    this.#pauses = this.#pauses.filter(({ untilMs }) => untilMs > nowMs - WINDOW_MS)
+    const usedMs = this.#pauses.reduce(
+      (sum, { fromMs, untilMs }) => sum + Math.max(PAUSE_MS_MIN, untilMs - Math.max(fromMs, nowMs - WINDOW_MS)),
+      0
+    )
+    if (usedMs >= PAUSED_MS_MAX) {
+      const peers = [...new Set(this.#pauses.map(({ peer }) => peer))].join(', ')
+      throw new InvalidArgumentError(`The backups of ${peers} have paused commits for one of the last ten minutes`)
+    }
+    const grantedMs = Math.min(ms, PAUSED_MS_MAX - usedMs)
+    const pause = { peer, fromMs: nowMs, untilMs: nowMs + grantedMs, ended: Promise.withResolvers<void>() }
+    this.#pauses.push(pause)
+    this.#running.set(peer, pause)
+    void pause.ended.promise.then(this.#clock.after(grantedMs, () => this.#end(pause)))
+  }
+
+  /** Resolves when no pause is on. @throws {BusyError} naming the key that holds one, if that takes long */
+  async over (): Promise<void> {
+    const late = (): Error => new BusyError(`The backup of ${[...this.#running.keys()].join(', ')} has paused commits`)
+    await withDeadline(this.#clock, WAIT_MS, { late }, async () => {
+      for (const { ended } of this.#running.values()) { // includes those that begin meanwhile
+        await ended.promise
+      }
+    })
+  }
+
+  stop (): void {
+    this.#running.forEach(pause => this.#end(pause))
+  }
+
+  #end (pause: Pause | undefined): void {
+    if (pause != null) {
+      pause.untilMs = this.#clock.nowMs()
+      this.#running.delete(pause.peer)
+      pause.ended.resolve()
+    }
+  }
+}

@@ -31,6 +31,7 @@ export type {
   StatedErasure,
   Height,
   HeightRange,
+  PartitionLink,
   Proof,
   Proven,
   ProvenBlock,

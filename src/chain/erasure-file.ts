@@ -7,14 +7,16 @@ import { InvalidProofError } from '../base/errors.js'
 import { bytesEqual, fromText, toBase64, toText } from './bytes.js'
 import { majority } from './descriptor.js'
 import { digestOfErasures, readErasureStatement } from './erasure-statement.js'
-import { Fields, jsonOf, sealsOf, sealToJson } from './proof-file.js'
-import { verifySeals } from './proof.js'
+import { decodeGenesis } from './genesis.js'
+import { Fields, jsonOf, linkIn, linkToJson, sealsOf, sealToJson } from './proof-file.js'
+import { confirmStream, verifySeals } from './proof.js'
 import { firstSegment } from './seal-chain.js'
 import { trusting } from './certificate.js'
 import { acceptedRecoveries } from './recovery.js'
 import type { VerifySignature } from './certificate.js'
 import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
 import type { StreamId } from './ids.js'
+import type { PartitionLink } from './partition-link.js'
 import type { CertifiedSeal } from './seal-chain.js'
 import type { VerifyProofOptions } from './proof.js'
 
@@ -29,6 +31,8 @@ export interface ErasureEvidence {
   readonly genesisBytes: Uint8Array
   /** the seals that lead to its newest segment, as in a `Proof` */
   readonly seals: readonly CertifiedSeal[]
+  /** only for a partition after the first */
+  readonly link?: PartitionLink
   /** in the order of their requests */
   readonly erasures: readonly StatedErasure[]
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
@@ -37,6 +41,8 @@ export interface ErasureEvidence {
 /** What the evidence for one stream establishes. */
 export interface ProvenErasures {
   readonly stream: StreamId
+  /** true if it is the stream that the caller named, or one of its partitions */
+  readonly isStreamConfirmed: boolean
   /** the name in its genesis, which doesn't prove which stream it is */
   readonly name: string
   /** false if the signers don't include a majority of its newest segment's shards: then they could be anyone */
@@ -61,7 +67,7 @@ export function isErasureFile (start: Uint8Array): boolean {
 }
 
 /**
- * Verifies a file of `encodeErasureFile`, without a cluster. Compare the streams' ids with those that you know.
+ * Verifies a file of `encodeErasureFile`, without a cluster. Pass a stream's id, and check `isStreamConfirmed`.
  *
  * @throws {InvalidProofError} {@link InvalidCertificateError} {@link InvalidDescriptorError} naming the invalid part
  * @throws {RecoveryNotAcceptedError} if a stream's shards were named by a recovery whose id wasn't given
@@ -69,8 +75,20 @@ export function isErasureFile (start: Uint8Array): boolean {
 export async function verifyErasureFile (
   bytes: Uint8Array,
   verify: VerifySignature,
-  { recoveries, trustKeys }: Omit<VerifyProofOptions, 'stream'> = {}
+  options: VerifyProofOptions = {}
 ): Promise<ProvenErasures[]> {
+  return await Promise.all(
+    (await readErasureFile(bytes, verify)).map(async evidence =>
+      await verifyErasures(evidence, trusting(verify, options.trustKeys), options)
+    )
+  )
+}
+
+/**
+ * Decodes a file of `encodeErasureFile`, and verifies only that the nodes have signed its erasures: not who they are,
+ * and not that they have finished. @throws as `verifyErasureFile`
+ */
+export async function readErasureFile (bytes: Uint8Array, verify: VerifySignature): Promise<ErasureEvidence[]> {
   const json = jsonOf(bytes)
   const file = new Fields(json, 'the file')
   if (file.integer('version') !== VERSION) {
@@ -82,29 +100,34 @@ export async function verifyErasureFile (
     throw new InvalidProofError('its text does not match what the nodes have signed')
   }
 
-  return await Promise.all(
-    streams.map(async evidence => await verifyErasures(evidence, trusting(verify, trustKeys), recoveries))
-  )
+  for (const { genesisBytes, erasures, statements } of streams) {
+    const [{ stream }, digest] = [firstSegment(genesisBytes), digestOfErasures(erasures)]
+    const other = statements.find(each => each.stream !== stream || !bytesEqual(each.erasuresDigest, digest))
+    if (other != null) {
+      throw new InvalidProofError(`the statement of ${other.peerId} is about other erasures than the file lists`)
+    }
+  }
+
+  return streams
 }
 
-/** Checks that the statements, whose signatures are already verified, are about these erasures. */
+/** Verifies the chain of one stream's evidence, and that its statements leave no data. */
 async function verifyErasures (
-  { genesisBytes, seals, erasures, statements }: ErasureEvidence,
+  { genesisBytes, seals, link, erasures, statements }: ErasureEvidence,
   verify: VerifySignature,
-  accepted: VerifyProofOptions['recoveries']
+  { stream: expected, recoveries: accepted }: VerifyProofOptions
 ): Promise<ProvenErasures> {
   const first = firstSegment(genesisBytes)
   const { shards } = (await verifySeals(first, seals, verify)).descriptor
-  acceptedRecoveries(seals, accepted)
-  const digest = digestOfErasures(erasures)
+  const isStreamConfirmed = expected != null &&
+    [first.stream, decodeGenesis(genesisBytes).partitionOf].includes(expected)
+  const linking = isStreamConfirmed ? await confirmStream(expected, { genesisBytes, seals, link }, verify) : []
+  acceptedRecoveries([...linking, ...seals], accepted)
   const signers = new Set(statements.map(({ peerId }) => peerId))
   if (signers.size === 0 || signers.size < statements.length) {
     throw new InvalidProofError('it must have statements, and only one of each node')
   }
-  for (const { peerId, stream, erasuresDigest, left } of statements) {
-    if (stream !== first.stream || !bytesEqual(erasuresDigest, digest)) {
-      throw new InvalidProofError(`the statement of ${peerId} is about other erasures than the file lists`)
-    }
+  for (const { peerId, left } of statements) {
     if (left.length > 0) {
       throw new InvalidProofError(`${peerId} states that it still has data in ${left.join(', ')}`)
     }
@@ -112,6 +135,7 @@ async function verifyErasures (
 
   return {
     stream: first.stream,
+    isStreamConfirmed,
     name: first.descriptor.settings.name,
     isSignedByShards: shards.filter(({ peerId }) => signers.has(peerId)).length >= majority(shards.length),
     erasures,
@@ -125,7 +149,7 @@ function fileOf (streams: readonly ErasureEvidence[]): object {
   return {
     type: TYPE,
     version: VERSION,
-    streams: streams.map(({ genesisBytes, seals, erasures, statements }) => {
+    streams: streams.map(({ genesisBytes, seals, link, erasures, statements }) => {
       const { stream, descriptor } = firstSegment(genesisBytes)
       return {
         name: descriptor.settings.name,
@@ -143,7 +167,8 @@ function fileOf (streams: readonly ErasureEvidence[]): object {
           statement: toBase64(signed)
         })),
         genesis: toBase64(genesisBytes),
-        seals: seals.map(sealToJson)
+        seals: seals.map(sealToJson),
+        link: link && linkToJson(link)
       }
     })
   }
@@ -153,6 +178,7 @@ async function evidenceOf (fields: Fields, verify: VerifySignature): Promise<Era
   return {
     genesisBytes: fields.bytes('genesis'),
     seals: sealsOf(fields, fields.id('stream')),
+    ...linkIn(fields),
     erasures: fields.list('erasures').map(erasure => ({
       height: erasure.integer('erasure'),
       reference: erasure.text('reference'),

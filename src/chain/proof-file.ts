@@ -13,6 +13,7 @@ import { HASH_BYTES, sha256 } from './sha256.js'
 import { SHARDS_MAX } from './settings.js'
 import type { Certificate, Receipt, VerifySignature } from './certificate.js'
 import type { SegmentId, StreamId } from './ids.js'
+import type { PartitionLink } from './partition-link.js'
 import type { CertifiedSeal } from './seal-chain.js'
 import type { Proof, Proven, VerifyProofOptions } from './proof.js'
 
@@ -52,13 +53,38 @@ export function receiptToJson ({ segment, epoch, end, hash, root, signatures, re
     end,
     hash: hashToId(hash),
     root: hashToId(root),
-    signatures: signatures.map(({ peerId, incarnation, signature }) => ({
-      peerId,
-      incarnation,
-      signature: toBase64(signature)
-    })),
+    signatures: signaturesToJson(signatures),
     ...recovered === true ? { recovered } : {}
   }
+}
+
+function signaturesToJson (signatures: Certificate['signatures']): ReceiptJson['signatures'] {
+  return signatures.map(({ peerId, incarnation, signature }) => ({
+    peerId,
+    incarnation,
+    signature: toBase64(signature)
+  }))
+}
+
+export function linkToJson ({ genesisBytes, seals, signatures }: PartitionLink): object {
+  return { genesis: toBase64(genesisBytes), seals: seals.map(sealToJson), signatures: signaturesToJson(signatures) }
+}
+
+/** Returns the `link` of a proof, or of another object that may have one. */
+export function linkIn (file: Fields): Pick<Proof, 'link'> {
+  const fields = file.has('link') ? file.fields('link') : undefined
+
+  return fields == null ? {} : { link: { ...chainIn(fields), signatures: signaturesOf(fields) } }
+}
+
+/** Encodes a link as a file of its own. */
+export function encodePartitionLink (link: PartitionLink): Uint8Array {
+  return encodeFile({ version: VERSION, link: linkToJson(link) })
+}
+
+/** Decodes a file of `encodePartitionLink`, without verifying it. @throws {InvalidProofError} */
+export function decodePartitionLink (bytes: Uint8Array): PartitionLink | undefined {
+  return linkIn(new Fields(jsonOf(bytes), 'the file of a link')).link
 }
 
 /** Encodes a proof as a file. */
@@ -76,7 +102,8 @@ export function encodeProof (proof: Proof): Uint8Array {
     prevHash: hashToId(prevHash),
     blocks: toBase64(blocksBytes),
     path: toBase64(concat(path)),
-    compacted: compacted && { genesis: toBase64(compacted.genesisBytes), seals: compacted.seals.map(sealToJson) }
+    compacted: compacted && { genesis: toBase64(compacted.genesisBytes), seals: compacted.seals.map(sealToJson) },
+    link: proof.link && linkToJson(proof.link)
   })
 }
 
@@ -163,7 +190,9 @@ export async function* verifyProofFiles (
       throw new InvalidProofError(`it is of stream ${before.stream}, and goes on with ${proven.stream}`)
     }
     const end = before?.to
-    const isAfterGap = proven.recoveries.some(each => each.end === end && each.resumeAt === proven.from)
+    const isAfterGap = proven.recoveries.some(each =>
+      each.stream === proven.stream && each.end === end && each.resumeAt === proven.from
+    )
     if (before != null && proven.from !== end && !isAfterGap) {
       throw new InvalidProofError(`it goes on at height ${proven.from}, and what is before ends at ${before.to}`)
     }
@@ -294,7 +323,8 @@ function proofOf (file: Fields): Proof {
     prevHash: idToHash(file.id('prevHash')),
     blocksBytes: file.bytes('blocks'),
     path: pathOf(file.bytes('path')),
-    ...file.has('compacted') ? { compacted: chainIn(file.fields('compacted')) } : {}
+    ...file.has('compacted') ? { compacted: chainIn(file.fields('compacted')) } : {},
+    ...linkIn(file)
   }
 }
 
@@ -322,12 +352,20 @@ function pathOf (bytes: Uint8Array): Uint8Array[] {
   )
 }
 
-function receiptOf (fields: Fields, stream: string): Receipt {
+function signaturesOf (fields: Fields): Receipt['signatures'] {
   const signatures = fields.list('signatures')
   if (signatures.length > SHARDS_MAX) {
     throw new InvalidProofError(`${signatures.length} signatures are more than there can be shards`)
   }
 
+  return signatures.map(entry => ({
+    peerId: entry.text('peerId'),
+    incarnation: entry.text('incarnation'),
+    signature: entry.bytes('signature')
+  }))
+}
+
+function receiptOf (fields: Fields, stream: string): Receipt {
   return {
     stream,
     segment: fields.id('segment'),
@@ -335,11 +373,7 @@ function receiptOf (fields: Fields, stream: string): Receipt {
     end: fields.integer('end'),
     hash: idToHash(fields.text('hash')),
     root: idToHash(fields.text('root')),
-    signatures: signatures.map(entry => ({
-      peerId: entry.text('peerId'),
-      incarnation: entry.text('incarnation'),
-      signature: entry.bytes('signature')
-    })),
+    signatures: signaturesOf(fields),
     ...fields.has('recovered') ? { recovered: true } : {}
   }
 }

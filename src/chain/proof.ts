@@ -6,17 +6,20 @@
  */
 import { InvalidArgumentError, InvalidProofError } from '../base/errors.js'
 import { verifyAnchor } from './anchor.js'
-import { trusting, verifyCertificate } from './certificate.js'
+import { trusting, verifyCertificate, verifyMajority } from './certificate.js'
 import { firstSegment, verifySeal, verifySkip } from './seal-chain.js'
 import { acceptedRecoveries } from './recovery.js'
 import { bytesEqual } from './bytes.js'
 import { Survivor } from './compacted.js'
 import { survivorProducerOf } from './generation.js'
+import { decodeGenesis, streamIdOf } from './genesis.js'
+import { haveSigned, partitionClaimBytes } from './partition-link.js'
 import { firstSequenceOf } from './proof-blocks.js'
 import type { Anchor } from './anchor.js'
 import type { Receipt, VerifySignature } from './certificate.js'
 import type { SegmentId, StreamId } from './ids.js'
 import type { Epoch, Height, Timestamp } from './numbers.js'
+import type { PartitionLink } from './partition-link.js'
 import type { ProvenBlock, ProvenRange } from './proof-blocks.js'
 import type { CertifiedSeal, DescribedSegment } from './seal-chain.js'
 import type { Content } from './settings.js'
@@ -37,14 +40,17 @@ export interface Proof extends ProvenRange, Anchor {
    * proof is then for the survivor's block in the companion
    */
   readonly compacted?: Pick<Proof, 'genesisBytes' | 'seals'>
+  /** only for a partition after the first: ties it to the id of its stream */
+  readonly link?: PartitionLink
 }
 
 /** What a proof establishes. */
 export interface Proven {
+  /** with partitions: the id of the one that has the blocks */
   readonly stream: StreamId
   /**
-   * Whether the caller named the stream, and the proof is for that one. If false, the proof is only consistent: anyone
-   * can create a cluster of their own, and a proof for a stream of any name.
+   * Whether the caller named the stream, and the proof is for it or one of its partitions. If false, the proof is only
+   * consistent: anyone can create a cluster of their own, and a proof for a stream of any name.
    */
   readonly isStreamConfirmed: boolean
   /** the name that the stream's creator gave it in the genesis: doesn't prove which stream it is */
@@ -76,11 +82,15 @@ export interface Proven {
 }
 
 export interface VerifyProofOptions {
-  /** id of the expected stream, from a source that you trust @default any stream, and `isStreamConfirmed` is false */
+  /**
+   * id of the expected stream, which covers its partitions and survivors, from a source that you trust
+   * @default any stream, and `isStreamConfirmed` is false
+   */
   readonly stream?: StreamId | undefined
   /**
    * ids of the recoveries to accept, from a source that you trust as much as for the stream's id. With `any`, the proof
-   * is only as strong as the recovery keys, and the caller has to check `recoveries` in the result @default none
+   * is only as strong as the recovery keys, and the caller has to check `recoveries` in the result. An entry may have
+   * several ids between commas, as `catenary stream recoveries` prints them @default none
    */
   readonly recoveries?: readonly string[] | 'any' | undefined
   /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
@@ -121,9 +131,6 @@ export async function verifyProof (
   if (receipt.end <= baseHeight) {
     throw new InvalidProofError(`the receipt ends at ${receipt.end}, where its segment begins`)
   }
-  if (stream != null && stream !== last.stream) {
-    throw new InvalidProofError(`it is of stream ${last.stream}, not of ${stream}`)
-  }
   if ((receipt.recovered === true) !== (recoveryFrame != null)) {
     throw new InvalidProofError("it must have a recovery's seal if, and only if, a recovery key has signed the receipt")
   }
@@ -131,7 +138,8 @@ export async function verifyProof (
   await (own == null ? verifyCertificate(receipt, last.descriptor, verify) : verifySeal(last, own, verify))
   const blocks = verifyAnchor(proof, proof, receipt, baseHeight)
 
-  const recoveries = acceptedRecoveries(own == null ? proof.seals : [...proof.seals, own], accepted)
+  const linking = await confirmStream(stream, proof, verify)
+  const recoveries = acceptedRecoveries([...linking, ...proof.seals, ...own == null ? [] : [own]], accepted)
 
   return {
     stream: last.stream,
@@ -154,15 +162,13 @@ export async function verifyProof (
 
 /** Verifies the proof of a companion's block, and that the block is a survivor of the generation that a seal names. */
 async function verifySurvivor (
-  { compacted: chain, ...proof }: Proof,
+  { compacted: chain, link, ...proof }: Proof,
   verify: VerifySignature,
   { stream, recoveries: accepted, trustKeys }: VerifyProofOptions
 ): Promise<Proven> {
   const first = firstSegment(chain!.genesisBytes)
-  if (stream != null && stream !== first.stream) {
-    throw new InvalidProofError(`it is of stream ${first.stream}, not of ${stream}`)
-  }
   const { compacted } = (await verifySeals(first, chain!.seals, trusting(verify, trustKeys))).descriptor
+  const linking = await confirmStream(stream, { ...chain!, link }, trusting(verify, trustKeys))
   if (compacted == null) {
     throw new InvalidProofError(`its seals of stream ${first.stream} lead to no compaction`)
   }
@@ -186,9 +192,46 @@ async function verifySurvivor (
     from: height,
     to: height + 1,
     blocks: [{ token, height, timestamp, producer, data }],
-    recoveries: [...acceptedRecoveries(chain!.seals, accepted), ...proven.recoveries],
+    recoveries: [...acceptedRecoveries([...linking, ...chain!.seals], accepted), ...proven.recoveries],
     compactedAt: compacted.time
   }
+}
+
+/**
+ * Checks that a chain, whose seals and receipt are verified, is the expected stream or one of its partitions. Returns
+ * the seals of partition 0 on which that rests.
+ *
+ * @throws {InvalidProofError} and the errors of `verifySeal`
+ */
+export async function confirmStream (
+  expected: StreamId | undefined,
+  { genesisBytes, seals, receipt, link }: Pick<Proof, 'genesisBytes' | 'seals' | 'link'> & {
+    readonly receipt?: Receipt
+  },
+  verify: VerifySignature
+): Promise<readonly CertifiedSeal[]> {
+  const stream = streamIdOf(genesisBytes)
+  if (expected == null || expected === stream) {
+    return []
+  }
+  if (decodeGenesis(genesisBytes).partitionOf !== expected) {
+    throw new InvalidProofError(`it is of stream ${stream}, not of ${expected}`)
+  }
+  if (link != null && streamIdOf(link.genesisBytes) === expected) {
+    const { segment, descriptor } = await verifySeals(firstSegment(link.genesisBytes), link.seals, verify)
+    if (link.signatures.length > 0) {
+      const signedBy = (incarnation: string): Uint8Array => partitionClaimBytes(stream, incarnation)
+      await verifyMajority({ segment, signatures: link.signatures }, descriptor.shards, signedBy, verify)
+      return link.seals
+    }
+    if (haveSigned(descriptor, [...seals.map(({ certificate }) => certificate), ...receipt == null ? [] : [receipt]])) {
+      return link.seals
+    }
+  }
+
+  throw new InvalidProofError(
+    `it is of stream ${stream}, which claims to be a partition of ${expected}, but the shards of that stream haven't confirmed it. If the stream's owner confirms the partition's id, use that one`
+  )
 }
 
 /** Returns the segment that the seals lead to. One without signatures only names the segment that a skip ends in. */

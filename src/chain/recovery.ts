@@ -63,7 +63,7 @@ export function recoveryOf ({ frameBytes, certificate }: CertifiedSeal): Recover
 /**
  * Returns the recoveries among verified seals.
  *
- * @param accepted - ids of the recoveries that the caller accepts
+ * @param accepted - ids of the recoveries that the caller accepts; an entry may have several between commas
  * @throws {RecoveryNotAcceptedError} for any other
  */
 export function acceptedRecoveries (
@@ -71,7 +71,8 @@ export function acceptedRecoveries (
   accepted: readonly string[] | 'any' = []
 ): Recovery[] {
   const recoveries = seals.flatMap(seal => recoveryOf(seal) ?? [])
-  const unknown = recoveries.find(({ id }) => accepted !== 'any' && !accepted.includes(id))
+  const ids = accepted === 'any' ? undefined : new Set([accepted].flat().flatMap(value => value.split(',')))
+  const unknown = recoveries.find(({ id }) => ids?.has(id) === false)
   if (unknown != null) {
     throw new RecoveryNotAcceptedError(unknown.stream, unknown.id, unknown.key, unknown.timestamp, unknown.cut)
   }

@@ -9,7 +9,7 @@ import type { Output } from './terminal.js'
 /**
  * Verifies and prints a file of `stream erasures --statement`.
  *
- * @param expected - id of one of its streams. Only that one is reported
+ * @param expected - id of one of its streams. Only that one and its partitions are reported
  * @throws {InvalidProofError} if it is invalid, or a node's statement is missing
  */
 export async function checkErasureFile (
@@ -18,8 +18,8 @@ export async function checkErasureFile (
   { stream: expected, ...options }: VerifyProofOptions,
   output: Output
 ): Promise<void> {
-  const all = await verifyErasureFile(bytes, verifySignature, options)
-  const streams = all.filter(({ stream }) => stream === (expected ?? stream))
+  const all = await verifyErasureFile(bytes, verifySignature, { ...options, stream: expected })
+  const streams = all.filter(({ isStreamConfirmed }) => isStreamConfirmed || expected == null)
   if (streams.length === 0) {
     throw new InvalidProofError(`it is of stream ${all.map(({ stream }) => stream).join(', ')}, not of ${expected}`)
   }

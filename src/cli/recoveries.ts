@@ -14,9 +14,9 @@ export const KEEP_RECOVERY_KEY =
 export const recoveryOption = {
   type: 'string',
   array: true,
-  describe: "id of a recovery to accept, as the stream's owner has confirmed it; repeat it for each recovery",
+  describe: "recoveries to accept, as the stream's owner has confirmed them: an id, or the output of stream recoveries",
   coerce: (ids: string[]) =>
-    ids.map(id => {
+    ids.flatMap(value => value.split(',')).filter(id => id !== '').map(id => {
       if (!isHashId(id)) {
         throw new UsageError(`expected the id of a recovery, but got ${id}`)
       }

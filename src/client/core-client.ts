@@ -2,6 +2,7 @@
 import PQueue from 'p-queue'
 import { onAbort, unlessAborted } from '../base/abort.js'
 import {
+  companionName,
   bytesEqual,
   decodeGenesis,
   encodeDescriptor,
@@ -52,7 +53,7 @@ import { Partition } from './partition.js'
 import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import { CoreStream } from './core-stream.js'
 import { Partitions } from './partitions/partitions.js'
-import type { SegmentId, Settings, StreamId } from '../chain/index.js'
+import type { SegmentId, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, PeerAddresses } from '../protocols/directory/service.js'
 import type { NodeReport, ScrubReport } from './admin/node-reports.js'
@@ -434,6 +435,26 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return trust === 'node'
       ? reported
       : await this.#names.confirmAll({ name, stream, ...partitions > 1 ? { partitions } : {} }, signal)
+  }
+
+  /**
+   * Returns the recoveries of all partitions of a stream, and of their survivors. Their ids, joined by commas, are the
+   * one value that a verifier needs besides the stream's id.
+   *
+   * @throws {StreamNotFoundError} {@link NotAllowedError} {@link StreamUnavailableError}
+   */
+  async recoveriesOf (nameOrId: string, options: OpenStreamOptions = {}): Promise<Recovery[]> {
+    const { signal } = CALL_OPTIONS.openStream.of(options)
+    const lists = await (await this.openStream(nameOrId, options)).parts.eachCurrent(signal, async partition => {
+      const companion = await this.openPartition(companionName(partition.name), options).catch((err: unknown) => {
+        if (!(err instanceof StreamNotFoundError)) {
+          throw err
+        }
+      })
+      return [...await partition.recoveries({ signal }), ...await companion?.recoveries({ signal }) ?? []]
+    })
+
+    return lists.flat()
   }
 
   /** Lists the streams. Each partition has a row: see `partitions` and `partitionOf`. */

@@ -85,10 +85,16 @@ export class SignedStream {
   epoch = 1
   #timestamp = 1_700_000_000_000_002
 
-  constructor (capacity = 64 * 1024, recoveryKeys?: readonly string[], changes: Partial<Settings> = {}) {
+  constructor (
+    capacity = 64 * 1024,
+    recoveryKeys?: readonly string[],
+    changes: Partial<Settings> = {},
+    partition?: { readonly of: string, readonly signers: number[] }
+  ) {
     const settings = { ...genesis.descriptor.settings, ...changes }
-    const descriptor = { ...genesis.descriptor, capacity, recoveryKeys, settings }
-    this.genesisBytes = encodeGenesis({ ...genesis, descriptor })
+    const shards = partition == null ? genesis.descriptor.shards : shardsOf(this.signers = partition.signers)
+    const descriptor = { ...genesis.descriptor, capacity, recoveryKeys, settings, shards }
+    this.genesisBytes = encodeGenesis({ ...genesis, descriptor, partitionOf: partition?.of })
     this.stream = streamIdOf(this.genesisBytes)
     this.segments = [{
       stream: this.stream,

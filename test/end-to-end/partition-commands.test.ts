@@ -63,7 +63,8 @@ describe('the commands, for a stream with partitions', () => {
     expect((await catenary('stream verify visits')).match(/^verified \S+ \d+/gm))
       .to.deep.equal(['verified visits/0: 1', 'verified visits/1: 2', 'verified visits/2: 2'])
     await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${tokens[4]}`))
-    expect(await catenary('verify-proof proof.json')).to.contain('visits/2')
+    const { stream: id } = JSON.parse(await catenary('stream info visits --json')) as { stream: string }
+    expect(await catenary(`verify-proof proof.json --stream ${id}`)).to.contain('is valid: 1 block of visits/2')
     expect((await run(`stream erase visits ${tokens[0]} ${tokens[1]}`)).stderr.match(/1 block of \S+/g))
       .to.deep.equal(['1 block of visits/1', '1 block of visits/2'])
 

@@ -446,6 +446,22 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
         }
       }
     ),
+    defineCommand('recoveries <stream>', 'print the value for --recovery that covers all proofs of a stream', {
+      example: 'orders',
+      options: withStream,
+      run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+        const recoveries = await client.recoveriesOf(name, { signal })
+        for (
+          const line of recoveries.length === 0
+            ? [`${name} was never recovered`]
+            : recoveries.map(describeRecovery)
+        ) {
+          output.note(line)
+        }
+        const value = recoveries.map(({ id }) => id).join()
+        await output.result({ value, recoveries: recoveries.map(recoveryJson) }, value)
+      }
+    }),
     defineCommand('verify <stream>', "verify a stream's whole chain, from its genesis", {
       example: 'orders',
       options: cli =>

@@ -1,7 +1,11 @@
 import {
   anchorEndOf,
+  decodeGenesis,
   firstKeptBy,
+  firstSegment,
+  haveSigned,
   majority,
+  partitionClaimBytes,
   recoveryIdOf,
   verifyAnchor,
   verifyCertificate,
@@ -19,7 +23,7 @@ import { proofBlocksOf } from './proof-blocks-of.js'
 import { Reader } from './reader.js'
 import { isInvalidData } from './invalid-data.js'
 import { reportBadCopy } from './report-bad-copy.js'
-import type { CertifiedSeal, DescribedSegment, Height, Proof } from '../../chain/index.js'
+import type { Certificate, CertifiedSeal, DescribedSegment, Height, Proof, ShardSignature } from '../../chain/index.js'
 import type { SealStep } from '../../protocols/directory/seal-walk.js'
 import type { CertifiedHeight, PeerAddresses } from '../../protocols/directory/service.js'
 import type { BoundedSegment, ProvenRecovery } from './proven-segments.js'
@@ -46,6 +50,9 @@ export class Prover {
   #steps: readonly SealStep[] = []
   /** the stream's gaps when these were collected: a later recovery may have cut them off */
   #gaps: number | undefined
+  /** for a later partition: that of partition 0 */
+  #whole: Prover | undefined
+  #genesisBytes: Uint8Array | undefined
 
   /** @param context - its reads must be confirmed by a majority */
   constructor (context: ReaderContext) {
@@ -95,7 +102,7 @@ export class Prover {
     }
     await verifyProof(proof, proven.verify, { recoveries: 'any' })
 
-    return proof
+    return { ...proof, ...await this.link([tail.receipt], signal) }
   }
 
   /** Returns a verified receipt that covers a block, without reading any. @throws as {@link prove} */
@@ -106,19 +113,72 @@ export class Prover {
     )
   }
 
-  /** Returns the stream's genesis, and the seals that lead from there to its newest segment. */
-  async chainToNewest (signal: AbortSignal): Promise<Pick<Proof, 'genesisBytes' | 'seals'>> {
+  /**
+   * Returns what ties a later partition to its stream's id. That is nothing for other streams, and if partition 0 is
+   * locked and its shards don't answer: they may be gone permanently.
+   *
+   * @param certificates - those that the verifier gets with it. Their signers may suffice
+   * @throws {StreamUnavailableError} if no majority of the shards of partition 0 confirms it
+   */
+  async link (certificates: readonly Certificate[], signal: AbortSignal): Promise<Pick<Proof, 'link'>> {
+    const { connector, metadata, proven, router, stream } = this.#context
+    const { partitionOf } = decodeGenesis(await this.#genesis(signal))
+    if (partitionOf == null) {
+      return {}
+    }
+    const whole = this.#whole ??= new Prover({
+      ...this.#context,
+      stream: partitionOf,
+      genesisBytes: undefined,
+      kept: undefined
+    })
+    const genesisBytes = await whole.#genesis(signal)
+    if (haveSigned(firstSegment(genesisBytes).descriptor, certificates)) {
+      return { link: { genesisBytes, seals: [], signatures: [] } }
+    }
+    const newest = await proven.newest(whole.#context, signal)
+    const { shards } = newest.descriptor
+    const signatures: ShardSignature[] = []
+    const failures = new Map<string, unknown>()
+    await new Promise(resolve => {
+      const asking = shards.map(async ({ peerId, incarnation }) => {
+        const confirm = async (peer: PeerAddresses, signal: AbortSignal): Promise<void> => {
+          const { signature } = await connector.confirmPartition(peer, stream, signal)
+          if (!await proven.verify(peerId, partitionClaimBytes(stream, incarnation), signature)) {
+            throw new InvalidCertificateError(`${peerId} hasn't signed as a shard of ${newest.segment}`)
+          }
+          if (signatures.push({ peerId, incarnation, signature }) === majority(shards.length)) {
+            resolve(undefined)
+          }
+        }
+        await router.ask(metadata.peer(peerId), confirm, signal).catch((err: unknown) => failures.set(peerId, err))
+      })
+      Promise.all(asking).then(resolve, resolve)
+    })
+    if (signatures.length >= majority(shards.length)) {
+      return { link: { genesisBytes, signatures: [...signatures], seals: await whole.#sealsBefore(newest, signal) } }
+    }
+    if (await whole.#masterIfOpen(signal) != null) {
+      throw metadata.unavailable(partitionOf, failures)
+    }
+
+    return {}
+  }
+
+  /** Returns the stream's genesis, the seals that lead from there to its newest segment, and its link. */
+  async chainToNewest (signal: AbortSignal): Promise<Pick<Proof, 'genesisBytes' | 'seals' | 'link'>> {
     const { proven, router } = this.#context
 
-    return await router.repeat(signal, async signal => ({
-      genesisBytes: await this.#genesis(signal),
-      seals: await this.#sealsBefore(await proven.newest(this.#context, signal), signal)
-    }))
+    return await router.repeat(signal, async signal => {
+      const genesisBytes = await this.#genesis(signal)
+      const seals = await this.#sealsBefore(await proven.newest(this.#context, signal), signal)
+      return { genesisBytes, seals, ...await this.link(seals.map(({ certificate }) => certificate), signal) }
+    })
   }
 
   async #genesis (signal: AbortSignal): Promise<Uint8Array> {
     const { metadata, stream } = this.#context
-    const genesisBytes = this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
+    const genesisBytes = this.#genesisBytes ??= this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
     if (genesisBytes == null) {
       throw metadata.unavailable(stream)
     }

@@ -17,7 +17,7 @@ export async function proveSurvivor (
   height: Height,
   signal: AbortSignal
 ): Promise<Proof | undefined> {
-  const compacted = await new Prover(context).chainToNewest(signal)
+  const { link, ...compacted } = await new Prover(context).chainToNewest(signal)
   const seal = compacted.seals.at(-1)
   const newest = seal && namedBySeal(context.stream, seal.frameBytes)
   if (newest?.descriptor.compacted == null || height < newest.descriptor.compacted.start) {
@@ -39,7 +39,8 @@ export async function proveSurvivor (
                 receipt: undefined,
                 signal
               }),
-              compacted
+              compacted,
+              ...link && { link }
             }
           }
         }

@@ -15,6 +15,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
 }, {
   createStream: { right: 'create', need: ({ settings: { name } }) => ({ right: 'create', name }) },
   addPartitions: { right: 'alter', need: ({ stream }) => ({ right: 'alter', stream }) },
+  confirmPartition: { right: 'find', need: stream => ({ right: 'find', stream }) },
   listStreams: { right: 'describe' },
   listRemoved: { right: 'describe' },
   lockStream: { right: 'lock', need: stream => ({ right: 'lock', stream }) },

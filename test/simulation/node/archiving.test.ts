@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { SealHistory } from '../../../src/actors/sealed/seal-history.js'
+import { verifyProof } from '../../../src/chain/index.js'
 import { createMarker } from '../../../src/features/archive/store/layout.js'
 import { CATALOG_SEGMENT_BYTES } from '../../../src/node/cluster-file.js'
 import { failureOf } from '../../cluster/eventually.js'
@@ -94,6 +95,17 @@ describe('nodes with an archive', () => {
     await cluster.until(orders.lock())
     await flush(orders.id)
     expect(objects()).to.deep.equal([0, 1, 2, 3])
+  })
+
+  it("tie a partition to its stream's id, also if other nodes have it", async () => {
+    await start()
+    const wide = await cluster.until(cluster.operator.createStream('wide', { partitions: 3, replication: 1 }))
+    await cluster.until(wide.append('far', { partition: 2 }))
+    const proof = await cluster.until(wide.partitions[2]!.prove({ height: 0 }))
+
+    expect(proof.link!.signatures).to.have.length(1)
+    expect(await cluster.until(verifyProof(proof, cluster.operator.context.connector.verify, { stream: wide.id })))
+      .to.include({ name: 'wide/2', isStreamConfirmed: true })
   })
 
   it('upload each segment once, keep their copies as long as the stream says, and list only what they hold', async () => {

@@ -208,7 +208,7 @@ function describeReport (
       formatCount(all.length, 'stream')
     } as of ${moment.toISOString()}, from run ${run}`,
     ...streams.some(({ recovery }) => recovery != null)
-      ? ['Verifiers of proofs need the ids of the recoveries, which catenary stream info shows.']
+      ? ['Verifiers of later proofs need one more value, which catenary stream recoveries STREAM prints.']
       : [],
     ...backup == null ? [] : [
       'run' in backup ? `backed up the result as run ${backup.run}` : `back up the cluster soon: ${backup.omitted}`

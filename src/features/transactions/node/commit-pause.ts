@@ -17,6 +17,7 @@ interface Pause {
   readonly fromMs: number
   untilMs: number
   readonly ended: PromiseWithResolvers<void>
+  readonly disarm: () => void
 }
 
 export class CommitPause {
@@ -76,10 +77,10 @@ export class CommitPause {
       throw new InvalidArgumentError(`The backups of ${peers} have paused commits for one of the last ten minutes`)
     }
     const grantedMs = Math.min(ms, PAUSED_MS_MAX - usedMs)
-    const pause = { peer, fromMs: nowMs, untilMs: nowMs + grantedMs, ended: Promise.withResolvers<void>() }
+    const disarm = this.#clock.after(grantedMs, () => this.#end(pause))
+    const pause: Pause = { peer, fromMs: nowMs, untilMs: nowMs + grantedMs, ended: Promise.withResolvers(), disarm }
     this.#pauses.push(pause)
     this.#running.set(peer, pause)
-    void pause.ended.promise.then(this.#clock.after(grantedMs, () => this.#end(pause)))
   }
 
   /** Resolves when no pause is on. @throws {BusyError} naming the key that holds one, if that takes long */
@@ -100,6 +101,7 @@ export class CommitPause {
     if (pause != null) {
       pause.untilMs = this.#clock.nowMs()
       this.#running.delete(pause.peer)
+      pause.disarm()
       pause.ended.resolve()
     }
   }

@@ -64,6 +64,18 @@ describe('partitions in the catalog', () => {
     }))
   }
 
+  it('return in their order for an operator, although they were never named', () => {
+    apply(state, entry(2, [0, 1]))
+    const returned = (author: string, partition: number): CatalogCommand =>
+      signed(author, { streamReturned: { genesis: entry(4, [partition]).change.streamsNamed!.geneses[0]! } })
+    const stranger = signed(OPERATOR, { streamReturned: { genesis: streamGenesis(ALICE, 'b') } })
+
+    expect(apply(state, returned(ALICE, 2), returned(OPERATOR, 3), stranger).map(err => err?.name))
+      .to.deep.equal(['NotAllowedError', 'InvalidArgumentError', 'InvalidArgumentError'])
+    expect([results(returned(OPERATOR, 2)), count()]).to.deep.equal([['ok'], 2])
+    expect([results(returned(OPERATOR, 3)), count()]).to.deep.equal([['ok'], 4])
+  })
+
   it('count once all of them exist, also after a snapshot', () => {
     const counts = [[3, [0, 1]], [3, [2]], [6, [3, 4]], [6, [5]]].map(([partitions, indexes]) => {
       expect(results(entry(partitions as number, indexes as number[]))).to.deep.equal(['ok'])

@@ -22,6 +22,9 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
 import { callMaster } from '../../src/features/transactions/client/transactions.js'
+import { streamNameOfGroup } from '../../src/features/kafka/groups/group-streams.js'
+import { coordinatorOf, TRANSACTION_STREAMS } from '../../src/features/transactions/rules/coordinator-streams.js'
+import type { Decisions } from '../../src/features/transactions/protocol/transaction.pb.js'
 import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/api/surface.js'
 
 describe('transactions', () => {
@@ -225,6 +228,30 @@ describe('transactions', () => {
   })
 
   describe('of a Kafka producer', () => {
+    it('wait for the pause of a backup, which learns of their partitions and groups', async () => {
+      const stream = await create('paused')
+      const one = await producer('paused')
+      await one.add('paused')
+      await one.produce('paused', ['1'])
+      await one.addGroup('paused')
+      const { id: coordinator } = await client.openPartition(TRANSACTION_STREAMS[coordinatorOf('paused')]!)
+      const pause = async (ms: number, since?: number): Promise<Decisions> =>
+        await callMaster(
+          stream.parts.first.context,
+          coordinator,
+          async (calls, peer, signal) => await calls.pauseCommits(peer, { coordinator, ms, since }, signal)
+        )
+      const { load, count } = await pause(30_000)
+      const once = await one.onceAt(await one.coordinator())
+      producers.push(once)
+      expect(await once.end('commit')).to.equal(KAFKA.coordinatorLoadInProgress)
+      expect(await pause(0, count)).to.deep.equal({ load, count, touched: [] })
+
+      expect(await one.end('commit')).to.equal(KAFKA.none)
+      expect(await pause(0, count))
+        .to.deep.equal({ load, count: count + 1, touched: [stream.id, streamNameOfGroup('paused')] })
+    })
+
     it('reach their partitions only with the commit, at the offsets that Produce has estimated', async () => {
       const [a, b] = [await create('a'), await create('b')]
       await a.append({ value: 'plain' })

@@ -8,13 +8,17 @@ import { basename, join } from 'node:path'
 import { expect } from 'chai'
 import { createMarker } from '../../src/features/archive/store/layout.js'
 import { openStore } from '../../src/features/archive/store/open-store.js'
-import { backup, restore, verifyBackup } from '../../src/features/backup/index.js'
-import { InvalidArgumentError } from '../../src/base/errors.js'
-import { verifyProof } from '../../src/chain/index.js'
+import { backup, listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
+import { CommitPause } from '../../src/features/transactions/node/commit-pause.js'
+import { systemClock } from '../../src/base/clock.js'
+import { InvalidArgumentError, InvalidBackupError } from '../../src/base/errors.js'
+import { fromText, verifyProof } from '../../src/chain/index.js'
+import { partitionOfKey } from '../../src/client/partitions/partitioner.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
 import { collect } from '../client/support.js'
+import { Bank } from '../cluster/bank.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -244,5 +248,129 @@ describe('a cluster with an archive', () => {
     expect(report).to.deep.include({ skipped: [], damage: [] })
     expect(await blocksOf('trimmed')).to.deep.equal(sealed[2])
     expect(await blocksOf('orders')).to.deep.equal(sealed[1]!.slice(0, -4))
+  })
+})
+
+describe('a cluster with transactions, which changes after its backup', () => {
+  let home: string
+  let cluster: LocalCluster
+  let client: Client
+  let plan: string
+  let restored: Awaited<ReturnType<Bank['audit']>>
+  const keys = Array.from({ length: 30 }, (_, number) => `key ${number}`)
+  const textsOf = async (name: string): Promise<string[]> =>
+    (await collect((await client.openStream(name)).stream({ fresh: true }))).map(block => block.text())
+
+  before(async () => {
+    home = await mkdtemp(join(tmpdir(), 'catenary-restoring-'))
+    const [folder, archive, keyFile] = [join(home, 'backup'), join(home, 'archive'), join(home, OPERATOR_KEY_FILE)]
+    cluster = await LocalCluster.start(1, { archive })
+    await copyFile(join(cluster.dir, OPERATOR_KEY_FILE), keyFile)
+    client = await cluster.operator()
+    await client.cluster.archive.enable()
+    const bank = await Bank.create(client)
+    const grown = await client.createStream('grown', { content: 'records', partitions: 2 })
+    const [input, mixed] = [await client.createStream('input'), await client.createStream('mixed', { erasable: true })]
+    const { token } = await mixed.append('erased later')
+    const brisk = await client.createStream('brisk')
+    await client.cluster.archive.configureStream(brisk.id, { archive: false })
+    await brisk.append('trimmed')
+    // it is trimmed between its cut and its copy
+    const { first } = brisk.parts
+    first.receipt = async (...parameters) => {
+      Reflect.deleteProperty(first, 'receipt')
+      const receipt = await first.receipt(...parameters)
+      await brisk.trim({ before: 'end' })
+      return receipt
+    }
+    await bank.request(0, 300)
+    await bank.whileBooking(async () => {
+      await eventually('transfers are being booked', async () => (await bank.credits.tail()).end > 0)
+      await backup(client, folder)
+    })
+
+    await bank.request(300, 320)
+    await bank.whileBooking(async () => {})
+    await mixed.append('before a transaction')
+    await client.cluster.archive.flush({ stream: mixed.id })
+    await client.transaction(tx => [input, mixed].forEach(stream => tx.append(stream, 'of a transaction')))
+    await client.cluster.archive.flush({ stream: mixed.id })
+    await mixed.append('after a transaction')
+    await mixed.erase([token], { delayMs: 0 })
+    await grown.alter({ partitions: 4 })
+    await Promise.all(keys.map(async key => await grown.append({ key, value: key })))
+    await (await client.createStream('later')).append('unknown')
+    await client.cluster.archive.flush()
+    await eventually('it is erased', async () => (await filesWith(archive, 'erased later')).length === 0)
+    const { id: last } = await client.openPartition('grown/3')
+    await cluster.stop()
+    await rm(join(archive, 'streams', last), { recursive: true })
+
+    cluster = await LocalCluster.restore(folder, 1, { keyFile, archive })
+    client = await cluster.operator()
+    const options = ['--archive', archive, '--accept-torn', 'input', '--accept-erased', '--yes']
+    const { code, stderr } = await runCommand(cluster, ['restore', folder, ...options])
+    expect(code, stderr).to.equal(0)
+    plan = stderr
+    restored = await (await Bank.open(client)).audit()
+  })
+  after(async () => {
+    await cluster.stop()
+    await rm(home, { recursive: true })
+  })
+
+  it('has each transaction that ran during the backup completely or not at all, with its acknowledgement', async () => {
+    const { booked } = restored
+    expect(restored).to.deep.equal({ transfers: 320, booked, debits: booked, credits: booked, wrongBalances: 0 })
+    const bank = await Bank.open(client)
+    await bank.whileBooking(async () => {})
+    expect(await bank.audit()).to.deep.equal({
+      transfers: 320,
+      booked: 320,
+      debits: 320,
+      credits: 320,
+      wrongBalances: 0
+    })
+  })
+
+  it('continues a stream through the archive up to the first later transaction, unless that is accepted', async () => {
+    expect((await textsOf('mixed')).filter(text => text.includes('transaction'))).to.deep.equal([
+      'before a transaction'
+    ])
+    expect(await textsOf('input')).to.deep.equal(['of a transaction'])
+    expect(plan).to.match(/ {2}mixed: .*cut off \d+ archived blocks, .* --accept-torn mixed/)
+      .and.contain('This can tear transactions, because other streams end at another moment than input.')
+  })
+
+  it('gets back the partitions that were added, also one without objects, and names the streams that it lacks', async () => {
+    const grown = await client.openStream('grown')
+    const isKept = (key: string): boolean => partitionOfKey(fromText(key), 4) !== 3
+    expect(await textsOf('grown')).to.have.members(keys.filter(isKept))
+    expect(plan).to.contain('add the partition grown/2; add the empty partition grown/3')
+      .and.match(/ {2}later \(\w+\): only the archive has it/)
+
+    await Promise.all(keys.filter(key => !isKept(key)).map(async key => await grown.append({ key, value: key })))
+    expect(await textsOf('grown')).to.have.members(keys)
+  })
+
+  it('begins a stream after a trim that overtook its copy', async () => {
+    await (await client.openStream('brisk')).append('new')
+    expect(await textsOf('brisk')).to.deep.equal(['new'])
+  })
+
+  it('marks a run as torn if no round counts, keeps the earlier ones, and warns before it is restored', async () => {
+    const folder = join(home, 'backup')
+    const { decisions } = Object.getOwnPropertyDescriptors(CommitPause.prototype)
+    CommitPause.prototype.decisions = () => ({ load: systemClock.randomHex(16), count: 0, touched: [] })
+    const err = await failureOf(backup(client, folder, { keep: 1 }))
+    Object.defineProperty(CommitPause.prototype, 'decisions', decisions)
+    expect(err).to.be.instanceOf(InvalidBackupError).with.property('message').that.contains('Run 3 is torn')
+    expect((await listBackupRuns(folder)).map(run => 'torn' in run)).to.deep.equal([false, false, true])
+
+    const input = await client.openStream('input')
+    await input.remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+    const { stderr } = await runCommand(cluster, ['restore', folder, '--stream', 'input', '--yes'])
+    expect(stderr).to.contain('The newest consistent run is 2.').and.contain('This can tear transactions')
   })
 })

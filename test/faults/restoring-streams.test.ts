@@ -277,7 +277,7 @@ describe('a restore in a living cluster', () => {
   it('removes a stream that no node has, because its restore did not complete', async () => {
     const ghost = await create('ghost', 1)
     await purge(ghost)
-    await client.recoverer.bringBack({ genesisBytes: ghost.genesis! }, new AbortController().signal)
+    await client.recoverer.bringBack({ stream: ghost.id, genesisBytes: ghost.genesis! }, new AbortController().signal)
 
     const { code, stderr } = await runCommand(cluster, ['stream', 'remove', 'ghost', '--grace', '0'], {
       connect: async () =>

@@ -439,6 +439,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             `${isNew ? 'recovered' : 'completed the earlier recovery of'} ${stream.name}`,
             `recovery ${describeRecovery(recovery)}`,
             `any blocks that were written from height ${recovery.cut} on are lost`,
+            'a recovery can tear transactions: other streams keep their part of those that wrote these blocks',
             ...missing.map(({ from, to }) =>
               `no node has the heights ${from} to ${to - 1}: restore them from a backup, or trim them`
             )

@@ -5,6 +5,7 @@
 import {
   InvalidArgumentError,
   NotAllowedError,
+  StreamExistsError,
   StreamNotFoundError,
   StreamRemovedError,
   TrimmedError,
@@ -398,9 +399,17 @@ export class Recoverer {
     })
   }
 
-  /** Names a purged stream again, so that it can be recovered. Its survey has shown that no member has any of it. */
-  async bringBack ({ genesisBytes: genesis }: Pick<Survey, 'genesisBytes'>, signal: AbortSignal): Promise<void> {
-    await this.#catalog.command({ streamReturned: { genesis } }, signal)
+  /** Names a purged stream again, or a partition that the catalog lacks, so that it can be recovered. */
+  async bringBack (
+    { stream, genesisBytes: genesis }: Pick<Survey, 'stream' | 'genesisBytes'>,
+    signal: AbortSignal
+  ): Promise<void> {
+    await this.#catalog.command({ streamReturned: { genesis } }, signal).catch((err: unknown) => {
+      // a concurrent restore was faster
+      if (!(err instanceof StreamExistsError) || err.stream !== stream) {
+        throw err
+      }
+    })
   }
 
   /**

@@ -18,6 +18,7 @@ import {
   isHashId,
   kindOf,
   parentOf,
+  partitionName,
   streamIdOf
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
@@ -324,7 +325,10 @@ export const streams: CatalogModule<Streams> = {
       }
     },
 
-    /** Its own lists are empty, because revocations since the purge didn't reach them. Its erasures still apply. */
+    /**
+     * Names a purged stream again, or a partition that a restored catalog lacks. Its own lists are empty, because
+     * revocations since the purge didn't reach them. Its erasures still apply.
+     */
     streamReturned: (part, { genesis }, { author, cluster, height, timestamp, part: partOf }) => {
       if (!isOperator(partOf(access), author, timestamp)) {
         return new NotAllowedError(author, 'bring back streams of', `cluster ${cluster}`, 'operate')
@@ -339,7 +343,11 @@ export const streams: CatalogModule<Streams> = {
       if (holder != null) {
         return new StreamExistsError(name, holder.stream)
       }
-      if (!part.purged.has(stream)) {
+      const whole = made.genesis.partitionOf == null ? undefined : part.byId.get(made.genesis.partitionOf)
+      const isAdded = whole != null && whole.purgeAt == null && whole.genesis.partitionOf == null &&
+        name === partitionName(whole.name, partitionIndex(made)) &&
+        made.genesis.descriptor.settings.content === whole.genesis.descriptor.settings.content
+      if (!part.purged.has(stream) && !isAdded) {
         return new InvalidArgumentError(`${name} (${stream}) is not a purged stream of this cluster`)
       }
       if (partOf(erasures).dropped.has(stream)) {

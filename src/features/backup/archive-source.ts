@@ -4,7 +4,18 @@ import { listSegment, listStream, sealNameOf } from '../archive/store/layout.js'
 import { prevails, readSealPages } from '../archive/store/seal-pages.js'
 import { ArchiveDamagedError, CatenaryError } from '../../base/errors.js'
 import { groupBy } from '../../base/group-by.js'
-import { firstSegment, hashToId, namedBySeal, partitionCountOf, restOfFrame, verifySeal } from '../../chain/index.js'
+import {
+  BlockKind,
+  decodeProducers,
+  firstSegment,
+  hashToId,
+  isCoordinatorProducer,
+  toHex,
+  namedBySeal,
+  partitionCountOf,
+  restOfFrame,
+  verifySeal
+} from '../../chain/index.js'
 import { endOf, handedOver } from './segment-end.js'
 import type { SegmentObject } from '../archive/store/layout.js'
 import type { ObjectStore } from '../archive/store/object-store.js'
@@ -32,6 +43,8 @@ export interface ArchiveSourceOptions extends ArchiveReaderOptions {
   readonly backup: RecoverySource | undefined
   /** the number of the stream's partitions in the catalog. The segments that were written for more are left out */
   readonly partitions: number
+  /** If set, the segments from the first one with a transaction's record at this height or above are left out. */
+  readonly transactionsEnd?: Height | undefined
   /** the blocks whose erasure is due in the catalog, ascending */
   readonly due: readonly HeightRange[]
   readonly signal: AbortSignal
@@ -41,6 +54,10 @@ export class ArchiveSource implements RecoverySource {
   readonly name: string
   newest: OpenProof | undefined
   damage: ArchiveDamagedError | undefined
+  /** the height after the segments that are left out because of transactions; 0 if there are none */
+  cutOffEnd: Height = 0
+  /** what the archive lacks of the blocks that the backup has of the first of these segments */
+  #erasedBeforeCut: HeightRange[] = []
   readonly #options: ArchiveReaderOptions
   readonly #due: readonly HeightRange[]
   readonly #first: DescribedSegment
@@ -74,15 +91,24 @@ export class ArchiveSource implements RecoverySource {
   static async open (options: ArchiveSourceOptions): Promise<ArchiveSource> {
     const source = new ArchiveSource(options, options.due)
     await source.list()
-    for (const seal of await options.backup?.seals(0, Infinity, options.signal) ?? []) {
-      source.#add(seal)
+    const backedUp = await source.#follow(options.backup, options.signal)
+    if (options.transactionsEnd != null) {
+      await source.#endBeforeTransactions(options.transactionsEnd, backedUp)
     }
-    const backedUp = source.#seals.length
-    await source.#followPages(async seal => await source.#endsOpen(seal))
-    await source.#followObjects()
     await source.#endWithObject(options, backedUp)
 
     return source
+  }
+
+  /** Returns a backup's seals, followed by the archive's that continue them. @throws {ArchiveUnavailableError} */
+  static async sealsAfter (
+    backup: Pick<StreamSource, 'seals'> | undefined,
+    options: ArchiveReaderOptions & { readonly signal: AbortSignal }
+  ): Promise<readonly CertifiedSeal[]> {
+    const source = new ArchiveSource(options, [])
+    await source.#follow(backup, options.signal)
+
+    return source.#seals
   }
 
   /** Lists the stream's objects again. */
@@ -112,6 +138,9 @@ export class ArchiveSource implements RecoverySource {
 
   /** Returns the blocks of a segment that lack their data, although the catalog has no erasure of them. */
   async notDue (number: number): Promise<HeightRange[]> {
+    if (number === this.#seals.length) {
+      return this.#erasedBeforeCut
+    }
     const opened = ((await this.#objectsOf(number))[0]?.form ?? 0) === 0 ? undefined : await this.#opened(number)
 
     return opened?.notDue(this.#due) ?? []
@@ -123,7 +152,7 @@ export class ArchiveSource implements RecoverySource {
 
   async segment (id: SegmentId): Promise<SourceSegment | undefined> {
     const number = this.#numbers.get(id)
-    const opened = number == null ? undefined : await this.#opened(number)
+    const opened = number == null || number >= this.#seals.length ? undefined : await this.#opened(number)
     if (number == null || opened == null) {
       return undefined
     }
@@ -150,6 +179,16 @@ export class ArchiveSource implements RecoverySource {
     const open = this.#open
 
     return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, unlessInvalid)
+  }
+
+  /** Adds the backup's seals and the verified ones after them. Returns the number of the former. */
+  async #follow (backup: Pick<StreamSource, 'seals'> | undefined, signal: AbortSignal): Promise<number> {
+    const backedUp = await backup?.seals(0, Infinity, signal) ?? []
+    backedUp.forEach(seal => this.#add(seal))
+    await this.#followPages(async seal => await this.#endsOpen(seal))
+    await this.#followObjects()
+
+    return backedUp.length
   }
 
   async #followPages (accepts: (seal: CertifiedSeal) => boolean | Promise<boolean>): Promise<void> {
@@ -183,6 +222,42 @@ export class ArchiveSource implements RecoverySource {
       }
       this.#add(best.seal)
     }
+  }
+
+  /** Drops the seals from the first segment with a transaction's record at `end` or above, by a binary search. */
+  async #endBeforeTransactions (end: Height, backedUp: number): Promise<void> {
+    let [low, high] = [backedUp, this.#seals.length]
+    for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
+      // a stream never ends with a segment that can't be read, so the one before it decides
+      let number = middle - 1
+      while (number >= low && await this.#valid(number) == null) {
+        number--
+      }
+      ;[low, high] = number >= low && await this.#hasTransaction(number, end, backedUp) ? [low, number] : [middle, high]
+    }
+    if (low < this.#seals.length) {
+      this.cutOffEnd = this.#seals.at(-1)!.certificate.end
+      this.#erasedBeforeCut = (await this.notDue(backedUp))
+        .flatMap(({ from, to }) => from < end ? [{ from, to: Math.min(to, end) }] : [])
+      this.#seals.length = low
+    }
+  }
+
+  /** Returns true if a segment, or one before it, may have a transaction's record at `end` or above. */
+  async #hasTransaction (number: number, end: Height, backedUp: number): Promise<boolean> {
+    const opened = await this.#valid(number)
+    for await (const frame of opened == null ? [] : framesOf(opened, 0, this.#options.signal)) {
+      const producers = frame.kind === BlockKind.producers
+        ? [...frame.data()].flatMap(data => decodeProducers(data).producers)
+        : [{ id: toHex(frame.producer), height: frame.end - 1 }]
+      if (producers.some(({ id, height }) => height >= end && isCoordinatorProducer(id))) {
+        return true
+      }
+    }
+
+    // a lock hands over no producers
+    return opened == null ||
+      (opened.next == null && number > backedUp && await this.#hasTransaction(number - 1, end, backedUp))
   }
 
   /** Drops the last seals until a valid object opens the newest segment, but none that the backup has. */

@@ -17,6 +17,7 @@ import {
 } from '../../cluster/state/catalog-state.js'
 import { streams } from '../../cluster/state/streams.js'
 import { verifySignature } from '../../transport/signatures.js'
+import { TRANSACTION_STREAMS } from '../transactions/rules/coordinator-streams.js'
 import { framesOfSegment, segmentsOf } from './backed-up-frames.js'
 import type { CatalogCommand, Frame, StreamId } from '../../chain/index.js'
 import type { CoreClient } from '../../client/core-client.js'
@@ -144,6 +145,11 @@ export function archivedBelowIn (state: CatalogState, stream: StreamId): number 
 /** Returns the streams that a backup copies. */
 export function streamsToBackUp (state: CatalogState): NamedStream[] {
   return namedStreams(state).filter(({ name }) => kindOf(name).backup !== 'omit')
+}
+
+/** Returns true if the cluster has ever been asked for a transaction. */
+export function hasCoordinators (state: CatalogState): boolean {
+  return TRANSACTION_STREAMS.some(name => partOf(state, streams).byName.has(name))
 }
 
 /** Returns true for the errors of a stream that was removed meanwhile. */

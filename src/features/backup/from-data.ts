@@ -17,7 +17,7 @@ import { CLUSTER_VALUE, isInitialised, openFileStorage } from '../../storage/ind
 import { verifySignature } from '../../transport/signatures.js'
 import { segmentsOf, verifySegment } from './backed-up-frames.js'
 import { BackupFolder } from './backup-folder.js'
-import { archivedBelowIn, streamsToBackUp } from './catalog-replay.js'
+import { archivedBelowIn, hasCoordinators, streamsToBackUp } from './catalog-replay.js'
 import { dataSource } from './data-source.js'
 import { dueErasures, eraseDue } from './due-erasures.js'
 import { lockFolder } from './folder-lock.js'
@@ -53,6 +53,8 @@ export interface FromDataReport {
   readonly archived: readonly string[]
   /** true if a node had followed the catalog further than any of the directories, or the backup, has it */
   readonly isCatalogBehind: boolean
+  /** true if the cluster has used transactions, of which the run may have parts */
+  readonly isTorn: boolean
 }
 
 /**
@@ -183,7 +185,8 @@ async function addRun (
     finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
     streams,
     catalog,
-    ...missing.length === 0 ? {} : { missing: missing.map(({ name }) => name).sort() }
+    ...missing.length === 0 ? {} : { missing: missing.map(({ name }) => name).sort() },
+    ...hasCoordinators(erasures.state) ? { torn: 'it is from the files of stopped nodes' } : {}
   }
   await renewLock()
   await folder.writeManifest(manifest)
@@ -202,7 +205,8 @@ async function addRun (
     archived: streams.filter(({ id, holes }) => holes != null && archivedBelowIn(erasures.state, id) > 0).map((
       { name }
     ) => name),
-    isCatalogBehind: Math.max(...followed) > erasures.state.end
+    isCatalogBehind: Math.max(...followed) > erasures.state.end,
+    isTorn: manifest.torn != null
   }
 }
 

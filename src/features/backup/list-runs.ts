@@ -11,7 +11,9 @@ export type BackupRun =
     readonly streams: number,
     readonly groups: number,
     /** names of the streams that were unavailable, and aren't in this run */
-    readonly missing: readonly string[]
+    readonly missing: readonly string[],
+    /** why it may have parts of transactions; absent if it is one consistent cut */
+    readonly torn?: string
   }
   | { readonly run: number, readonly error: string }
 
@@ -26,7 +28,8 @@ export async function listBackupRuns (directory: string): Promise<BackupRun[]> {
   for (const run of await folder.runs()) {
     try {
       const manifest = await folder.manifest(run)
-      runs.push({ run, moment: new Date(manifest.moment), ...countsOf(manifest), missing: manifest.missing ?? [] })
+      const { moment, missing = [], torn } = manifest
+      runs.push({ run, moment: new Date(moment), ...countsOf(manifest), missing, ...torn == null ? {} : { torn } })
     } catch (err) {
       if (!(err instanceof InvalidBackupError)) {
         throw err

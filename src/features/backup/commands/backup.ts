@@ -45,7 +45,13 @@ export const command = defineCommand(
           table.push(...runs.map(run =>
             'error' in run
               ? [run.run, { content: run.error, colSpan: 4 }]
-              : [run.run, run.moment.toISOString(), run.streams, run.groups, run.missing.join(', ')]
+              : [
+                run.torn == null ? run.run : `${run.run} (torn)`,
+                run.moment.toISOString(),
+                run.streams,
+                run.groups,
+                run.missing.join(', ')
+              ]
           ))
           await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
         }
@@ -184,13 +190,14 @@ async function backUpData (
     trustKeys,
     signal
   })
-  const { run, moment, streams, groups, bytes, missing, holes, archived, isCatalogBehind } = report
+  const { run, moment, streams, groups, bytes, missing, holes, archived, isCatalogBehind, isTorn } = report
   await output.summary(report, [
     ...missing.map(({ name, reason }) => `${name} isn't in this run: ${reason}`),
     ...holes.map(describeHole),
     ...archived.map(name =>
       `${name} has segments in the archive, which this command doesn't read. Restore it with --archive URL`
     ),
+    ...isTorn ? ['this run can tear transactions: a restore of it may have only some of their records'] : [],
     ...isCatalogBehind
       ? [
         'the catalog had later entries than these nodes store. If another node is left, add its directory and repeat this'

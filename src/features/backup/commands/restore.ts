@@ -46,6 +46,12 @@ export const command = defineCommand(
           default: false,
           describe: 'request the erasure of the blocks whose data was erased in the archive after the backup'
         })
+        .option('accept-torn', {
+          type: 'string',
+          array: true,
+          describe:
+            'name of a stream that keeps its archived blocks even if transactions after the backup wrote them; can be repeated'
+        })
         .option('recovery-key', {
           type: 'string',
           array: true,
@@ -73,6 +79,7 @@ export const command = defineCommand(
         archive,
         takeOver,
         acceptErased,
+        acceptTorn,
         recoveryKey,
         keepAll,
         skip,
@@ -86,8 +93,10 @@ export const command = defineCommand(
       if (prefix != null && archive != null) {
         throw new UsageError("--archive can't be combined with --prefix, because copies come from the backup")
       }
-      if ((takeOver || acceptErased) && archive == null) {
-        throw new UsageError(`${takeOver ? '--take-over' : '--accept-erased'} needs --archive`)
+      if ((takeOver || acceptErased || acceptTorn != null) && archive == null) {
+        throw new UsageError(
+          `${takeOver ? '--take-over' : acceptErased ? '--accept-erased' : '--accept-torn'} needs --archive`
+        )
       }
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {percentage}%, {read}', 0)
@@ -99,6 +108,7 @@ export const command = defineCommand(
           archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
           takeOver,
           acceptErased,
+          acceptTorn,
           recoveryKeys: await Promise.all(
             (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))
           ),
@@ -146,25 +156,34 @@ function isPartition ({ name }: StreamPart): boolean {
   return parentOf(name) == null
 }
 
-function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: string | undefined): string[] {
+function describePlan (plan: RestorePlan, archive: string | undefined): string[] {
+  const { run, moment, streams, skipped, unknown } = plan
+  const tearing = streams.filter(({ mayTear }) => mayTear).map(({ name, partOf }) => partOf === '' ? name : partOf)
   const line = ([name, parts]: [string, PlannedStream[]]): string => {
     const sum = (of: (part: PlannedStream) => number): number => parts.reduce((sum, part) => sum + of(part), 0)
     const [archived, trimmed] = [sum(({ archived }) => archived), sum(({ trimmedBytes }) => trimmedBytes)]
-    const erased = sum(({ erased }) => countOf(erased))
+    const [erased, cutOff] = [sum(({ erased }) => countOf(erased)), sum(({ cutOff }) => cutOff)]
+    const added = parts.filter(({ action }) => action === 'add')
     const [first, ...others] = parts.filter(part => isPartition(part) && part.action !== 'complete')
     const what = first == null
       ? parts.some(isPartition) ? 'the segments that no node has' : 'the state of its groups, pipelines or compactions'
       : others.length > 0
       ? formatCount(others.length + 1, 'partition')
       : `the blocks ${first.name === name ? '' : `of ${first.name} `}below height ${first.cut}`
-    const runs = new Set(parts.map(({ run }) => run))
+    const runs = new Set(parts.filter(part => !added.includes(part)).map(({ run }) => run))
 
     return [
       `  ${name}: restore ${what}`,
       ...[...runs].filter(from => from !== run).map(from =>
         `${runs.size > 1 ? 'a part is ' : ''}${from == null ? 'in no run' : `from run ${from}`}`
       ),
+      ...added.map(({ name, cut }) => `add the ${cut === 0 ? 'empty ' : ''}partition ${name}`),
       ...archived === 0 ? [] : [`leave ${formatCount(archived, 'segment')} in the archive`],
+      ...cutOff === 0 ? [] : [
+        `cut off ${
+          formatCount(cutOff, 'archived block')
+        }, because transactions after the backup wrote to it, unless you pass --accept-torn ${name}`
+      ],
       ...erased === 0 ? [] : [`erase ${formatCount(erased, 'block')} again`],
       ...trimmed === 0 ? [] : [`its retention will trim ${formatSize(trimmed)} unless you pass --keep-all`]
     ].join('; ')
@@ -174,6 +193,9 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: 
     `The plan for run ${run}, which has everything from before ${moment.toISOString()}:`,
     ...byStream(streams).map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
+    ...unknown.map(({ name, stream }) =>
+      `  ${name} (${stream}): only the archive has it, so it is not restored. Read it with catenary read --archive`
+    ),
     ...archive == null
       ? []
       : [`This cluster takes over the archive ${archive}. Any other one that uses it can only read it then.`],
@@ -182,15 +204,27 @@ function describePlan ({ run, moment, streams, skipped }: RestorePlan, archive: 
         archive == null ? '' : ' unless the archive has them'
       }, and groups repeat their later work. If the whole cluster was restored, so are later revocations and erasure requests.`
     ],
-    ...streams.some(({ name }) => kindOf(name).backup === 'omit')
-      ? ['Unfinished transactions are lost, and the latest ones may be restored only in part.']
-      : []
+    ...streams.some(({ name }) => kindOf(name).backup === 'omit') ? ['Unfinished transactions are lost.'] : [],
+    ...tearing.length === 0 ? [] : [
+      `This can tear transactions, because other streams end at another moment than ${
+        [...new Set(tearing)].join(', ')
+      }.`
+    ],
+    ...describeTorn(plan)
+  ]
+}
+
+function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string[] {
+  return torn == null ? [] : [
+    `Run ${run} is torn: it may have parts of transactions, because ${torn.reason}. ${
+      torn.consistentRun == null ? 'No run is consistent' : `The newest consistent run is ${torn.consistentRun}`
+    }.`
   ]
 }
 
 /** @param planned - the streams that already have their line in the plan */
 function describeReport (
-  { run, moment, streams, backup }: RestoreReport,
+  { run, moment, streams, backup, torn }: RestoreReport,
   areCopies: boolean,
   planned: ReadonlySet<string>
 ): string[] {
@@ -204,6 +238,7 @@ function describeReport (
 
   return [
     ...all.flatMap(lines),
+    ...areCopies ? describeTorn({ run, torn }) : [],
     `${areCopies ? 'copied' : 'restored'} ${
       formatCount(all.length, 'stream')
     } as of ${moment.toISOString()}, from run ${run}`,

@@ -38,15 +38,8 @@ export function archivedStreams (
 ): StoredStreams {
   return {
     geneses: async signal => {
-      const streams = new Set<StreamId>()
-      for await (const listed of store.list('streams/', { signal })) {
-        const object = parseSegmentObject(listed)
-        if (object != null) {
-          streams.add(object.stream)
-        }
-      }
       const geneses = await inParallel(
-        [...streams],
+        await archivedIds(store, signal),
         GENESES_AT_ONCE,
         async stream => await genesisInArchive(store, stream, { signal })
       )
@@ -65,8 +58,21 @@ export function archivedStreams (
   }
 }
 
+/** Returns the ids of the streams that have objects. */
+export async function archivedIds (store: ObjectStore, signal: AbortSignal | undefined): Promise<StreamId[]> {
+  const streams = new Set<StreamId>()
+  for await (const listed of store.list('streams/', { signal })) {
+    const object = parseSegmentObject(listed)
+    if (object != null) {
+      streams.add(object.stream)
+    }
+  }
+
+  return [...streams]
+}
+
 /** Returns the genesis in a stream's objects; undefined if it has none. @throws {ArchiveDamagedError} */
-async function genesisInArchive (
+export async function genesisInArchive (
   store: ObjectStore,
   stream: StreamId,
   options: StoreOptions

@@ -7,24 +7,29 @@ import {
   hashToId,
   kindOf,
   parentOf,
+  partitionCountOf,
   partitionName,
   totalsAfter,
   wholeNameOf
 } from '../../../chain/index.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures } from '../../../cluster/state/erasures.js'
+import { members } from '../../../cluster/state/members.js'
 import { partitionCount } from '../../../cluster/state/partitions.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { segmentsOf, verifySegment } from '../backed-up-frames.js'
 import { backupSource } from '../backup-source.js'
-import { currentCatalog, namedStreams } from '../catalog-replay.js'
+import { currentCatalog, hasCoordinators, namedStreams } from '../catalog-replay.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { ArchiveSource } from '../archive-source.js'
+import { awaitsRestore, findAdditions } from './added-partitions.js'
 import { archivedPartOf, erasedSince } from './attach-archive.js'
 import type { Descriptor, HeightRange, Settings, Signer, StreamId } from '../../../chain/index.js'
 import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { ArchiveSourceOptions } from '../archive-source.js'
+import type { Additions, Unnamed } from './added-partitions.js'
 import type { Found } from './runs.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 
@@ -57,9 +62,14 @@ interface Candidate {
   readonly stream: StreamId
   readonly found: Found | undefined
   readonly isPurged: boolean
+  /** set for a partition that the catalog doesn't name yet */
+  readonly added?: Unnamed
 }
 
-interface Steps {
+/** What a stream may take from the archive. */
+type ArchiveLimits = Pick<ArchiveSourceOptions, 'partitions' | 'transactionsEnd' | 'due'>
+
+interface Steps extends Additions {
   readonly steps: Step[]
   /** the streams that a recent restore has completed */
   readonly repeated: RestoredStream[]
@@ -71,9 +81,17 @@ interface Steps {
 
 /** @throws {InvalidArgumentError} if the backup lacks a named stream, or no key may sign one of the recoveries */
 export async function planRestore (restoring: Restoring): Promise<Steps> {
-  const { client, runs, options: { streams: names }, signal } = restoring
+  const { client, runs, options: { streams: names, acceptTorn = [] }, signal } = restoring
   const { recoverer } = client
   const state = await currentCatalog(client, runs.folder.cluster, signal)
+  const { byName, byId } = partOf(state, streams)
+  const wrong = acceptTorn.find(name => !byName.has(name) && !byId.has(name))
+  if (wrong != null) {
+    throw new InvalidArgumentError(
+      `acceptTorn names ${wrong}, which is not a stream of this cluster. Nothing was restored`
+    )
+  }
+  const { added, unknown } = await findAdditions(restoring, state)
   const steps: Step[] = []
   const repeated: RestoredStream[] = []
   const skipped: SkippedStream[] = []
@@ -86,18 +104,21 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
       skipped.push({ name: name!, reason: family })
       continue
     }
+    for (const one of added.filter(({ genesis }) => family.some(({ stream }) => stream === genesis.partitionOf))) {
+      family.push({ name: one.name, stream: one.stream, found: undefined, isPurged: false, added: one })
+    }
     const before = steps.length + repeated.length + skipped.length
     const backedUp = new Map(family.map(({ name, found }) => [name, found?.backedUp.settings]))
     await inParallel(family, STREAMS_AT_ONCE, async candidate => {
       const { name, stream, isPurged } = candidate
       const parent = parentOf(name) ?? name
-      const settings = backedUp.get(parent) ?? partOf(state, streams).byName.get(parent)?.genesis.descriptor.settings
+      const settings = backedUp.get(parent) ?? (candidate.added ?? byName.get(parent))?.genesis.descriptor.settings
       const part = { name, stream, partOf: wholeNameOf({ ...settings, name: parent }) }
       if (isPurged) {
         purged.add(name)
       }
       try {
-        const { isNeeded, ...step } = await stepOf(restoring, { ...candidate, ...part }, state)
+        const { isNeeded, ...step } = await stepOf(restoring, { ...candidate, ...part }, state, added)
         const recovery = step.plan.needs === 'nothing' ? step.plan.recovery : undefined
         if (isNeeded) {
           steps.push(step)
@@ -130,7 +151,14 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
     )
   }
 
-  return { steps: unique.sort((a, b) => compareNames(a.planned.name, b.planned.name)), repeated, skipped, purged }
+  return {
+    steps: unique.sort((a, b) => compareNames(a.planned.name, b.planned.name)),
+    repeated,
+    skipped,
+    purged,
+    added,
+    unknown
+  }
 }
 
 /** Names the first ranges. */
@@ -195,25 +223,46 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
 async function stepOf (
   restoring: Restoring,
   candidate: Candidate & StreamPart,
-  state: CatalogState
+  state: CatalogState,
+  allAdded: readonly Unnamed[]
 ): Promise<Step & { readonly isNeeded: boolean }> {
-  const { client, options: { keepAll = false, recoveryKeys = [] }, signal } = restoring
-  const { name, stream, found, isPurged } = candidate
-  const survey = await client.recoverer.survey(
-    stream,
-    signal,
-    isPurged ? fromBase64(found!.backedUp.genesis) : undefined
-  )
+  const { client, runs: { chosen }, options, signal } = restoring
+  const { keepAll = false, recoveryKeys = [], acceptTorn = [] } = options
+  const { name, stream, found, isPurged, added } = candidate
+  const survey = added == null
+    ? await client.recoverer.survey(stream, signal, isPurged ? fromBase64(found!.backedUp.genesis) : undefined)
+    : { name, stream, genesisBytes: added.genesisBytes, members: [], listed: undefined, archivedBelow: 0 }
+  const part = partOf(state, streams)
+  const listed = part.byId.get(stream)
+  const whole = (added ?? listed)?.genesis.partitionOf ?? stream
+  const last = allAdded.findLast(({ genesis }) => genesis.partitionOf === whole)
+  const partitions = last == null
+    ? listed == null ? 0 : partitionCount(part, listed)
+    : last.genesis.descriptor.settings.partition! + 1
+  // in a living cluster, the groups are current. An interrupted restore must end the stream as it has before
+  const isRolledBack = listed == null ? !isPurged : awaitsRestore(state, listed) ||
+    ((found != null || listed.hasReturned === true) &&
+      (found?.manifest ?? chosen).catalog.end <= (partOf(state, members).restoredAt ?? 0))
+  const keepsTorn = [name, stream, candidate.partOf, whole].some(one => acceptTorn.includes(one))
+  const limits = {
+    partitions,
+    transactionsEnd: isRolledBack && !keepsTorn ? found?.backedUp.end ?? 0 : undefined,
+    due: partOf(state, erasures).due.get(stream) ?? []
+  }
   // the objects of a purged stream are being deleted
-  const withArchive = isPurged ? undefined : state
-  const { plan, backups, archive } = await planWith(restoring, survey, found, withArchive).catch(
+  const { plan, backups, archive } = await planWith(restoring, survey, found, isPurged ? undefined : limits).catch(
     async (err: unknown) => {
       throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
     }
   )
-  const { recoveryKeys: named = [], settings: { retention, ...others } } = plan.cut.segment.descriptor
+  const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
+  // the recovery's seal is then a fence. A stream that has grown can't have kept its key index
+  const { keyIndex: _, compact: __, ...plain } = own
+  const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
-  const action = isPurged ? 'return' : plan.needs === 'nothing' ? 'complete' : 'recover'
+  const action = isPurged ? 'return' : added != null ? 'add' : plan.needs === 'nothing' ? 'complete' : 'recover'
+  const isOfOtherMoment = !isRolledBack || options.streams != null || chosen.missing?.includes(name) === true ||
+    (found != null && found.manifest.run !== chosen.run)
   const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
   const isNeeded = action !== 'complete' || erased.length > 0 || await lacksSegments(restoring, plan)
@@ -231,6 +280,8 @@ async function stepOf (
       cut: plan.cut.height,
       trimmedBytes,
       archived: archived?.segments ?? 0,
+      cutOff: Math.max(0, (archive?.source.cutOffEnd ?? 0) - plan.cut.height),
+      mayTear: action !== 'complete' && (keepsTorn || (isOfOtherMoment && hasCoordinators(state))),
       erased
     },
     plan,
@@ -243,27 +294,19 @@ async function stepOf (
   }
 }
 
-/** @param state - the catalog's state, if the archive is to be used */
+/** @param limits - given if the archive is to be used */
 async function planWith (
   { client, runs: { folder }, archive: store, signal }: Restoring,
   survey: Survey,
   found: Found | undefined,
-  state?: CatalogState
+  limits?: ArchiveLimits
 ): Promise<Pick<Step, 'plan' | 'backups' | 'archive'>> {
   const { stream, name, genesisBytes } = survey
   const backups = found == null ? [] : [await backupSource(folder, found.backedUp)]
   let archive: ArchiveStep | undefined
-  if (store != null && state != null && kindOf(name).isArchived) {
-    const named = partOf(state, streams)
-    const source = await ArchiveSource.open({
-      store,
-      genesisBytes,
-      backup: backups[0],
-      partitions: partitionCount(named, named.byId.get(stream)!),
-      due: partOf(state, erasures).due.get(stream) ?? [],
-      verify: folder.verify,
-      signal
-    })
+  if (store != null && limits != null && kindOf(name).isArchived) {
+    const { verify } = folder
+    const source = await ArchiveSource.open({ store, genesisBytes, backup: backups[0], ...limits, verify, signal })
     // it has only the beginning of a segment that was open
     const backedUp = found == null ? [] : await segmentsOf(folder, found.backedUp)
     const complete = new Set(

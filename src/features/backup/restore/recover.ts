@@ -1,5 +1,5 @@
 /** Carries out the plan of a restore: first makes every stream writable, and then serves the older segments. */
-import { ArchiveDamagedError, InvalidBackupError, StreamExistsError } from '../../../base/errors.js'
+import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
 import { kindOf } from '../../../chain/index.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { archivedPartOf, eraseAgain } from './attach-archive.js'
@@ -30,14 +30,12 @@ export async function recoverStreams (
   // in order, so that a stream returns before those that belong to it
   const named = await forEach(steps, 1, async step => {
     if (step.planned.action === 'return') {
-      await recoverer.bringBack(step.plan, signal).catch((err: unknown) => {
-        // a concurrent restore was faster
-        if (!(err instanceof StreamExistsError) || err.stream !== step.planned.stream) {
-          throw err
-        }
-      })
+      await recoverer.bringBack(step.plan, signal)
     }
-    return step
+    // the nodes didn't know an added partition when it was planned
+    return step.planned.action === 'add'
+      ? { ...step, plan: { ...step.plan, ...await recoverer.survey(step.planned.stream, signal) } }
+      : step
   })
 
   // groups and pipelines continue as soon as their own streams are back
@@ -66,6 +64,10 @@ export async function recoverStreams (
     const opened = await client.openPartition(stream, { signal })
     // it waits for the new segment's master
     await opened.heightOf('end', { signal })
+    const { from = 0 } = found?.backedUp ?? {}
+    if (recovery != null && !plan.cut.isLocked && from > (firstKept?.height ?? 0)) {
+      await opened.trim({ before: from, signal }) // it was trimmed after its cut, while it was copied
+    }
     await eraseAgain(opened, erased, signal)
     const missing = [...lost, ...await recoverer.missing(opened, signal)]
     const restored: RestoredStream = { name, stream, partOf, recovery, missing }

@@ -28,6 +28,7 @@ const RESTORE_OPTIONS = new Options(
     archive: text(LOCATION_LENGTH_MAX),
     takeOver: flag,
     acceptErased: flag,
+    acceptTorn: listOf(text(STREAM_NAME_BYTES_MAX)),
     recoveryKeys: listOf(objectWith<Signer>('a signer', 'sign')),
     keepAll: flag,
     skip: whole(0),
@@ -43,6 +44,9 @@ const RESTORE_OPTIONS = new Options(
  * one after its last remaining block, and it continues after a gap in its heights. A stream accepts writes once its
  * last segment is back, and older segments follow. Finally the cluster is backed up to the same location. Repeat the
  * call to finish an interrupted restore.
+ *
+ * A whole cluster gets each transaction with its acknowledgements, or nothing of it. The plan names the exceptions: see
+ * `torn` and `mayTear`.
  *
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
@@ -67,7 +71,9 @@ export async function restore (
   const archive = options.archive == null ? undefined : openStore(options.archive)
   const runs = await Runs.open(await BackupFolder.open(directory, client.trustKeys), chosen)
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
-  const known = { run: runs.chosen.run, moment: new Date(runs.chosen.moment) }
+  const { run, moment, torn: reason } = runs.chosen
+  const torn = reason == null ? {} : { torn: { reason, consistentRun: await runs.newestConsistent() } }
+  const known = { run, moment: new Date(moment), ...torn }
 
   const pace = new Pace(bytesPerSecond)
   let progress: RestoreProgress = { streams: 0, of: 0, bytes: 0 }
@@ -100,12 +106,21 @@ export async function restore (
       await checkNotDrill(client, archive, signal)
     }
   }
-  const { steps, repeated, skipped, purged } = await planRestore(restoring)
+  const { steps, repeated, skipped, purged, added, unknown } = await planRestore(restoring)
   if (steps.length > 0) {
-    await onPlan?.({ ...known, streams: steps.map(({ planned }) => planned), skipped })
+    await onPlan?.({
+      ...known,
+      streams: steps.map(({ planned }) => planned),
+      skipped,
+      unknown: unknown.map(({ name, stream }) => ({ name, stream }))
+    })
   }
   if (archive != null) {
     await takeOver(client, archive, signal)
+  }
+  // before any recovery, whose seal has the new count
+  for (const partition of added) {
+    await client.recoverer.bringBack(partition, signal)
   }
   const done = await recoverStreams(restoring, steps)
   const report = {

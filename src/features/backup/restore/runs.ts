@@ -48,6 +48,18 @@ export class Runs {
     return found
   }
 
+  /** Returns the number of the newest run that has all streams, and no part of a transaction. */
+  async newestConsistent (): Promise<number | undefined> {
+    for (const run of this.numbers.toReversed()) {
+      const manifest = await this.#manifest(run)
+      if (manifest != null && manifest.torn == null && manifest.missing == null) {
+        return run
+      }
+    }
+
+    return undefined
+  }
+
   /** Returns undefined for a damaged manifest. */
   async #manifest (run: number): Promise<Manifest | undefined> {
     if (!this.#earlier.has(run)) {

@@ -38,6 +38,13 @@ export interface RestoreOptions {
    * requests the erasure of the blocks whose data the archive lacks, and that the catalog doesn't know @default false
    */
   readonly acceptErased?: boolean | undefined
+  /**
+   * names or ids of streams that keep all their archived segments, for input that can't be repeated. Other streams end
+   * before the first segment with a record of a transaction that the backup lacks
+   *
+   * @default none
+   */
+  readonly acceptTorn?: readonly string[] | undefined
   /** sign the recoveries, each stream's with the first key that it names @default the client's key */
   readonly recoveryKeys?: readonly Signer[] | undefined
   /** removes the retention of the recovered streams, which would trim what is too old by now @default false */
@@ -64,9 +71,10 @@ export interface PlannedStream extends StreamPart {
   /**
    * - `recover`: its last segment has lost its majority, and gets a recovery's seal;
    * - `return`: it is purged, and is named again before that;
+   * - `add`: it is a partition that was added after the backup, and is named before that. It is empty if `cut` is 0;
    * - `complete`: it only gets the segments that no node has.
    */
-  readonly action: 'recover' | 'return' | 'complete'
+  readonly action: 'recover' | 'return' | 'add' | 'complete'
   /** the run that it comes from; undefined if none has it, so that only what the nodes have remains */
   readonly run: number | undefined
   /** the height after its last remaining block */
@@ -75,6 +83,10 @@ export interface PlannedStream extends StreamPart {
   readonly trimmedBytes: number
   /** number of its segments that stay in the archive */
   readonly archived: number
+  /** number of archived blocks after `cut` that are left out, because transactions after the backup wrote to them */
+  readonly cutOff: number
+  /** true if it may have only its part of a transaction, or lack it, because others end at another moment */
+  readonly mayTear: boolean
   /** the blocks whose erasure is requested again, because the archive lacks their data */
   readonly erased: readonly HeightRange[]
 }
@@ -91,6 +103,10 @@ export interface RestorePlan {
   readonly moment: Date
   readonly streams: readonly PlannedStream[]
   readonly skipped: readonly SkippedStream[]
+  /** set if the run may have parts of transactions: why, and the newest run that is complete and consistent */
+  readonly torn?: { readonly reason: string, readonly consistentRun: number | undefined } | undefined
+  /** the archived streams that the catalog lacks, and that aren't restored */
+  readonly unknown: ReadonlyArray<Pick<StreamPart, 'name' | 'stream'>>
 }
 
 export interface RestoreProgress {
@@ -110,7 +126,7 @@ export interface RestoredStream extends StreamPart {
   readonly formerLists?: Pick<Settings, 'writers' | 'readers' | 'admins'>
 }
 
-export interface RestoreReport extends Omit<RestorePlan, 'streams'> {
+export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'unknown'> {
   /** includes the streams of groups and pipelines, and those of an earlier call that this one repeats */
   readonly streams: readonly RestoredStream[]
   /** why files of the backup could not be used */

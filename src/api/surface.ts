@@ -14,6 +14,7 @@ export type {
   ArchiveNodeStatus,
   ArchiveStatus,
   ArchiveStatusOptions,
+  DiscardOptions,
   EnableArchiveOptions,
   FlushArchiveOptions,
   StreamArchivingOptions

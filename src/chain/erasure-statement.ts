@@ -17,6 +17,9 @@ export type { ErasureStatement }
 
 const DOMAIN = fromText('catenary/erased/1')
 
+/** An entry of a statement's `left` with these words names data that only an operator can remove, and tells how. */
+export const NEEDS_OPERATOR = 'needs an operator:'
+
 /** The part of an erasure that a statement covers. */
 export interface StatedErasure {
   /** height of the request in the catalog, which identifies the erasure */

@@ -134,7 +134,12 @@ async function eraseBlocks (
         `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, write a tombstone and erase again: catenary table delete ${name} KEY`
       ]
       : []
-    throw new Error([`nothing to erase: ${name} has no such records`, ...superseded, ...left].join('. '))
+    const cutOff = (await client.recoveriesOf(name, { signal }).catch(() => [])).length === 0
+      ? []
+      : [
+        `An archive may still have records that a recovery has cut off. To delete those: catenary archive discard ${name}`
+      ]
+    throw new Error([`nothing to erase: ${name} has no such records`, ...superseded, ...cutOff, ...left].join('. '))
   }
   for (const { stream, blocks } of wanted) {
     output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)

@@ -3,9 +3,12 @@ import {
   decodeGenesis,
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
+  compareNames,
   isHashId,
   isPeerId,
   isStreamName,
+  kindOf,
+  ownNameOf,
   PARTITIONS_MAX,
   PEERS_MAX,
   SEGMENT_BYTES_MAX,
@@ -44,6 +47,7 @@ import {
 } from '../../features/tables/commands/compact.js'
 import type { Client, From, Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Settings } from '../../chain/index.js'
+import type { Archive } from '../../features/backup/offline/index.js'
 import type { Output, Terminal } from '../terminal.js'
 import type { Syntax } from '../syntax.js'
 
@@ -338,7 +342,20 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             type: 'boolean',
             default: false,
             describe: 'list removed streams that can be undeleted'
-          }),
+          })
+          .option('archive', archiveOptions.archive),
+      runLocally: given => {
+        if (given.archive != null && given.removed) {
+          throw new UsageError("--removed can't be combined with --archive, which lists removed streams too")
+        }
+        return withArchive(given, async (archive, { terminal, output }) => {
+          const streams = (await archive.listStreams({ signal: terminal.interrupt }))
+            .filter(({ name }) => given.all || kindOf(name).isListed).sort((a, b) => compareNames(a.name, b.name))
+          const table = makeTable(['name', 'stream', 'partition of'])
+          table.push(...streams.map(({ name, stream, partitionOf = '' }) => [name, stream, partitionOf]))
+          await output.result({ streams }, table.toString())
+        })
+      },
       run: ({ all, removed }) => async ({ client, terminal, output }) => {
         await (removed ? listRemoved(client, terminal, output) : listStreams(client, all, terminal, output))
       }
@@ -485,12 +502,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           throw new UsageError("--lineage can't be combined with --archive")
         }
         return withArchive(given, async (archive, { terminal, output }) => {
-          const stream = await archive.openStream(given.stream, { signal: terminal.interrupt })
-          const { result, text } = await verifyStream(stream, stream.name, terminal, output)
-          const last = result.token == null
-            ? 'it has no data blocks'
-            : `the last block is ${result.token}. Later ones may be missing here, so compare it with a token from elsewhere`
-          await output.result(result, `${text}\n${last}`)
+          await verifyArchived(archive, given.stream, terminal, output)
         })
       },
       run: ({ stream: name, lineage, log }) => async ({ client, terminal, output }) => {
@@ -756,6 +768,35 @@ async function verifyAll (stream: Stream, terminal: Terminal, output: Output): P
     stream.partitions.length > 1 ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
     all.map(({ text }) => text).join('\n\n')
   )
+}
+
+async function verifyArchived (archive: Archive, name: string, terminal: Terminal, output: Output): Promise<void> {
+  const { partitions, missing } = await archive.openPartitions(name, { signal: terminal.interrupt })
+  const isWhole = partitions.length + missing.length > 1
+  const all = []
+  const unproven: string[] = []
+  for (const stream of partitions) {
+    const { result, text } = await verifyStream(stream, ownNameOf(stream.settings), terminal, output)
+    const last = result.token == null
+      ? 'it has no data blocks'
+      : `the last block is ${result.token}. Later ones may be missing here, so compare it with a token from elsewhere`
+    all.push({ result, text: `${text}\n${last}` })
+    if (isWhole && stream.settings.partition != null && result.partitionOf == null) {
+      unproven.push(`nothing here proves that ${stream.name} (${stream.id}) is a partition of this stream`)
+    }
+  }
+  const notes = [
+    ...missing.map(number => `partition ${number} has no objects: it is empty, new, or withheld`),
+    ...unproven
+  ]
+  await output.result(
+    isWhole ? { partitions: all.map(({ result }) => result), missing } : all[0]!.result,
+    [...all.map(({ text }) => text), ...notes.length === 0 ? [] : [notes.join('\n')]].join('\n\n')
+  )
+  // a name proves nothing about any partition
+  if (unproven.length > 0 && isHashId(name)) {
+    throw new Error(`${unproven[0]}. If the stream's owner confirms that id, verify it on its own`)
+  }
 }
 
 async function verifyStream<Result extends VerifyResult> (

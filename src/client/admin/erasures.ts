@@ -14,6 +14,7 @@ import {
   digestOfErasures,
   idToHash,
   keyOfRecord,
+  NEEDS_OPERATOR,
   NONCE_BYTES,
   parseToken,
   readErasureStatement,
@@ -53,6 +54,8 @@ const DELAY_MS_MAX = 365 * DELAY_MS
 const REFERENCE_LENGTH_MAX = 64
 /** pause between two requests for statements, in ms */
 const ASK_EVERY_MS = 1_000
+/** most requests to one node before all are asked again: it may wait for another one that needs an operator */
+const ASKS_PER_REPORT = 10
 
 export interface EraseOptions extends CallOptions {
   /**
@@ -343,6 +346,8 @@ export class PartitionErasures {
   /**
    * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. Nodes that
    * are away are waited for: `report` names them.
+   *
+   * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
    */
   async gone (options: GoneOptions = {}): Promise<ErasureReport> {
     const { calls, options: { clock } } = this.#context
@@ -359,12 +364,17 @@ export class PartitionErasures {
           if (report?.missing.length === 0) {
             return report
           }
+          const stuck = report?.missing.find(({ reason }) => reason.includes(NEEDS_OPERATOR))
+          if (stuck != null) {
+            throw new InvalidArgumentError(`The erasure can't be completed yet: node ${stuck.peerId} ${stuck.reason}`)
+          }
           onProgress?.({ pending, missing: report?.missing ?? [] })
           if (isWorking != null) {
             // one node is asked until it is done: a report of all nodes every second would delay their writers
+            let asked = 0
             do {
               await pause(clock, ASK_EVERY_MS, signal)
-            } while (await isWorking())
+            } while (++asked < ASKS_PER_REPORT && await isWorking())
             continue
           }
         } catch (err) {
@@ -414,7 +424,8 @@ export class PartitionErasures {
         if (statement.left.length > 0) {
           missing.push({ peerId, reason: `still has data in ${statement.left.join(', ')}` })
           // the next report names the error
-          isWorking = async () => await ask().then(({ left }) => left.length > 0, () => false)
+          isWorking = async () =>
+            await ask().then(({ left }) => left.length > 0 && !left.join().includes(NEEDS_OPERATOR), () => false)
         } else if (statement.asOf > due) {
           statements.push(statement)
         } else {

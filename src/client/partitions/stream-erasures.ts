@@ -40,6 +40,8 @@ export class StreamErasures {
   /**
    * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. Nodes that
    * are away are waited for: `report` names them.
+   *
+   * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
    */
   async gone (options?: GoneOptions): Promise<ErasureReport> {
     return joined(await this.#each(options, async ({ erasures }) => await erasures.gone(options)))

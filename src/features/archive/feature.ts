@@ -26,7 +26,8 @@ export function archive (store: ObjectStore | undefined): Feature {
           archiveReport: async request => await archiving.report(request),
           sealForArchive: async (stream, caller) =>
             await sealForArchive(await masteredOwner(core, stream, caller, 'archived')),
-          archiveProgress: async request => await archiving.progress(request)
+          archiveProgress: async request => await archiving.progress(request),
+          discardCutOff: async request => await archiving.discard(request)
         })],
         rules: {
           async change ({ stream, descriptor: { settings } }, asked, apply) {

@@ -106,6 +106,27 @@ describe('nodes with an archive', () => {
     expect(proof.link!.signatures).to.have.length(1)
     expect(await cluster.until(verifyProof(proof, cluster.operator.context.connector.verify, { stream: wide.id })))
       .to.include({ name: 'wide/2', isStreamConfirmed: true })
+    await enable()
+    await cluster.until(cluster.archive.flush())
+    expect(keys(`streams/${wide.partitions[2]!.id}/links/`)).to.have.length(1)
+  })
+
+  it('upload their statements, and fail to wait for an erasure until cut-off objects are discarded', async () => {
+    await start()
+    await enable()
+    await fill(2)
+    await cluster.pass(3_000)
+    const cutOff = keyOf(0).replace(/-\w{16}-/, `-${'0'.repeat(16)}-`)
+    put(cutOff)
+    await cluster.until(orders.erase([heights[0]!], { delayMs: 0 }))
+
+    expect(await refusal(orders.erasures.gone())).to.contain('catenary archive discard orders').and.contain(
+      cutOff.split('/')[2]
+    )
+    expect(await cluster.until(cluster.archive.discard(orders.id, { dryRun: true }))).to.deep.equal([cutOff])
+    expect(await cluster.until(cluster.archive.discard(orders.id))).to.deep.equal([cutOff])
+    await cluster.until(orders.erasures.gone())
+    expect([objects(), keys(`streams/${orders.id}/erasures/`).length]).to.deep.equal([[0, 1], 3])
   })
 
   it('upload each segment once, keep their copies as long as the stream says, and list only what they hold', async () => {

@@ -1,6 +1,7 @@
 import { durationOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
-import { formatDuration } from '../../../cli/sizes.js'
+import { isConfirmed } from '../../../cli/confirm.js'
+import { formatCount, formatDuration } from '../../../cli/sizes.js'
 import { makeTable } from '../../../cli/table.js'
 import type { ArchiveStatus } from '../../../api/surface.js'
 import type { Output } from '../../../cli/terminal.js'
@@ -76,6 +77,28 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
           `the archive has all blocks of ${name ?? (flushed.join(', ') || 'no stream')}`,
           ...skipped.length === 0 ? [] : [`not archived, because of their settings: ${skipped.join(', ')}`]
         ])
+      }
+    }),
+    defineCommand('discard <stream>', 'permanently delete the objects that a recovery or a restore has cut off', {
+      example: 'orders',
+      options: cli =>
+        cli
+          .positional('stream', { type: 'string', demandOption: true, describe: 'name or id of the stream' })
+          .option('yes', {
+            type: 'boolean',
+            default: false,
+            describe: 'delete without confirmation, which is only requested on a terminal'
+          }),
+      run: ({ stream: name, yes }) => async ({ client, terminal, output }) => {
+        const signal = terminal.interrupt
+        const { id } = await client.openStream(name, { signal })
+        const found = await client.cluster.archive.discard(id, { dryRun: true, signal })
+        noteAll(found.map(key => `cut off: ${key}`), output)
+        if (found.length > 0 && !yes && !await isConfirmed('They may be the last copy. Delete them?', terminal)) {
+          throw new Error(`nothing of ${name} was deleted: the deletion was not confirmed`)
+        }
+        const deleted = await client.cluster.archive.discard(id, { signal })
+        await output.summary({ stream: id, deleted }, [`deleted ${formatCount(deleted.length, 'object')} of ${name}`])
       }
     }),
     defineCommand('disable', 'stop uploads and deletions; archived segments are still read from the archive', {

@@ -5,8 +5,8 @@
 import { listSegment, listStream, sealNameOf } from '../store/layout.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
-import { fromText, kindOf, toText } from '../../../chain/index.js'
-import { rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
+import { fromText, kindOf, NEEDS_OPERATOR, toText } from '../../../chain/index.js'
+import { policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
 import { LATE_MS } from './segment-objects.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
@@ -15,6 +15,7 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 import type { ArchiveSweeper } from './archive-sweeper.js'
+import type { CutOffObjects } from './cut-off-objects.js'
 import type { CertifiedSegment, SegmentObjects } from './segment-objects.js'
 
 const LOOK_EVERY_MS = 1_000
@@ -35,6 +36,8 @@ interface Check {
   readonly clean: Set<number>
   /** the keys that still had data in the last attempt */
   left: readonly string[]
+  /** the keys of the objects that are cut off, in all partitions of the stream */
+  cutOff?: readonly string[]
   /** when a segment was last found clean */
   progressMs: number
   /** the last attempt has left data although this node did what it can */
@@ -47,6 +50,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #claim: ArchiveClaim
   readonly #objects: SegmentObjects
   readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
+  readonly #cutOff: CutOffObjects
+  /** for each stream: the `#stateOf` for which the archive has this node's statement, or needs none */
+  readonly #stated = new Map<StreamId, string>()
   /** for each stream: the height in the catalog below which this node has checked all erasures */
   readonly #checkedTo = new Map<StreamId, Height>()
   readonly #checks = new Map<StreamId, Check>()
@@ -58,7 +64,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     store: ObjectStore,
     claim: ArchiveClaim,
     objects: SegmentObjects,
-    sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
+    sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>,
+    cutOff: CutOffObjects
   ) {
     super('erasures in the archive', { everyMs: LOOK_EVERY_MS, concurrency: STREAMS_MAX, retry: RETRY }, runtime)
     this.#runtime = runtime
@@ -66,6 +73,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     this.#claim = claim
     this.#objects = objects
     this.#sweeper = sweeper
+    this.#cutOff = cutOff
     this.#quietUntilMs = runtime.clock.nowMs() + LATE_MS
     runtime.events.on('catalog:read', () => {
       if (runtime.catalog.archive.claims.length === 0) {
@@ -80,14 +88,27 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   /** Names the objects that may still have data that is due, each after the id of its stream and a slash. */
   async left (): Promise<string[]> {
     return (await this.#unchecked()).flatMap(([stream]) => {
-      const left = this.#checks.get(stream)?.left ?? []
-      return (left.length === 0 ? ['archive'] : left.map(key => `archive/${key.split('/').at(-1)}`))
-        .map(name => `${stream}/${name}`)
+      const { left = [], cutOff = [] } = this.#checks.get(stream) ?? {}
+      const names = [...new Set([...cutOff, ...left])].map(key => `archive/${key.split('/').at(-1)}`)
+      const { catalog } = this.#runtime
+      const remedy =
+        `archive (${NEEDS_OPERATOR} no erasure reaches the ${cutOff.length} objects that a recovery has cut off. To delete them, run: catenary archive discard ${
+          catalog.partitionsOf(stream)[0]?.name
+        })`
+      return [...cutOff.length > 0 ? [remedy] : [], ...names.length === 0 ? ['archive'] : names].map(name =>
+        `${stream}/${name}`
+      )
     })
   }
 
+  /** Begins the unfinished checks again, because objects were discarded. */
+  recheck (): void {
+    this.#checks.clear()
+    this.wake()
+  }
+
   protected async due (): Promise<StreamId[]> {
-    const { clock } = this.#runtime
+    const { catalog, segments, clock } = this.#runtime
     const unchecked = clock.nowMs() < this.#quietUntilMs ? [] : await this.#unchecked()
     for (const [stream, lastDue] of unchecked) {
       if (!this.active.has(stream) && this.#checks.get(stream)?.lastDue !== lastDue) {
@@ -96,7 +117,29 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
       }
     }
 
-    return unchecked.map(([stream]) => stream)
+    const unstated = [...catalog.archive.enabled ? catalog.lastDue.keys() : []].filter(stream =>
+      segments.has(stream) && this.#stated.get(stream) !== this.#stateOf(stream)
+    )
+
+    return [...unchecked.map(([stream]) => stream), ...unstated]
+  }
+
+  #stateOf (stream: StreamId): string {
+    return `${this.#runtime.catalog.lastDue.get(stream)} ${policyOf(this.#runtime, stream).mode}`
+  }
+
+  /** Uploads this node's statement, without which a reader of the archive would take the erasure for damage. */
+  async #uploadStatement (stream: StreamId, signal: AbortSignal): Promise<void> {
+    const state = this.#stateOf(stream)
+    if (this.#runtime.catalog.archive.enabled && this.#stated.get(stream) !== state) {
+      if (
+        policyOf(this.#runtime, stream).mode === 'on' ||
+        (await listStream(this.#store, stream, { signal })).objects.length > 0
+      ) {
+        await this.#objects.evidence.ensureStatement(stream, signal)
+      }
+      this.#stated.set(stream, state)
+    }
   }
 
   protected describe (stream: StreamId): string {
@@ -112,7 +155,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const { catalog, segments, storage } = this.#runtime
     const unchecked: Array<[StreamId, Height]> = []
     for (const [stream, lastDue] of catalog.archive.claims.length === 0 ? [] : [...catalog.lastDue]) {
-      if (catalog.isPurged(stream) || (segments.has(stream) && kindOf(catalog.nameOf(stream) ?? '').isArchived)) {
+      // the nodes of other partitions know which of their objects are cut off
+      const isKnown = segments.has(stream) ||
+        catalog.partitionsOf(stream).some(other => this.#isRecoveredHere(other.stream))
+      if (catalog.isPurged(stream) || (isKnown && kindOf(catalog.nameOf(stream) ?? '').isArchived)) {
         if (!this.#checkedTo.has(stream)) {
           const value = await storage.getValue(valueNameOf(stream))
           this.#checkedTo.set(stream, this.#checkedTo.get(stream) ?? (value == null ? 0 : Number(toText(value))))
@@ -129,18 +175,22 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   protected async work (stream: StreamId, signal: AbortSignal): Promise<WorkOutcome> {
     const { catalog, storage } = this.#runtime
     const check = this.#checks.get(stream)
+    await this.#uploadStatement(stream, signal)
     if (check == null) {
       return 'done'
     }
+    const wasStuck = check.isStuck === true
     check.isStuck = false
     await this.#objects.uploadsEnded(stream)
     await this.#claim.confirm(signal)
+    check.cutOff = await this.#cutOffKeys(stream, wasStuck, signal)
     const left = catalog.isPurged(stream)
       ? (await listStream(this.#store, stream, { versions: true, signal })).objects.map(({ key }) => key)
       : await this.#checkSegments(stream, check)
     check.left = left.slice(0, NAMED_MAX)
+    check.isStuck ||= check.cutOff.length > 0 && left.length === 0
     // the journal may still have data of segments whose files this node has deleted
-    if (left.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
+    if (left.length + check.cutOff.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
       return 'unfinished'
     }
     await storage.putValue(valueNameOf(stream), fromText(String(check.lastDue + 1)))
@@ -148,6 +198,22 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     this.#checks.delete(stream)
 
     return 'done'
+  }
+
+  #isRecoveredHere (stream: StreamId): boolean {
+    return this.#runtime.catalog.lastRecoveryOf(stream) != null && this.#runtime.segments.has(stream)
+  }
+
+  /** Lists a partition only if it was recovered, or data has stayed in it: a snapshot also cuts off a history. */
+  async #cutOffKeys (stream: StreamId, wasStuck: boolean, signal: AbortSignal): Promise<string[]> {
+    const keys: string[][] = []
+    for (const { stream: partition } of this.#runtime.catalog.partitionsOf(stream)) {
+      if (this.#isRecoveredHere(partition) || (partition === stream && wasStuck)) {
+        keys.push(await this.#cutOff.keysOf(partition, signal))
+      }
+    }
+
+    return keys.flat()
   }
 
   /** Returns true if an affected segment is still open here. It may be sealed and uploaded elsewhere already. */

@@ -2,7 +2,7 @@
  * Deletes the objects that are no longer needed, and finds missing ones. The holders of a stream's newest segment take
  * turns, and the catalog's master renews the claim and deletes purged streams.
  */
-import { listSegment, listStream, sealNameOf } from '../store/layout.js'
+import { isEvidence, listSegment, listStream, sealNameOf } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { ArchiveDamagedError } from '../../../base/errors.js'
@@ -201,7 +201,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     for (let number = from; number < before && before - from <= LISTINGS_MAX; number++) {
       listed.push(...(await listSegment(this.#store, stream, number, { signal })).objects)
     }
-    for (const { key } of await this.#own(stream, listed.filter(({ number }) => number < before))) {
+    for (const { key } of await this.own(stream, listed.filter(({ number }) => number < before))) {
       await this.#objects.remove(key)
     }
   }
@@ -215,7 +215,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const archivedBelow = Math.min(sealed, catalog.archivedBelow(stream))
     const { objects, others } = await listStream(this.#store, stream, { signal })
     const known = objects.filter(({ number }) => number < sealed)
-    const ownObjects = await this.#own(stream, known)
+    const ownObjects = await this.own(stream, known)
     const own = groupBy(ownObjects, ({ number }) => number)
     // a node that the stream has left doesn't learn of trims
     const isCurrent = shards.tail(stream) != null || shards.isLocked(stream)
@@ -224,13 +224,13 @@ export class ArchiveSweeper extends KeyedJob<string> {
       // a long listing can miss an object that is being replaced
       const again = own.has(number) || rechecks-- <= 0
         ? []
-        : await this.#own(stream, (await listSegment(this.#store, stream, number, { signal })).objects)
+        : await this.own(stream, (await listSegment(this.#store, stream, number, { signal })).objects)
       if (!own.has(number) && again.length === 0) {
         this.#objects.noteMissing(stream, number)
       }
     }
     const foreign = known.length - ownObjects.length
-    const unknown = others.filter(({ key }) => !isTemporary(key)).length
+    const unknown = others.filter(({ key }) => !isTemporary(key) && !isEvidence(key)).length
     Object.assign(this.#sweptOf(stream), { uploaded: own.size, foreign, unknown })
 
     return { own, foreign, others }
@@ -288,7 +288,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
   }
 
   /** Returns the objects whose seals are in the stream's chain. @param listed - ordered by number */
-  async #own (stream: StreamId, listed: readonly SegmentObject[]): Promise<SegmentObject[]> {
+  async own<T extends Pick<SegmentObject, 'number' | 'seal'>> (stream: StreamId, listed: readonly T[]): Promise<T[]> {
     const names = new Map<number, string>()
     const last = listed.at(-1)?.number
     if (last != null) {
@@ -329,7 +329,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     for (const stream of streams) {
       await this.#claim.confirm(signal)
       const { objects, pages, others } = await listStream(this.#store, stream, { versions: true, signal })
-      const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key))]
+      const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key) || isEvidence(key))]
       for (const key of new Set(listed.map(({ key }) => key))) {
         await this.#claim.confirmWritable(signal)
         // it may have returned from a backup

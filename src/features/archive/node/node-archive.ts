@@ -1,7 +1,7 @@
 /** A node's part in the archive: its jobs, and its answers to operators. */
 import { setMaxListeners } from 'node:events'
 import { ArchiveUnavailableError, CatenaryError, InvalidArgumentError } from '../../../base/errors.js'
-import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE } from '../../../chain/pb/options.pb.js'
+import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE, LEFT_MAX } from '../../../chain/pb/options.pb.js'
 import { groupBy } from '../../../base/group-by.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
@@ -10,6 +10,7 @@ import { ArchiveRoller } from './archive-roller.js'
 import { policyOf, sealedBelow } from './archive-runtime.js'
 import { ArchiveSweeper } from './archive-sweeper.js'
 import { Archiver } from './archiver.js'
+import { CutOffObjects } from './cut-off-objects.js'
 import { LocalCopyRemover } from './local-copy-remover.js'
 import { SegmentObjects } from './segment-objects.js'
 import { kindOf } from '../../../chain/index.js'
@@ -20,6 +21,7 @@ import type {
   ArchiveProgressRequest,
   ArchiveReportRequest,
   ArchiveReport,
+  DiscardCutOffRequest,
   StreamArchiveReport
 } from '../protocol/archive.pb.js'
 
@@ -46,6 +48,7 @@ interface Parts {
   readonly archiver: Archiver
   readonly sweeper: ArchiveSweeper
   readonly eraser: ArchiveEraser
+  readonly cutOff: CutOffObjects
 }
 
 export class NodeArchive {
@@ -76,9 +79,10 @@ export class NodeArchive {
     const claim = new ArchiveClaim(runtime, store)
     const objects = new SegmentObjects(runtime, store, claim, this.#stop.signal)
     const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
-    const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper)
+    const cutOff = new CutOffObjects(runtime, store, objects, sweeper)
+    const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper, cutOff)
     const archiver = new Archiver(runtime, objects)
-    this.#parts = { claim, objects, archiver, sweeper, eraser }
+    this.#parts = { claim, objects, archiver, sweeper, eraser, cutOff }
     this.#jobs.push(archiver, new LocalCopyRemover(runtime, claim, objects), sweeper, eraser)
   }
 
@@ -145,6 +149,20 @@ export class NodeArchive {
     })
   }
 
+  /** Deletes the first cut-off objects of a stream or partition, and returns their keys. */
+  async discard ({ stream, dryRun }: DiscardCutOffRequest): Promise<string[]> {
+    const { claim, cutOff, eraser } = this.#neededParts
+    const { signal } = this.#stop
+    await claim.confirm(signal)
+    const keys = (await cutOff.keysOf(stream, signal)).slice(0, LEFT_MAX)
+    if (!dryRun) {
+      await cutOff.discard(stream, keys, signal)
+      eraser.recheck()
+    }
+
+    return keys
+  }
+
   /** Returns one page of this node's view of the archive. */
   async report ({ after, inspect, withoutStreams, only }: ArchiveReportRequest): Promise<ArchiveReport> {
     const { archiveStore, catalog, catalogStream, sealedSegments, segments, clock } = this.#runtime
@@ -164,10 +182,14 @@ export class NodeArchive {
       if (name == null || !kindOf(name).isArchived || !isAsked) {
         continue
       }
-      const sweeper = this.#parts?.sweeper
+      const { sweeper, cutOff } = this.#parts ?? {}
+      let cutOffCount = 0
       if (inspect && sweeper != null && store.problem == null && catalog.archive.claims.length > 0) {
         await this.#limited(
-          async signal => await sweeper.inspect(stream, signal),
+          async signal => {
+            await sweeper.inspect(stream, signal)
+            cutOffCount = catalog.lastRecoveryOf(stream) == null ? 0 : (await cutOff!.keysOf(stream, signal)).length
+          },
           `listing the objects of ${name} took more than ${
             STORE_TIMEOUT_MS / 1000
           } s. If it has very many, run: catenary archive status --no-inspect`
@@ -188,7 +210,7 @@ export class NodeArchive {
         ...this.#waitingOf(stream),
         damagedCount: all.length,
         damaged: all.slice(0, ARCHIVE_DAMAGED_MAX).map(({ number, reason }) => ({ number, reason })),
-        foreignObjects: foreign,
+        foreignObjects: Math.max(foreign, cutOffCount),
         unknownNames: unknown
       })
       if (streams.length === ARCHIVE_PAGE || clock.nowMs() >= untilMs) {

@@ -9,6 +9,7 @@ import { framesOfStore, writeSegmentObject } from '../store/write-segment-object
 import { paceBetweenAppends } from '../../../actors/maintenance/pace.js'
 import { ArchiveDamagedError, BusyError, CatenaryError } from '../../../base/errors.js'
 import { bytesEqual } from '../../../chain/index.js'
+import { ArchiveEvidence } from './archive-evidence.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ObjectStore } from '../store/object-store.js'
 import type { Certificate, DescribedSegment, HeightRange, StreamId } from '../../../chain/index.js'
@@ -34,6 +35,7 @@ export interface DamagedSegment {
 }
 
 export class SegmentObjects {
+  readonly evidence: ArchiveEvidence
   readonly #runtime: ArchiveRuntime
   readonly #store: ObjectStore
   readonly #claim: ArchiveClaim
@@ -53,6 +55,7 @@ export class SegmentObjects {
     this.#store = store
     this.#claim = claim
     this.#signal = signal
+    this.evidence = new ArchiveEvidence(runtime, store, claim)
     const { storage, clock, nodeOptions: { archiveBytesPerSecond: bytesPerSecond } } = runtime
     this.#paceCheck = paceBetweenAppends({ bytesPerSecond: 2 * bytesPerSecond, storage, clock, signal })
     this.#paceUpload = paceBetweenAppends({ bytesPerSecond, storage, clock, signal })
@@ -107,6 +110,7 @@ export class SegmentObjects {
 
   /** Uploads this node's copy, unless the segment has an object. */
   async ensureUploaded (segment: CertifiedSegment): Promise<void> {
+    await this.evidence.ensureLink(segment.stream, this.#signal)
     if (!await this.isUploaded(segment)) {
       await this.#upload(segment, undefined)
     }
@@ -152,6 +156,7 @@ export class SegmentObjects {
 
   async #settle (segment: CertifiedSegment, versions: boolean): Promise<void> {
     await this.#claim.confirmWritable(this.#signal)
+    await this.evidence.ensureLink(segment.stream, this.#signal)
     const listed = await this.#list(segment, versions)
     const invalid: Array<{ readonly object: SegmentObject, readonly err: ArchiveDamagedError }> = []
     let best: ArchivedSegment | undefined

@@ -13,5 +13,6 @@ export const ARCHIVE = defineCalls('/catenary/archive/1', {
   claimArchive: { right: 'maintain' },
   archiveReport: { right: 'observe' },
   sealForArchive: { right: 'maintain' },
-  archiveProgress: { right: 'maintain' }
+  archiveProgress: { right: 'maintain' },
+  discardCutOff: { right: 'maintain' }
 })

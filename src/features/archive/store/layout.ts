@@ -14,6 +14,10 @@ const LAYOUT_VERSION = 1
 const SEGMENT_OBJECTS_MAX = 64
 const SEGMENT_KEY = /^streams\/(\w+)\/(\d{10})-([0-9a-f]{16})-(0|[1-9]\d{0,9})-([0-9a-f]{30})\.segment$/
 const PAGE_KEY = /^streams\/(\w+)\/seals\/(\d{10})-([1-9]\d{0,2})-([0-9a-f]{30})\.json$/
+const EVIDENCE_KEY = /^streams\/\w+\/(erasures|links)\/[\w-]+\.json$/
+
+/** Erasure files, or the files that tie a partition to its stream. */
+export type EvidenceKind = 'erasures' | 'links'
 
 /** The contents of `catenary.json`. */
 export interface Marker {
@@ -48,7 +52,7 @@ export interface Listing {
   readonly objects: SegmentObject[]
   /** ordered by their first numbers, and for each number the longest first */
   readonly pages: SealPage[]
-  /** objects with other names, such as temporary files */
+  /** objects with other names, such as evidence and temporary files */
   readonly others: ListedObject[]
 }
 
@@ -171,12 +175,36 @@ export function newObjectId (clock: Pick<Clock, 'nowMicros' | 'randomHex'>): str
   return clock.nowMicros().toString(16).padStart(14, '0') + clock.randomHex(8)
 }
 
+/** Returns the time in an object's id, in microseconds since 1970. */
+export function timeOfObjectId (id: string): number {
+  return parseInt(id.slice(0, 14), 16)
+}
+
 export function segmentKeyOf ({ stream, number, seal, form, id }: Omit<SegmentObject, keyof ListedObject>): string {
   return `${segmentPrefix(stream, number)}${seal}-${form}-${id}.segment`
 }
 
 export function sealPageKeyOf ({ stream, first, count, id }: Omit<SealPage, keyof ListedObject>): string {
   return `${streamPrefix(stream)}seals/${digitsOf(first)}-${count}-${id}.json`
+}
+
+/** Returns the key for a new file of evidence. @param label - begins its name */
+export function evidenceKeyOf (stream: StreamId, kind: EvidenceKind, label: string, clock: Clock): string {
+  return `${streamPrefix(stream)}${kind}/${label}${newObjectId(clock)}.json`
+}
+
+export function isEvidence (key: string): boolean {
+  return EVIDENCE_KEY.test(key)
+}
+
+export async function listEvidence (
+  store: ObjectStore,
+  stream: StreamId,
+  kind: EvidenceKind,
+  options?: ListOptions
+): Promise<ListedObject[]> {
+  return (await listingOf(store, `${streamPrefix(stream)}${kind}/`, Infinity, options)).others
+    .filter(({ key }) => isEvidence(key))
 }
 
 function digitsOf (number: number): string {

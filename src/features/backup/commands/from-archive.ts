@@ -10,7 +10,7 @@ export const archiveOptions = {
   ),
   'accept-erased': {
     type: 'boolean',
-    describe: 'with --archive: skip blocks without data and report their heights, instead of failing'
+    describe: 'with --archive: also skip blocks without data whose erasure the nodes have not signed there'
   }
 } as const
 

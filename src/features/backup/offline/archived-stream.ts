@@ -4,6 +4,7 @@ import {
   ArchiveDamagedError,
   BlockNotFoundError,
   BrokenChainError,
+  CatenaryError,
   ErasedError,
   InvalidArgumentError,
   StreamUnavailableError,
@@ -15,13 +16,19 @@ import {
   anchorEndOf,
   BlockKind,
   bytesEqual,
+  confirmStream,
+  decodeGenesis,
+  decodePartitionLink,
   erasedRanges,
   firstKeptBy,
   firstSegment,
   hashToId,
+  majority,
   namedBySeal,
   parseToken,
+  readErasureFile,
   recoveryOf,
+  streamIdOf,
   verifyProof
 } from '../../../chain/index.js'
 import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
@@ -33,6 +40,7 @@ import { height, pastTime, place, token } from '../../../client/validators.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
 import { openSegment, sealedSegment } from './stored-segment.js'
 import type { ArchiveCache } from '../../archive/store/archive-cache.js'
+import type { EvidenceKind } from '../../archive/store/layout.js'
 import type { Clock } from '../../../base/clock.js'
 import type { OptionTable } from '../../../base/options.js'
 import type {
@@ -44,6 +52,7 @@ import type {
   Frame,
   Height,
   HeightRange,
+  PartitionLink,
   Proof,
   Settings,
   StreamId,
@@ -69,6 +78,8 @@ export interface ArchivedVerifyResult extends VerifyResult {
    * objects, so compare this with a token from elsewhere
    */
   readonly token: string | undefined
+  /** for a partition after the first: the id of its stream, if the shards of that stream have confirmed it */
+  readonly partitionOf?: StreamId
 }
 
 const READ_OPTIONS = new Options(
@@ -98,8 +109,12 @@ export interface ArchivedStreamParts {
   readonly clock: Clock
   /** opens the companion of a compacted stream */
   readonly open: (stream: StreamId, options: CallOptions) => Promise<ArchivedStream>
-  /** is called with blocks that lack their data; undefined if these aren't accepted */
-  readonly onErased: ((heights: HeightRange) => void) | undefined
+  readonly genesisOf: (stream: StreamId) => Promise<Uint8Array | undefined>
+  /** yields the stream's files of a kind, which may be forged */
+  readonly evidence: (kind: EvidenceKind) => AsyncIterable<Uint8Array>
+  readonly acceptErased: boolean
+  /** is called with accepted blocks that lack their data */
+  readonly onErased: (heights: HeightRange) => void
 }
 
 /**
@@ -108,7 +123,7 @@ export interface ArchivedStreamParts {
  *
  * All calls throw `ArchiveUnavailableError` if the store fails, and `ArchiveDamagedError` if an object is missing or
  * damaged: they never skip blocks. They throw `TrimmedError` for a trimmed position, and `BrokenChainError` for a block
- * without data, unless the archive was opened with `acceptErased`.
+ * without data, unless its shards have signed its erasure, or the archive was opened with `acceptErased`.
  */
 export class ArchivedStream {
   readonly id: StreamId
@@ -126,6 +141,8 @@ export class ArchivedStream {
   /** the segment that was proven last, from which a walk to a later one begins */
   #proven: DescribedSegment
   #open: Promise<StoredSegment> | undefined
+  /** by peer id: the heights whose erasure a node has signed; undefined until a block lacks its data */
+  #signedErasures: Map<string, HeightRange[]> | undefined
 
   private constructor (parts: ArchivedStreamParts, seals: readonly CertifiedSeal[]) {
     const { genesisBytes, verify, clock } = this.#parts = parts
@@ -249,8 +266,29 @@ export class ArchivedStream {
       ...receipt.recovered === true ? { recoveryFrame: stored.seal!.frameBytes } : {}
     }
     await verifyProof(proof, verify, { recoveries: 'any' })
+    const link = await this.#link(proof)
 
-    return proof
+    return link == null ? proof : { ...proof, link }
+  }
+
+  /** Returns the first link that ties a later partition's verified chain to its stream. */
+  async #link (chain: Pick<Proof, 'seals'> & Partial<Pick<Proof, 'receipt'>>): Promise<PartitionLink | undefined> {
+    const { genesisBytes, evidence, genesisOf, verify } = this.#parts
+    const { partitionOf } = decodeGenesis(genesisBytes)
+    const ifValid = async (link: PartitionLink | undefined): Promise<PartitionLink | undefined> =>
+      await confirmStream(partitionOf, { ...chain, genesisBytes, link }, verify).then(() => link)
+    if (partitionOf == null) {
+      return undefined
+    }
+    for await (const file of evidence('links')) {
+      const link = await unlessInvalid(async () => await ifValid(decodePartitionLink(file)))
+      if (link != null) {
+        return link
+      }
+    }
+    const whole = await genesisOf(partitionOf)
+
+    return whole && await unlessInvalid(async () => await ifValid({ genesisBytes: whole, seals: [], signatures: [] }))
   }
 
   /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
@@ -277,7 +315,7 @@ export class ArchivedStream {
           onProgress?.({ height: frames.at(-1)!.end, end: this.end, bytes: tally.bytes })
         }
       }, signal)
-      this.#checkErased(joined(erased))
+      await this.#checkErased(joined(erased))
       tally.erased += countOf(erased)
     }
     if (damage != null) {
@@ -285,8 +323,10 @@ export class ArchivedStream {
     }
     const { frames, bytes, erased, last, ...blocks } = tally
     const { compacted } = this.#newest.descriptor
+    const link = await this.#link({ seals, receipt: this.#last?.receipt })
 
     return {
+      ...link && { partitionOf: streamIdOf(link.genesisBytes) },
       stream: this.id,
       from: kept.height,
       to: Math.max(kept.height, this.end),
@@ -300,7 +340,7 @@ export class ArchivedStream {
       blocks,
       erased,
       certificates: seals.length,
-      recoveries: seals.flatMap(seal => recoveryOf(seal) ?? []),
+      recoveries: [...link?.seals ?? [], ...seals].flatMap(seal => recoveryOf(seal) ?? []),
       token: last
     }
   }
@@ -344,9 +384,9 @@ export class ArchivedStream {
     let left = limit === 0 ? Infinity : limit
     for await (const whole of this.#batches(start, end, signal, 0)) {
       const batch = whole.first(left)
-      const [erased] = this.#parts.onErased == null ? erasedIn(batch) : []
-      yield erased == null ? batch : new VerifiedBatch({ ...batch, to: erased.from })
-      this.#checkErased(erasedIn(batch))
+      const refused = await this.#firstRefused(erasedIn(batch))
+      yield refused == null ? batch : new VerifiedBatch({ ...batch, to: refused.from })
+      await this.#checkErased(erasedIn(batch))
       left -= batch.count
       if (left === 0) {
         return
@@ -379,26 +419,75 @@ export class ArchivedStream {
         const frames = await unlessAborted(stored.framesAt(next), signal)
         const to = Math.min(until, frames.at(-1)!.end)
         const batch = new VerifiedBatch({ ...place, frames, from: next, to, confirmedBy: receipt.signatures.length })
-        this.#checkErased(erasedIn(batch, checkedTo))
+        await this.#checkErased(erasedIn(batch, checkedTo))
         yield batch
         next = to
       }
     }
   }
 
-  #checkErased (ranges: readonly HeightRange[]): void {
-    const { onErased } = this.#parts
-    for (const { from, to } of ranges) {
-      if (onErased == null) {
-        throw new BrokenChainError(
-          `the blocks from there to height ${
-            to - 1
-          } lack their data, and only the cluster knows whether it was erased or stripped. If it was erased, pass --accept-erased, or the option acceptErased`,
-          from
-        )
-      }
-      onErased({ from, to })
+  async #checkErased (ranges: readonly HeightRange[]): Promise<void> {
+    const refused = await this.#firstRefused(ranges)
+    if (refused != null) {
+      throw new BrokenChainError(
+        `the blocks from there to height ${
+          refused.to - 1
+        } lack their data, and no majority of their shards has signed their erasure here, so it may have been stripped. If it was erased, pass --accept-erased, or the option acceptErased`,
+        refused.from
+      )
     }
+    ranges.forEach(range => this.#parts.onErased(range))
+  }
+
+  /** Returns the first of these blocks without data that may have been stripped, unless all are accepted. */
+  async #firstRefused (ranges: readonly HeightRange[]): Promise<HeightRange | undefined> {
+    for (const range of this.#parts.acceptErased ? [] : ranges) {
+      if (!await this.#isErasureSigned(range)) {
+        return range
+      }
+    }
+
+    return undefined
+  }
+
+  /** Returns true if a majority of the shards of the blocks' segment, or of a later one, has signed their erasure. */
+  async #isErasureSigned ({ from, to }: HeightRange): Promise<boolean> {
+    const signed = this.#signedErasures ??= await this.#readErasures()
+    const hasSigned = (peerId: string): boolean =>
+      signed.get(peerId)?.some(run => run.from <= from && to <= run.to) === true
+    const isSignedBy = ({ shards }: Descriptor): boolean =>
+      shards.filter(({ peerId }) => hasSigned(peerId)).length >= majority(shards.length)
+    if (isSignedBy(this.#newest.descriptor)) {
+      return true
+    }
+    for (let number = this.#numberAt(from); number < this.#newest.descriptor.number; number++) {
+      if (isSignedBy(this.#claimed(number)) && isSignedBy((await this.#described(number)).descriptor)) {
+        return true
+      }
+    }
+
+    return false
+  }
+
+  async #readErasures (): Promise<Map<string, HeightRange[]>> {
+    const { evidence, verify } = this.#parts
+    const signed = new Map<string, HeightRange[]>()
+    for await (const file of evidence('erasures')) {
+      for (
+        const { erasures, statements } of await unlessInvalid(async () => await readErasureFile(file, verify)) ?? []
+      ) {
+        for (const { peerId } of statements.filter(({ stream }) => stream === this.id)) {
+          signed.set(
+            peerId,
+            joined(
+              [...signed.get(peerId) ?? [], ...erasures.flatMap(({ ranges }) => ranges)].sort((a, b) => a.from - b.from)
+            )
+          )
+        }
+      }
+    }
+
+    return signed
   }
 
   async #heightOf (position: From): Promise<Height> {
@@ -535,6 +624,16 @@ export class ArchivedStream {
   #notFound (what: string): Error {
     return this.#parts.source.damage ?? new BlockNotFoundError(what)
   }
+}
+
+/** Returns undefined if the work finds its input invalid. */
+async function unlessInvalid<T> (work: () => Promise<T>): Promise<T | undefined> {
+  return await work().catch((err: unknown) => {
+    if (!(err instanceof CatenaryError)) {
+      throw err
+    }
+    return undefined
+  })
 }
 
 interface Tally extends Record<keyof typeof BlockKind | 'frames' | 'bytes' | 'erased', number> {

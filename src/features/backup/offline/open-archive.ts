@@ -1,11 +1,19 @@
 import { ArchiveCache } from '../../archive/store/archive-cache.js'
 import { ArchivedSegment } from '../../archive/store/archived-segment.js'
-import { checkMarker, listStream } from '../../archive/store/layout.js'
+import { checkMarker, listEvidence, listStream } from '../../archive/store/layout.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { systemClock } from '../../../base/clock.js'
 import { BlockNotFoundError, InvalidArgumentError } from '../../../base/errors.js'
 import { abortSignal, callback, flag, listOf, objectWith, Options } from '../../../base/options.js'
-import { firstSegment, isHashId, ownNameOf, trusting } from '../../../chain/index.js'
+import {
+  decodeGenesis,
+  isHashId,
+  ownNameOf,
+  partitionCountOf,
+  PROOF_FILE_BYTES_MAX,
+  streamIdOf,
+  trusting
+} from '../../../chain/index.js'
 import { peer, token } from '../../../client/validators.js'
 import { verifySignature } from '../../../transport/signatures.js'
 import { ArchivedStream } from './archived-stream.js'
@@ -20,11 +28,11 @@ import type { ArchiveFork, StoredStreams } from './stored-streams.js'
 
 export interface OpenArchiveOptions {
   /**
-   * Skips blocks without data, instead of failing at them. Only the cluster knows whether such data was erased, or
-   * stripped by the bucket @default false
+   * Also skips blocks without data whose erasure no majority of their shards has signed, instead of failing at them.
+   * The bucket may have stripped that data @default false
    */
   readonly acceptErased?: boolean | undefined
-  /** with `acceptErased`: is called with the heights `[from, to)` of the blocks without data that a call meets */
+  /** is called with the heights `[from, to)` of the blocks without data that a call skips */
   readonly onErased?: ((heights: HeightRange & { readonly stream: StreamId }) => void) | undefined
   /**
    * Is called when a stream is opened of which the archive also has another history, from this segment on. The stream
@@ -42,6 +50,8 @@ export interface ArchivedStreamSummary {
   readonly stream: StreamId
   /** the name in its genesis, such as `orders`, or `orders/3` for a partition. Removed streams may share it */
   readonly name: string
+  /** for a partition after the first: the id of its stream, as its genesis claims */
+  readonly partitionOf?: StreamId
 }
 
 const OPTIONS = new Options(
@@ -117,8 +127,8 @@ export class Archive implements AsyncDisposable {
   /** Lists the stored streams by their names. In an archive, this lists all objects. */
   async listStreams ({ signal }: CallOptions = {}): Promise<ArchivedStreamSummary[]> {
     return (await this.#parts.streams.geneses(signal)).map(bytes => {
-      const { stream, descriptor: { settings } } = firstSegment(bytes)
-      return { stream, name: ownNameOf(settings) }
+      const { partitionOf, descriptor: { settings } } = decodeGenesis(bytes)
+      return { stream: streamIdOf(bytes), name: ownNameOf(settings), ...partitionOf == null ? {} : { partitionOf } }
     }).sort((a, b) => a.name === b.name ? 0 : a.name < b.name ? -1 : 1)
   }
 
@@ -136,12 +146,11 @@ export class Archive implements AsyncDisposable {
       throw new InvalidArgumentError(
         `${store.location} has no stream ${nameOrId}. ${
           this.format === 'archive'
-            ? 'An archive only has sealed segments, so a small stream may be missing'
+            ? 'An archive only has sealed segments, so a new stream may be missing'
             : 'Check the name'
         }`
       )
     }
-    const report = (heights: HeightRange): void => onErased?.({ stream, ...heights })
 
     return await ArchivedStream.open({
       ...stored,
@@ -149,8 +158,59 @@ export class Archive implements AsyncDisposable {
       verify,
       clock: systemClock,
       open: async (companion, options) => await this.openStream(companion, options),
-      onErased: acceptErased === true ? report : undefined
+      genesisOf: async other => (await streams.open(other))?.genesisBytes,
+      async *evidence (kind) {
+        for (const { key, bytes } of await listEvidence(store, stream, kind)) {
+          yield (bytes > PROOF_FILE_BYTES_MAX ? undefined : await store.get(key)) ?? new Uint8Array(0)
+        }
+      },
+      acceptErased: acceptErased === true,
+      onErased: heights => onErased?.({ stream, ...heights })
     })
+  }
+
+  /**
+   * Opens all stored partitions of a stream, in order; or only one, such as `orders/3`. `missing` has the numbers of
+   * those without objects. Only `partitionOf` in the result of `verify` proves that a later one belongs to the stream.
+   *
+   * @throws as `openStream`
+   */
+  async openPartitions (
+    nameOrId: string,
+    { signal }: CallOptions = {}
+  ): Promise<{ readonly partitions: ArchivedStream[], readonly missing: number[] }> {
+    // the id of a stream without partitions needs no listing of the others, which may be damaged
+    const isStored = isHashId(nameOrId) && await this.#parts.streams.open(nameOrId, signal) != null
+    const alone = isStored ? await this.openStream(nameOrId, { signal }) : undefined
+    if (alone != null && partitionCountOf(alone.settings) === 1) {
+      return { partitions: [alone], missing: [] }
+    }
+    const all = await this.listStreams({ signal })
+    const isNamed = ({ name, partitionOf }: ArchivedStreamSummary): boolean =>
+      partitionOf == null
+        ? [nameOrId, `${nameOrId}/0`].includes(name) && !nameOrId.endsWith('/0')
+        : name.replace(/\/\d+$/, '') === nameOrId
+    const wholes = isHashId(nameOrId)
+      ? [nameOrId]
+      : [...new Set(all.filter(isNamed).map(({ stream, partitionOf = stream }) => partitionOf))]
+    checkOnlyOne(nameOrId, wholes)
+    const found = all.filter(({ stream, partitionOf = stream }) => partitionOf === wholes[0])
+    if (found.length === 0) {
+      return { partitions: [await this.openStream(nameOrId, { signal })], missing: [] }
+    }
+    const partitions: ArchivedStream[] = []
+    for (const { stream } of found) {
+      partitions.push(await this.openStream(stream, { signal }))
+    }
+    const numberOf = ({ settings }: ArchivedStream): number => settings.partition ?? 0
+    const length = Math.max(...partitions.map(({ settings }) => partitionCountOf(settings)))
+
+    return {
+      partitions: partitions.sort((a, b) => numberOf(a) - numberOf(b)),
+      missing: Array.from({ length }, (_, number) => number).filter(number =>
+        !partitions.map(numberOf).includes(number)
+      )
+    }
   }
 
   /** Opens the stream that has a token's segment. It may have to open all streams. @throws {BlockNotFoundError} */
@@ -194,15 +254,17 @@ export class Archive implements AsyncDisposable {
       )
     }
     const found = named.length > 0 ? named : all.filter(summary => `${summary.name}/0` === name)
-    if (found.length > 1) {
-      throw new InvalidArgumentError(
-        `${found.length} streams have had the name ${name}. Name one by its id: ${
-          found.map(({ stream }) => stream).join(', ')
-        }`
-      )
-    }
+    checkOnlyOne(name, found.map(({ stream }) => stream))
 
     return found[0]?.stream
+  }
+}
+
+function checkOnlyOne (name: string, ids: readonly StreamId[]): void {
+  if (ids.length > 1) {
+    throw new InvalidArgumentError(
+      `${ids.length} streams have had the name ${name}. Name one by its id: ${ids.join(', ')}`
+    )
   }
 }
 

@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { createMarker, listSealPages } from '../../../../src/features/archive/store/layout.js'
+import { createMarker, evidenceKeyOf, listSealPages } from '../../../../src/features/archive/store/layout.js'
 import { openStore } from '../../../../src/features/archive/store/open-store.js'
 import { writeSealPages } from '../../../../src/features/archive/store/seal-pages.js'
 import { systemClock } from '../../../../src/base/clock.js'
@@ -14,7 +14,15 @@ import {
   InvalidArgumentError,
   RecoveryNotAcceptedError
 } from '../../../../src/base/errors.js'
-import { hashToId, toText, verifyProof } from '../../../../src/chain/index.js'
+import {
+  digestOfErasures,
+  encodeErasureFile,
+  hashToId,
+  readErasureStatement,
+  signErasureStatement,
+  toText,
+  verifyProof
+} from '../../../../src/chain/index.js'
 import { ArchiveSource } from '../../../../src/features/backup/archive-source.js'
 import { openArchive } from '../../../../src/features/backup/offline/index.js'
 import { expectFailure } from '../../archive/expect-failure.js'
@@ -24,7 +32,7 @@ import { keyOf, SignedStream } from '../../../chain/signed-stream.js'
 import { collect } from '../../../client/support.js'
 import { ManualClock } from '../../../manual-clock.js'
 import type { ObjectStore } from '../../../../src/features/archive/store/object-store.js'
-import type { CertifiedSeal } from '../../../../src/chain/index.js'
+import type { CertifiedSeal, StatedErasure } from '../../../../src/chain/index.js'
 import type {
   ArchivedReadOptions,
   ArchivedStream,
@@ -212,6 +220,66 @@ describe('an archive without a cluster', () => {
     expect(reported).to.deep.equal([{ stream: signed.stream, from: 25, to: 27 }])
     expect((await lenient.verify()).erased).to.equal(2)
     await expectFailure(lenient.fetch(tokenAt(25)), ErasedError)
+  })
+
+  it('skips blocks whose erasure a majority of their shards has signed, and no others', async () => {
+    await upload(store, signed, 1, { due: [{ from: 25, to: 27 }] })
+    const state = async (by: number, signedTo: number, listedTo = signedTo): Promise<void> => {
+      const erasuresTo = (to: number): StatedErasure[] => [
+        { height: 7, reference: '', by: keyOf(4).peerId, requestedAt: 0, ranges: [{ from: 25, to }] }
+      ]
+      const { stream, genesisBytes } = signed
+      const hex = '0'.repeat(32)
+      const fields = {
+        cluster: stream,
+        stream,
+        incarnation: hex,
+        nonce: hex,
+        asOf: 9,
+        time: 0,
+        left: [],
+        removed: [],
+        members: []
+      }
+      const bytes = await signErasureStatement(
+        { ...fields, erasuresDigest: digestOfErasures(erasuresTo(signedTo)) },
+        keyOf(by)
+      )
+      const statements = [{ ...await readErasureStatement(bytes, {}, verifySignature), signed: bytes }]
+      await store.put(
+        evidenceKeyOf(stream, 'erasures', '', systemClock),
+        encodeErasureFile([{ genesisBytes, seals: [], erasures: erasuresTo(listedTo), statements }])
+      )
+    }
+    // one shard twice, a stranger, a shard for fewer blocks, and a file that lists more than was signed
+    await Promise.all([state(0, 27), state(0, 27), state(3, 27), state(1, 26), state(2, 26, 27)])
+    await store.put(evidenceKeyOf(signed.stream, 'erasures', '', systemClock), Buffer.from('{'))
+    await expectFailure((await open()).verify(), BrokenChainError)
+
+    await state(2, 27)
+    const reported: object[] = []
+    const stream = await open({ onErased: heights => reported.push(heights) })
+    expect(await heights(stream, { from: 24, limit: 2 })).to.deep.equal([24, 27])
+    expect(reported).to.deep.equal([{ stream: signed.stream, from: 25, to: 27 }])
+    expect((await stream.verify()).erased).to.equal(2)
+  })
+
+  it('opens all partitions, names those without objects, and confirms none that was invented', async () => {
+    for (const [partition, signers] of [[1, [0, 1, 2]], [3, [3, 4, 2]]] as const) {
+      const name = `orders/${partition}`
+      const settings = { name, partitions: 4, partition, writers: [], readers: [], admins: [] }
+      const later = new SignedStream(undefined, undefined, settings, { of: signed.stream, signers: [...signers] })
+      fill(later)
+      await later.seal(signers)
+      await upload(store, later, 0)
+    }
+    const { partitions, missing } = await (await openArchive(folder)).openPartitions('orders')
+
+    expect([partitions.map(({ name }) => name), missing]).to.deep.equal([['orders', 'orders/1', 'orders/3'], [2]])
+    expect(await Promise.all(partitions.map(async stream => (await stream.verify()).partitionOf)))
+      .to.deep.equal([undefined, signed.stream, undefined])
+    expect(await verifyProof(await partitions[1]!.prove({ height: 0 }), verifySignature, { stream: signed.stream }))
+      .to.include({ name: 'orders/1', isStreamConfirmed: true })
   })
 
   it('rejects seals that the shards have not signed', async () => {

@@ -37,6 +37,7 @@ export class Client extends CoreClient<Stream> {
    * nothing is sent if it throws. Resolves when all records can be read. A reader may see those of one stream a moment
    * before those of another.
    *
+   * @throws {KeyConflictError} if a condition of `tx.append` fails: nothing was written
    * @throws {LeaseLostError} if another transaction or member has acknowledged one of the blocks
    * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link BusyError} {@link QuotaError}:
    * nothing was written

@@ -7,10 +7,12 @@ import { findCopies } from '../features/pipelines/client/find-copies.js'
 import { listPipelines, PipelineHandle } from '../features/pipelines/client/pipeline-handle.js'
 import { Pipeline } from '../features/pipelines/client/pipeline.js'
 import { compact } from '../features/tables/client/compaction.js'
+import { KeyPlacement } from '../features/tables/client/key-placement.js'
 import { Table } from '../features/tables/client/table.js'
 import { recordKey } from '../client/validators.js'
 import type { CloseOptions } from '../client/closing.js'
-import type { CallOptions } from '../client/options.js'
+import type { Settings } from '../chain/index.js'
+import type { CallOptions, ChangeableSettings } from '../client/options.js'
 import type { GroupOptions } from '../features/groups/client/group-options.js'
 import type { PipeOptions } from '../features/pipelines/client/pipeline.js'
 import type { StreamCopies } from '../features/pipelines/protocol/copies.pb.js'
@@ -28,6 +30,7 @@ import type { TableData } from '../features/tables/client/table.js'
  */
 export class Stream extends CoreStream {
   #table: Table | undefined
+  readonly #placement = new KeyPlacement(this.parts)
 
   /**
    * Returns a consumer group of the stream, which delivers each block to one of its members. The options apply when the
@@ -44,9 +47,36 @@ export class Stream extends CoreStream {
    */
   table (): Table {
     this.checkWhole('a table')
-    checkKeyIndex(this.settings)
+    checkKeyIndex(this.settings, this.parts.counts.length > 1 ? () => false : undefined)
 
     return this.#table ??= new Table(this.parts)
+  }
+
+  override async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {
+    if (!this.#placement.isAskedBy(settings)) {
+      return await super.alter(settings, options)
+    }
+    const { signal } = CALL_OPTIONS.alter.of(options)
+    await this.checkAlter(settings, signal)
+    // the lists come last, because the caller may give up the permissions that the check needs
+    const { writers, readers, admins, ...own } = settings
+    try {
+      await super.alter({ ...own, placedKeys: true }, options)
+      await this.#placement.check(signal) // masters accepted any key until now
+    } catch (err) {
+      await super.alter({ placedKeys: false }).catch(() => {/* the first error names the cause */})
+      throw err
+    }
+
+    return (writers ?? readers ?? admins) == null
+      ? this.settings
+      : await super.alter({ writers, readers, admins }, options)
+  }
+
+  /** @internal */
+  override async checkAlter (settings: ChangeableSettings, signal: AbortSignal | undefined): Promise<void> {
+    await super.checkAlter(settings, signal)
+    await (this.#placement.isAskedBy(settings) ? this.#placement.check(signal) : undefined)
   }
 
   override async eraseKey (key: TableData, options?: EraseKeyOptions): Promise<StreamErasure[]> {

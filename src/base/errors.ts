@@ -368,18 +368,20 @@ export class TailMismatchError extends CatenaryError {
 
 /**
  * The latest record of a key isn't the one that `ifHeight` or `ifAbsent` expects. Nothing was written. `height` is that
- * of the key's latest record; undefined if the key is absent or deleted.
+ * of the key's latest record; undefined if the key is absent or deleted. In a transaction, `index` is the place of
+ * the record, from 0.
  */
 export class KeyConflictError extends CatenaryError {
   static override readonly declares: Declaration = {
     name: 'KeyConflictError',
     wireCode: 110,
-    fields: { expected: 'number?', height: 'number?' }
+    fields: { expected: 'number?', height: 'number?', index: 'number?' }
   }
   /** @param expected - undefined if the key was expected to be absent */
-  constructor (readonly expected: number | undefined, readonly height: number | undefined) {
+  constructor (readonly expected: number | undefined, readonly height: number | undefined, readonly index?: number) {
+    const key = index == null ? 'the key' : `the key of record ${index}`
     const words = (at: number | undefined): string => at == null ? 'absent' : `at height ${at}`
-    super(`Expected the key to be ${words(expected)}, but it is ${words(height)}. Read it again, and retry`)
+    super(`Expected ${key} to be ${words(expected)}, but it is ${words(height)}. Read it again, and retry`)
   }
 }
 

@@ -1,11 +1,27 @@
 import { MalformedRecordError, TooLargeError } from '../base/errors.js'
 import { COMPACTED_RECORD_BYTES_MAX } from './compacted.js'
 import { BlockCursor } from './frame.js'
+import { partitionOfRecord } from './partitioner.js'
 import { checkRecord, keyRangeOfRecord } from './records.js'
 import type { Frame } from './frame.js'
+import type { Settings } from './settings.js'
+
+/** What a partition demands of new records, besides their format. */
+export interface RecordRules {
+  readonly isCompacted: boolean
+  /** set if keys must belong to this partition */
+  readonly placement?: { readonly partition: number, readonly partitions: number } | undefined
+}
+
+export function recordRulesOf ({ compact, placedKeys, partition = 0, partitions = 1 }: Settings): RecordRules {
+  return {
+    isCompacted: compact != null,
+    placement: placedKeys === true && partitions > 1 ? { partition, partitions } : undefined
+  }
+}
 
 /** @throws {MalformedRecordError} naming the first block that isn't a valid record */
-export function checkRecordFrame (frame: Frame, isCompacted: boolean): void {
+export function checkRecordFrame (frame: Frame, { isCompacted, placement }: RecordRules): void {
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     try {
       checkRecord(cursor.data)
@@ -22,6 +38,15 @@ export function checkRecordFrame (frame: Frame, isCompacted: boolean): void {
     }
     if (isCompacted && cursor.dataBytes > COMPACTED_RECORD_BYTES_MAX) {
       throw new TooLargeError('A record of a compacted stream', cursor.dataBytes, COMPACTED_RECORD_BYTES_MAX)
+    }
+    const home = placement && partitionOfRecord(cursor.data, placement.partitions)
+    if (home != null && home !== placement!.partition) {
+      throw new MalformedRecordError(
+        `its key belongs to partition ${home} of this table, not to ${
+          placement!.partition
+        }. Let the client choose the partition: with kcat and librdkafka, set partitioner=murmur2_random`,
+        0
+      )
     }
   }
 }

@@ -164,6 +164,9 @@ export function checkSettings (settings: Settings): void {
       `the data of ${settings.name} can't be erased: it is the state of a cluster, a group or a pipeline`
     )
   }
+  if (settings.placedKeys === true && settings.keyIndex !== true) {
+    throw new InvalidDescriptorError('placedKeys needs keyIndex')
+  }
   const obstacle = whyNotCompact(settings) ?? (settings.keyIndex === true ? whyNotKeyIndex(settings) : undefined)
   if (obstacle != null) {
     throw new InvalidDescriptorError(obstacle)

@@ -1,6 +1,7 @@
 import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
 import { abortSignal, listOf, Options, whole } from '../base/options.js'
 import { ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
+import { checkPlacedKeys } from '../protocols/find/service.js'
 import { eraseKey } from './admin/key-erasure.js'
 import { closeLimit } from './closing.js'
 import { CALL_OPTIONS, resolveChange, signalOf } from './options.js'
@@ -8,7 +9,7 @@ import { appendingOptions } from './partition.js'
 import { AppendingWriter } from './partitions/appending-writer.js'
 import { StreamReader } from './partitions/partitioned-reader.js'
 import { StreamWriter } from './partitions/partitioned-writer.js'
-import { partitionOfKey, partitionOfRecord } from './partitions/partitioner.js'
+import { partitionOfKey, partitionOfRecord } from '../chain/partitioner.js'
 import { isHeights, needsPartition, position } from './partitions/position.js'
 import { StreamErasures } from './partitions/stream-erasures.js'
 import { checkedRange, FETCH_BLOCK_OPTIONS, VERIFY_OPTIONS } from './read/read-options.js'
@@ -165,6 +166,7 @@ export class CoreStream {
     { partition: given, ...options }: CheckedAppend & RouteOptions
   ): Promise<StreamAppendResult> {
     const isByKey = options.expectTail == null && this.settings.content === 'records'
+    checkPlacedKeys(isByKey && given == null ? this.parts.all : [])
     const index = given != null
       ? this.parts.indexOf(given)
       : isByKey
@@ -204,6 +206,7 @@ export class CoreStream {
    */
   stream (options?: StreamOptions): Read<StreamBlock> {
     const key = recordKey.check(options?.key, 'stream: key')
+    checkPlacedKeys(key == null ? [] : this.parts.all)
 
     return key == null
       ? new StreamReader(this.parts, 'stream', options).blocks()
@@ -433,7 +436,7 @@ export class CoreStream {
    * order of each key; Kafka's clients don't.
    *
    * @throws {InvalidArgumentError} {@link InvalidDescriptorError} naming the invalid setting; also for fewer partitions
-   * than the stream has, or more for the target of a pipeline
+   * than the stream has, more for a table or the target of a pipeline, or a key index if a key is in a wrong partition
    * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
   async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {

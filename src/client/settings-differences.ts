@@ -35,6 +35,7 @@ function comparable (settings: Settings): Record<string, string> {
     frameBytesMax,
     durability,
     keyIndex: settings.keyIndex === true,
+    placedKeys: settings.placedKeys === true,
     compact: compact != null,
     'compact.minLagMs': compact?.minLagMs ?? 'not set',
     'compact.maxLagMs': compact?.maxLagMs ?? 'not set',

@@ -119,6 +119,29 @@ describe('a refused command', () => {
     expect(await catalog.tail()).to.include({ end })
   })
 
+  it('is one that would archive a table, whose history a pipeline can archive', async () => {
+    const table = await create('events', { keyIndex: true })
+    for (
+      const line of ['alter events --archiving', 'alter events --archive-after 1h', 'create more --compact --archiving']
+    ) {
+      expect((await run(`stream ${line}`)).stderr, line).to.match(/can't be archived .* catenary pipe \w+ NEW/)
+    }
+    expect(await failureOf(client.cluster.archive.configureStream(table.id, { archive: true })))
+      .to.be.instanceOf(InvalidArgumentError)
+    expect((await client.listStreams()).map(({ name }) => name)).to.not.include('more')
+    expect((await run('stream alter events --no-key-index --archiving')).code).to.equal(0)
+  })
+
+  it('recommends a key index only for a stream that can get one', async () => {
+    await create('plain')
+    await (await create('grown')).alter({ partitions: 3 })
+
+    expect((await run('table get plain ada')).stderr).to.contain('catenary stream alter plain --key-index')
+    for (const line of ['table get grown ada', 'read grown --record-key ada', 'stream compact grown']) {
+      expect((await run(line)).stderr, line).to.contain('catenary pipe grown NEW').and.not.contain('stream alter')
+    }
+  })
+
   it('trims, compacts and erases in no partition, and moves no group', async () => {
     const stream = await create('partly')
     await stream.partitions[0]!.alter({ compact: true })
@@ -178,7 +201,7 @@ describe('a refused command', () => {
 
     await audit.trim({ before: 'end' })
     await audit.alter({ compact: true })
-    await Promise.all(['c', 'd'].map(async value => audit.append({ key: 'a', value }, { partition: 1 })))
+    await Promise.all(['c', 'd'].map(async value => audit.append({ key: 'a', value })))
     expect(await audit.compact()).to.include({ records: 1 })
   })
 })

@@ -4,6 +4,7 @@ import kafkajs from 'kafkajs'
 import {
   DeadlineError,
   InvalidArgumentError,
+  KeyConflictError,
   LeaseLostError,
   MalformedRecordError,
   MasterReplacedError,
@@ -13,6 +14,7 @@ import {
   TooLargeError
 } from '../../src/base/errors.js'
 import { isCoordinatorProducer, toHex } from '../../src/chain/index.js'
+import { partitionOfKey } from '../../src/chain/partitioner.js'
 import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { RECORD_BYTES_MAX } from '../../src/features/transactions/rules/limits.js'
@@ -148,6 +150,98 @@ describe('transactions', () => {
       expect(all.map(values => values.length / new Set(values).size || 2)).to.deep.equal([2, 2, 2, 2])
     })
 
+    it('keep the order of each key while partitions are added', async () => {
+      const [stream, admin] = [await create('ordered', { partitions: 2 }), await cluster.operator()]
+      const keys = Array.from({ length: 20 }, (_, n) => `key ${n}`)
+      const growing = (async () => {
+        for (const partitions of [3, 4, 5, 6]) {
+          await (await admin.openStream('ordered')).alter({ partitions })
+        }
+      })()
+      let [commits, isGrowing] = [0, true]
+      void Promise.allSettled([growing]).then(() => (isGrowing = false))
+      for (; isGrowing; commits++) {
+        await client.transaction(tx => keys.forEach(key => tx.append(stream, { key, value: `${commits}` })))
+      }
+      await growing
+
+      const blocks = await collect(stream.stream({ fresh: true }))
+      for (const key of keys) {
+        const values = blocks.filter(block => Buffer.from(block.record().key!).toString() === key)
+        expect(values.map(block => Number(block.text()))).to.deep.equal([...Array(commits).keys()])
+      }
+    })
+
+    it('acknowledge each batch of a stream with partitions, and are named by an erasure of their source', async () => {
+      const [source, target] = [await create('batched', { partitions: 4 }), await create('results')]
+      await Promise.all(Array.from({ length: 200 }, async (_, n) => await source.append({ key: `k${n}`, value: 'v' })))
+      await source.lock()
+      await source.group('idle').create()
+      const errors: unknown[] = []
+      await source.group('worker', { from: 'start' }).consumeBatch(
+        async batch =>
+          await client.transaction(tx => batch.forEach(delivery => {
+            tx.append(target, { value: 'made' })
+            tx.ack(delivery)
+          })),
+        { size: 30, onError: err => errors.push(err) }
+      )
+      expect([errors, (await valuesOf(target)).length]).to.deep.equal([[], 200])
+
+      const { code, stderr } = await runCommand(
+        cluster,
+        'stream erase batched --record-key k1 --derived --now'.split(' ')
+      )
+      expect(code).to.equal(1)
+      expect(stderr).to.contain('results: not searched, although transactions of the group worker of batched')
+        .and.contain('the group idle reads batched')
+      expect(await valuesOf(source)).to.have.length(199)
+    })
+
+    it('write all records or none under conditions on the keys of one table', async () => {
+      const [bank, wide] = [
+        await create('bank', { compact: true }),
+        await create('wide', { keyIndex: true, partitions: 2 })
+      ]
+      const { height } = await bank.table().put('ada', '100')
+      await bank.compact()
+      const transfer = async (by: Client, key: string): Promise<unknown> => {
+        const table = await by.openStream('bank')
+        return await by.transaction(tx => {
+          tx.append(table, { key, value: '100' }, { ifAbsent: true })
+          tx.append(table, { key: 'ada', value: '0' }, { ifHeight: height })
+        }).then(({ ends }) => ends.get(bank.id), (err: unknown) => err)
+      }
+      const results = await Promise.all([transfer(client, 'alan'), transfer(await cluster.operator(), 'grace')])
+      const { height: last } = (await bank.table().get('ada'))!
+
+      expect(results).to.include(last + 1)
+      expect(results.find(result => result instanceof KeyConflictError)).to.include({
+        index: 1,
+        expected: height,
+        height: last
+      })
+      expect(await transfer(client, 'edsger')).to.be.instanceOf(KeyConflictError)
+      const keys = (count: number): string[] => Array.from({ length: count }, (_, n) => `new ${n}`)
+      for (
+        const [kind, add] of [
+          [InvalidArgumentError, tx => tx.append(wide, { key: 'a', value: '1' })],
+          [InvalidArgumentError, tx => tx.append(bank, { value: '1' }, { ifAbsent: true, ifHeight: 0 })],
+          [InvalidArgumentError, tx => keys(64).forEach(key => tx.append(bank, { key }, { ifAbsent: true }))],
+          [TooLargeError, tx => keys(3).forEach(key => tx.append(bank, { key, value: 'x'.repeat(3_000) }))]
+        ] satisfies Array<[unknown, (tx: Transaction) => unknown]>
+      ) {
+        const failure = await failureOf(client.transaction(tx => {
+          tx.append(bank, { key: 'refused', value: '1' }, { ifAbsent: true })
+          add(tx)
+        }))
+        expect(failure, String(add)).to.be.instanceOf(kind)
+      }
+      expect(await valuesOf(bank)).to.deep.equal(['100', '100', '0'])
+      await client.transaction(tx => keys(64).forEach(key => tx.append(bank, { key, value: '1' }, { ifAbsent: true })))
+      expect(await bank.table().keys()).to.have.length(66)
+    })
+
     it('commit at most once for a block of a group, and not for a delivery from before a reset', async () => {
       const [orders, invoices] = [await create('orders'), await create('invoices')]
       await orders.append({ value: 'first' })
@@ -224,6 +318,91 @@ describe('transactions', () => {
       const [left, right] = await Promise.all(streams.map(valuesOf))
       expect(left!.toSorted()).to.deep.equal(written.sort())
       expect(right).to.deep.equal(left)
+    })
+  })
+
+  describe('and other writers of a table with partitions', () => {
+    const record = { key: 'ada', value: 'here' }
+    const elsewhere = { partition: 1 - partitionOfKey(Buffer.from(record.key), 2) }
+
+    it('reach every partition, and are refused for a key outside its own', async () => {
+      const stream = await create('placed', { keyIndex: true, partitions: 2 })
+      for (const write of [
+        stream.append(record, elsewhere),
+        client.transaction(tx => tx.append(stream, record, elsewhere))
+      ].map(failureOf)) {
+        expect(await write).to.be.instanceOf(MalformedRecordError).with.property('message').that.contains(
+          'murmur2_random'
+        )
+      }
+      await client.transaction(tx => [...'abcdefgh'].forEach(key => tx.append(stream, { key, value: key })))
+      expect((await valuesOf(stream)).sort().join('')).to.equal('abcdefgh')
+    })
+
+    it('get only views without placedKeys, until an alter has found no misplaced key', async () => {
+      const stream = await create('unplaced', { compact: true, placedKeys: false, partitions: 2 })
+      await stream.append(record)
+      await stream.alter({ compact: { minLagMs: 3_600_000 } })
+      expect((await failureOf(stream.table().get('ada'))).message).to.contain('stream alter unplaced --key-index')
+      expect(await stream.table().keys()).to.deep.equal(['ada'])
+      await stream.compact()
+
+      expect((await runCommand(cluster, ['stream', 'alter', 'unplaced', '--key-index'])).code).to.equal(0)
+      expect((await runCommand(cluster, ['table', 'get', 'unplaced', 'ada'])).stdout).to.equal('here\n')
+      expect(await failureOf(stream.append(record, elsewhere))).to.be.instanceOf(MalformedRecordError)
+    })
+
+    it('keep a stream with a misplaced key from becoming a table, and a pipeline then places it', async () => {
+      const stream = await create('misplaced', { partitions: 2 })
+      await stream.append(record, elsewhere)
+
+      expect((await failureOf(stream.alter({ compact: true }))).message).to.contain('catenary pipe misplaced NEW')
+      expect((await stream.info()).partitions.map(({ settings }) => settings.keyIndex)).to.deep.equal([
+        undefined,
+        undefined
+      ])
+      const copy = await create('replaced', { keyIndex: true, partitions: 2 })
+      await stream.lock()
+      await stream.pipe(copy, { name: 'copy' })
+      expect((await copy.table().get('ada'))?.text()).to.equal('here')
+    })
+
+    it('leave no copy in views or survivors after a derived erasure, which names copies without a source', async () => {
+      const source = await create('people', { compact: true })
+      const [table, history] = [await create('by-city', { compact: true, partitions: 2 }), await create('history')]
+      const stop = new AbortController()
+      await source.append({ key: 'ada', value: 'London' })
+      await source.append({ key: 'ada', value: 'Paris' })
+      const piping = Promise.all([
+        source.pipe(table, {
+          name: 'cities',
+          map: block => ({ key: 'capital', value: block.text() }),
+          signal: stop.signal
+        }),
+        source.pipe(history, { name: 'copy', signal: stop.signal })
+      ])
+      await eventually(
+        'both are copied',
+        async () => (await valuesOf(table)).length + (await valuesOf(history)).length === 4
+      )
+      stop.abort()
+      await piping
+      await Promise.all([source.compact(), table.compact()])
+      const view = await table.table().view()
+
+      const { code, stderr } = await runCommand(
+        cluster,
+        'stream erase people --record-key ada --derived --now'.split(' ')
+      )
+      expect(stderr).to.contain('stream erase history --record-key KEY')
+      expect(code).to.equal(1)
+      await eventually('the view has dropped the copy', async () => view.size === 0)
+      await view.close()
+      expect(await table.table().get('capital')).to.equal(undefined)
+      expect((await collect(table.stream({ fresh: true }))).map(block => block.record().value == null)).to.deep.equal([
+        true
+      ])
+      expect(await valuesOf(history)).to.deep.equal(['London'])
     })
   })
 

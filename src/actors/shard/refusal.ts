@@ -52,7 +52,7 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
     case 'tailMismatch':
       return new TailMismatchError(tailToken(shard, request?.expectTail), tailToken(shard, refusal.tail))
     case 'keyConflict':
-      return new KeyConflictError(request?.expectKey === 'absent' ? undefined : request?.expectKey, refusal.height)
+      return new KeyConflictError(refusal.expected, refusal.height, refusal.index)
     case 'tooLarge':
       return new TooLargeError('A frame', request?.frame.length ?? 0, refusal.limit)
     case 'invalid':

@@ -11,7 +11,8 @@ import { rangesOfErasures } from '../../client/read/erasure-pages.js'
 import { numberOption, textOption } from '../arguments.js'
 import { defineCommand } from '../command.js'
 import { isConfirmed } from '../confirm.js'
-import { findCopies, streamsWithCopies } from '../../features/pipelines/commands/erase-copies.js'
+import { groupResultsOf } from '../../features/groups/commands/group-results.js'
+import { deleteCopiedKeys, findCopies, streamsWithCopies } from '../../features/pipelines/commands/erase-copies.js'
 import { onePartition } from '../open-stream.js'
 import { formatCount, formatTime } from '../sizes.js'
 import { UsageError } from '../usage-error.js'
@@ -70,7 +71,8 @@ export const eraseCommand = defineCommand<EraseArguments>(
         .option('derived', {
           type: 'boolean',
           default: false,
-          describe: 'also what pipelines and dead-letter streams of this cluster made of these blocks'
+          describe:
+            'also what pipelines and dead-letter streams of this cluster made of these blocks; fails if it has to leave what transactions made'
         })
         .option(
           'cancel',
@@ -116,8 +118,13 @@ async function eraseBlocks (
 ): Promise<void> {
   const { stream: name, now, derived, yes } = given
   const signal = terminal.interrupt
-  const { copies, unsearched } = derived ? await findCopies(client, found, signal) : { copies: [], unsearched: [] }
-  const left = [...unsearched]
+  const key = given.recordKey == null ? undefined : fromText(given.recordKey)
+  const { copies = [], unsearched = [], affected = [] } = derived ? await findCopies(client, found, signal, key) : {}
+  const groups = derived ? await groupResultsOf(client, affected, signal) : { unsearched: [], notes: [] }
+  const left = [...unsearched, ...groups.unsearched]
+  for (const note of groups.notes) {
+    output.note(note)
+  }
   const trimmed = found.flatMap(({ stream: { name }, unsearchedBelow: below }) =>
     below == null ? [] : [{ name, below }]
   )
@@ -153,8 +160,9 @@ async function eraseBlocks (
   }
 
   const options = { reference: given.reference, ...now ? { delayMs: 0 } : {}, signal }
-  if (given.recordKey != null && given.tombstone) {
-    await writeTombstones(found, fromText(given.recordKey), options, output)
+  if (key != null && given.tombstone) {
+    await writeTombstones(found, key, options, output)
+    left.push(...await writeTombstonesOfCopies(copies, options, output))
   }
 
   const requested: NamedErasure[] = []
@@ -201,6 +209,31 @@ async function writeTombstones (
       )
     }
   }
+}
+
+/** Deletes the keys of copies in tables. Returns a sentence for each table in which that has failed. */
+async function writeTombstonesOfCopies (
+  copies: readonly FoundBlocks[],
+  options: EraseOptions & { readonly signal: AbortSignal },
+  output: Output
+): Promise<string[]> {
+  const failures: string[] = []
+  for (const part of copies.filter(({ stream }) => stream.settings.keyIndex === true)) {
+    try {
+      await checkErasure(part.stream.parts.first, part.blocks, options)
+      const deleted = await deleteCopiedKeys(part, options.signal)
+      if (deleted > 0) {
+        output.note(`deleted ${formatCount(deleted, 'key')} in ${part.stream.name}, whose tombstones contain the keys`)
+      }
+    } catch (err) {
+      if (!(err instanceof CatenaryError)) {
+        throw err
+      }
+      failures.push(`Open views of ${part.stream.name} keep the values until they are restarted: ${err.message}`)
+    }
+  }
+
+  return failures
 }
 
 function nextStepOf ({ height, name, due, dueAt }: NamedErasure): string {

@@ -5,6 +5,7 @@ import { partitionOfKey } from '../../api/surface.js'
 import { formatHeights } from '../../client/partitions/position.js'
 import { contentOf } from '../../client/read/block-content.js'
 import { numberOption, positionOption, textOption } from '../arguments.js'
+import { checkPlacedKeys } from '../../protocols/find/service.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { onePartition, openSelected, partitionOption } from '../open-stream.js'
@@ -138,6 +139,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
 
   try {
     const opened = await openSelected(client, options, signal)
+    checkPlacedKeys(recordKey == null ? [] : opened.parts.all)
     const stream = recordKey != null && opened.partitions.length > 1
       ? opened.partitions[partitionOfKey(Buffer.from(recordKey), opened.partitions.length)]!
       : opened

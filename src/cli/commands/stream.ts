@@ -21,6 +21,7 @@ import { describeTime } from '../../base/times.js'
 import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
+import { tableNotArchived } from '../../features/archive/client/cluster-archive.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { isConfirmed } from '../confirm.js'
@@ -114,7 +115,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           })
           .option('key-index', {
             type: 'boolean',
-            describe: "index the keys of records, for tables and reads by key; partitions can't be added then"
+            describe: 'index the keys of records, for tables and reads by key; excludes the archive and more partitions'
           })
           .option('erasable', {
             type: 'boolean',
@@ -166,6 +167,9 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
         }
         return async ({ client, keyFile, terminal, output }) => {
           const options = { signal: terminal.interrupt }
+          if ((archiving === true || (archiveAfter ?? 0) > 0) && (keyIndex ?? Boolean(settings.compact))) {
+            throw tableNotArchived(name)
+          }
           const stream = await client.createStream(name, { ...settings, partitions }, options)
           await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, options.signal).catch(
             (err: unknown) => {
@@ -238,7 +242,8 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           })
           .option('key-index', {
             type: 'boolean',
-            describe: "index the keys of all records, for tables and reads by key; partitions can't be added then"
+            describe:
+              'index the keys of all records, for tables and reads by key; excludes the archive and more partitions'
           })
           .option(
             'writers',
@@ -293,11 +298,19 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           if (writers != null || readers != null || admins != null || partitions != null) {
             stream.checkWhole(partitions == null ? 'a list of peers' : '--partitions')
           }
+          const wantsArchive = archiving === true || (archiveAfter ?? 0) > 0
+          if (wantsArchive && (keyIndex ?? Boolean(given.compact))) {
+            throw tableNotArchived(stream.name)
+          }
           if (partitions != null) {
             await confirmGrowth(stream, { partitions, yes }, terminal, output)
           }
           if ((archiving ?? archiveAfter ?? keepLocal) != null && Object.keys(change).length > 0) {
             await stream.checkAlter(change, signal)
+          }
+          if (wantsArchive && keyIndex === false && await stream.parts.first.compaction({ signal }) == null) {
+            stream.checkWhole('--archiving')
+            await stream.alter({ keyIndex, compact: given.compact }, { signal }) // otherwise it would still exclude the archive
           }
           const rows = await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, signal)
           const settings = Object.keys(change).length === 0
@@ -680,6 +693,7 @@ function settingsRows (
     durability,
     content = 'bytes',
     keyIndex,
+    placedKeys,
     compact,
     erasable = false,
     retention,
@@ -695,7 +709,7 @@ function settingsRows (
     { 'segment size': formatSize(segmentBytes) },
     { durability },
     { content },
-    ...keyIndex === true ? [{ 'key index': 'yes' }] : [],
+    ...keyIndex === true ? [{ 'key index': placedKeys === true || partitions == null ? 'yes' : 'for views only' }] : [],
     ...compact == null ? [] : [{ compact: describeCompact(compact) }],
     { erasable: erasable ? 'yes' : 'no' },
     { retention: formatRetention(retention) },

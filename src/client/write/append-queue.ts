@@ -87,7 +87,7 @@ export interface QueuedAppend {
   readonly ack: Ack
   readonly ackTimeoutMs: number
   readonly expectTail?: Uint8Array | 'empty'
-  readonly expectKey?: Height | 'absent'
+  readonly expectKey?: AppendRequest['expectKey']
   readonly proof?: boolean
   readonly traceparent?: string
   /** the frame was acknowledged before and is sent again only to get a receipt @default false */

@@ -39,7 +39,7 @@ export function partitionSender (
     const condition: Pick<QueuedAppend, 'expectTail' | 'expectKey'> = expectTail == null
       ? { expectKey: ifHeight ?? 'absent' }
       : { expectTail: expectTail === 'empty' ? expectTail : parseToken(expectTail).block }
-    const pending = writer.addExpecting(data, { ...condition, ack, ackTimeoutMs, proof })
+    const pending = writer.addExpecting([data], { ...condition, ack, ackTimeoutMs, proof })
     try {
       return resultIn(await pending.acked, 0)
     } catch (err) {
@@ -142,7 +142,7 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     const generation = this.#generation
     if (expectTail != null || ifHeight != null || ifAbsent) {
       const copy = Uint8Array.from(data)
-      return this.#takeTurn(signal, async () => this.#appendAlone(copy, options, generation))
+      return await this.alone(signal, async writer => await this.#sender.sendIf(writer, copy, options))
     }
     if (this.#alone != null) {
       const copy = Uint8Array.from(data)
@@ -163,12 +163,15 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   }
 
   /** Appends with nothing else in flight, so that a rejection leaves no gap in the sequence. */
-  async #appendAlone (data: Uint8Array, options: O, generation: number): Promise<R> {
-    await this.#current(generation).flush().catch(() => {
-      // the caller of each failed append has received its error; a failed writer is replaced below
-    })
+  async alone<T> (signal: AbortSignal | undefined, send: (writer: W) => Promise<T>): Promise<T> {
+    const generation = this.#generation
 
-    return await this.#sender.sendIf(this.#current(generation), data, options)
+    return await this.#takeTurn(signal, async () => {
+      await this.#current(generation).flush().catch(() => {
+        // the caller of each failed append has received its error; a failed writer is replaced below
+      })
+      return await send(this.#current(generation))
+    })
   }
 
   /**

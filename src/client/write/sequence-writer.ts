@@ -1,11 +1,12 @@
 /** Writes blocks whose sequences the caller gives, so that any process can continue its work, or do it too. */
 import { unlessAborted } from '../../base/abort.js'
 import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../base/errors.js'
-import { FrameBuilder } from '../../chain/index.js'
+import { encodeRecord, FrameBuilder, fromText } from '../../chain/index.js'
+import { partitionOfKey } from '../../chain/partitioner.js'
 import { AppendQueue } from './append-queue.js'
 import { blockBytesMax } from './frame-size.js'
 import { ANSWER_TIMEOUT_MS } from './write-options.js'
-import type { Frame, Height, Sequence } from '../../chain/index.js'
+import type { Frame, Height, Sequence, Settings } from '../../chain/index.js'
 import type { ResolvedClientOptions } from '../options.js'
 import type { AckedFrame } from './acked-frame.js'
 import type { AppendContext } from './append-queue.js'
@@ -15,13 +16,12 @@ const ACK_TIMEOUT_MS = 10_000
 const FRAME_BYTES = 256 * 1024
 /** a predecessor that never matches: the request only returns the producer's state */
 const NEVER = Number.MAX_SAFE_INTEGER - 1
-/** an encoded record with an empty key and value, which every stream accepts */
-const NOTHING = Uint8Array.of(0, 1, 0)
 
 /** A `Partition`. */
 export interface WrittenPartition {
   readonly context: AppendContext & { readonly options: Pick<ResolvedClientOptions, 'clock' | 'backoff'> }
   readonly frameBytesMax: number
+  readonly settings?: Pick<Settings, 'partition' | 'partitions'>
 }
 
 export interface Producer {
@@ -171,7 +171,7 @@ export async function lastSequenceOf (
     sequences: true,
     clock: target.context.options.clock
   })
-  builder.add(NOTHING, NEVER)
+  builder.add(acceptedRecord(target), NEVER)
   try {
     await appendFrame(target, producer, builder.finish(), NEVER - 1, signal)
     return NEVER
@@ -184,6 +184,16 @@ export async function lastSequenceOf (
     }
     throw err
   }
+}
+
+/** Returns a record that the partition accepts whatever its settings are: a table refuses the keys of others. */
+function acceptedRecord ({ settings: { partition = 0, partitions = 1 } = {} }: WrittenPartition): Uint8Array {
+  let number = 0
+  while (partitionOfKey(fromText(`${number}`), Math.max(partitions, partition + 1)) !== partition) {
+    number++
+  }
+
+  return encodeRecord({ key: fromText(`${number}`), headers: [] })
 }
 
 /** Appends a single frame, and returns its first height. */

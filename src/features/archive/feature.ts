@@ -2,11 +2,12 @@ import { InvalidArgumentError } from '../../base/errors.js'
 import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { sealForArchive } from './node/archive-roller.js'
+import { howToGet } from '../../protocols/find/service.js'
 import { ColdArchive } from './node/cold-archive.js'
 import { NodeArchive } from './node/node-archive.js'
 import { ARCHIVE } from './protocol/calls.js'
 import { countedStore } from './store/counted-store.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Settings, StreamId } from '../../chain/index.js'
 import type { Core, Feature } from '../../node/feature.js'
 import type { ObjectStore } from './store/object-store.js'
 
@@ -32,7 +33,7 @@ export function archive (store: ObjectStore | undefined): Feature {
         rules: {
           async change ({ stream, descriptor: { settings } }, asked, apply) {
             if (asked.type === 'settings' && asked.change.keyIndex === true && settings.keyIndex !== true) {
-              await checkNotArchived(core, stream)
+              await checkNotArchived(core, stream, settings)
             }
             return await apply()
           }
@@ -45,15 +46,19 @@ export function archive (store: ObjectStore | undefined): Feature {
 }
 
 /** @throws {InvalidArgumentError} if the stream has archived segments: a key index needs them on the nodes */
-async function checkNotArchived ({ catalog, catalogStream, segments }: Core, stream: StreamId): Promise<void> {
+async function checkNotArchived (
+  { catalog, catalogStream, segments }: Core,
+  stream: StreamId,
+  settings: Settings
+): Promise<void> {
   if (catalog.archive.claims.length > 0) {
     await catalogStream.catchUp()
   }
   if (catalog.archivedBelow(stream) > (segments.firstKept(stream)?.number ?? 0)) {
     throw new InvalidArgumentError(
-      `${
-        catalog.nameOf(stream)
-      } can't have a key index or be compacted, because it has archived segments. Pipe it into a new stream with the setting`
+      `${catalog.nameOf(stream)} can't have a key index or be compacted, because it has archived segments. ${
+        howToGet('--key-index', settings, false)
+      }`
     )
   }
 }

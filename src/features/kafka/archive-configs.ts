@@ -15,11 +15,15 @@ const UNLIMITED_MS = 100 * 365 * 86_400_000
 export const ARCHIVE_CONFIGS: readonly string[] = [ENABLE, LOCAL_MS]
 
 /** @throws {KafkaError} if the configs ask for an archive that the topic can't have */
-export function checkArchiveConfigs ({ archive }: Pick<CatalogActor, 'archive'>, configs: Configs): void {
+export function checkArchiveConfigs (
+  { archive }: Pick<CatalogActor, 'archive'>,
+  configs: Configs,
+  hasKeyIndex = false
+): void {
   const obstacle = !archive.enabled
     ? 'the cluster has no archive. An operator enables one with: catenary archive enable'
-    : cleanupOf(configs).includes('compact')
-    ? 'compacted topics are not archived'
+    : cleanupOf(configs).includes('compact') || hasKeyIndex
+    ? 'compacted topics are not archived, and neither are others with a key index. Copy it into another topic'
     : undefined
   if (obstacle != null && configs.get(ENABLE)?.toLowerCase() === 'true') {
     throw new KafkaError(KAFKA.invalidConfig, `${ENABLE} can't be true, because ${obstacle}`)

@@ -1,5 +1,5 @@
 /** Appends the record batches that clients produce. */
-import { checkRecordFrame, frameBytesMax, majority, splitFrame } from '../../chain/index.js'
+import { checkRecordFrame, frameBytesMax, majority, recordRulesOf, splitFrame } from '../../chain/index.js'
 import { BusyError, NotMasterError, ProducerForgottenError, StreamLockedError } from '../../base/errors.js'
 import { stagedFrameBytesMax } from '../transactions/rules/limits.js'
 import { parseBatch, producerOf, toFrames } from './batch.js'
@@ -291,8 +291,8 @@ export class Produce {
       }
       checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
       // the append checks each frame too, but would write those before an invalid one
-      for (const frame of settings.compact != null && (batch.isTransactional || frames.length > 1) ? frames : []) {
-        checkRecordFrame(frame, true)
+      for (const frame of settings.keyIndex === true && (batch.isTransactional || frames.length > 1) ? frames : []) {
+        checkRecordFrame(frame, recordRulesOf(settings))
       }
     } catch (err) {
       this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch

@@ -289,6 +289,7 @@ export class TopicAdmin {
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),
+    placedKeys: false, // Kafka Streams chooses the partitions of its changelogs itself
     replication,
     content: 'records',
     ...peer === ANONYMOUS ? { admins: [] } : {}

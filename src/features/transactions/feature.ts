@@ -34,7 +34,7 @@ export const transactions: Feature<TransactionsFeature> = {
 /** Keeps what coordinators have staged, and tells them of changes to their targets. */
 function rulesOf (service: NodeTransactionService): StreamRules {
   return {
-    async change ({ stream, descriptor: { settings: { name } } }, asked, apply) {
+    async change ({ stream, descriptor: { settings: { name, partitions } } }, asked, apply) {
       const loss = lossBy(asked)
       if (loss != null && kindOf(name).name === 'coordinator') {
         throw new InvalidArgumentError(`${name} can't be ${loss}: it has the records of unfinished transactions`)
@@ -43,7 +43,10 @@ function rulesOf (service: NodeTransactionService): StreamRules {
         return await service.closingFor(stream, apply)
       }
       const result = await apply()
-      if (asked.type === 'settings' && !asked.isDryRun && (asked.change.compact ?? asked.change.segmentBytes) != null) {
+      const change = asked.type === 'settings' && !asked.isDryRun ? asked.change : {}
+      if (change.placedKeys === true && partitions != null) {
+        await service.drain(stream) // the client then checks the keys that these transactions have written
+      } else if (['compact', 'segmentBytes', 'keyIndex', 'placedKeys'].some(setting => setting in change)) {
         await service.formatChanged(stream)
       }
 

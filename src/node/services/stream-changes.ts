@@ -125,6 +125,7 @@ function changed (settings: Settings, { retention, compact, ...change }: Setting
 
   return {
     ...settings,
+    ...'keyIndex' in change && change.keyIndex !== true ? { placedKeys: undefined } : {},
     ...change,
     retention: keepsAll ? undefined : retention ?? settings.retention,
     compact: compact?.maxLagMs === 0 ? undefined : compact ?? settings.compact

@@ -174,8 +174,8 @@ export class StreamCreator {
       request.partitions
     )
     if (drafts.length > 0) {
-      await this.#check(drafts.map(draft => this.#anywhere(draft)))
       await this.#settingsBeforeGrowth(catalog.partitionsOf(whole.stream), request.keyIndex)
+      await this.#check(drafts.map(draft => this.#anywhere(draft)))
     }
   }
 
@@ -265,10 +265,11 @@ export class StreamCreator {
   async #settingsBeforeGrowth (partitions: readonly NamedStream[], willIndex?: boolean): Promise<Settings[]> {
     const all = await inParallel(partitions, CONCURRENCY, async named => await this.#settingsAtMaster(named))
     if (willIndex ?? all.some(({ keyIndex }) => keyIndex === true)) {
+      const { name, compact } = all[0]!
       throw new InvalidArgumentError(
-        `${
-          all[0]!.name
-        } can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Pipe it into a new stream with more partitions`
+        `${name} can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Copy it into a stream with enough partitions: catenary stream create NEW ${
+          compact == null ? '--key-index' : '--compact'
+        } --partitions N, and then catenary pipe ${name} NEW --name copy`
       )
     }
     await this.#options.features.checkGrowth(partitions[0]!.stream)

@@ -33,7 +33,8 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     producerName: request.producerName,
     expectTail: expectTail === 'empty' ? undefined : expectTail,
     expectEmpty: expectTail === 'empty',
-    ifHeight: expectKey === 'absent' ? undefined : expectKey,
+    ifHeight: typeof expectKey === 'number' ? expectKey : undefined,
+    conditions: typeof expectKey === 'object' ? expectKey : [],
     ifAbsent: expectKey === 'absent',
     ackTimeoutMs: request.ackTimeoutMs,
     proof: request.proof === true,
@@ -56,7 +57,11 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
     throw new ProtocolError(`${pb.frame.length - frame.length} unexpected bytes after the frame`)
   }
 
-  const expectKey = pb.ifAbsent === true ? 'absent' as const : pb.ifHeight
+  const single = pb.ifAbsent === true ? 'absent' as const : pb.ifHeight
+  if (single != null && pb.conditions.length > 0) {
+    throw new ProtocolError("AppendRequest.conditions can't be combined with ifHeight or ifAbsent")
+  }
+  const expectKey = pb.conditions.length > 0 ? pb.conditions : single
 
   return {
     id: pb.id,

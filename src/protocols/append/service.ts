@@ -10,6 +10,9 @@ import type {
   Timestamp
 } from '../../chain/index.js'
 import type { Ack } from '../../replication/types.js'
+import type { KeyCondition } from './append.pb.js'
+
+export type { KeyCondition }
 
 /** maximum number of positions in an ack */
 export const PLACES_MAX = 1 + MORE_PLACES_MAX
@@ -38,8 +41,11 @@ export interface AppendRequest {
   readonly producerName: string
   /** expected hash of the stream's last data block, `empty` if it has none: otherwise the append fails */
   readonly expectTail?: Uint8Array | 'empty'
-  /** for a single record: the expected height of its key's latest record, `absent` if that has no value */
-  readonly expectKey?: Height | 'absent'
+  /**
+   * for a single record: the expected height of its key's latest record, `absent` if that has no value. For several, a
+   * list that isn't empty
+   */
+  readonly expectKey?: Height | 'absent' | readonly KeyCondition[]
   /** time limit for `ack: 'all'` */
   readonly ackTimeoutMs: number
   /** include a receipt in the ack; with `quorum` and `all` */

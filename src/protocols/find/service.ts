@@ -10,16 +10,42 @@ export function fingerprintOf ({ records, hasMore }: Pick<FindAnswer, 'records' 
   return `${records.map(({ height, survivor }) => `${height}:${toHex(sha256(survivor))}`).join()} ${hasMore}`
 }
 
-/** @throws {InvalidArgumentError} with the remedy, unless the stream has a key index */
-export function checkKeyIndex (settings: Settings): void {
-  if (settings.keyIndex === true) {
-    return
+/**
+ * @param mayGetOne - whether `alter` would add a key index; undefined if that is unknown
+ * @throws {InvalidArgumentError} with the remedy, unless the stream has a key index
+ */
+export function checkKeyIndex (settings: Settings, mayGetOne?: () => boolean): void {
+  if (settings.keyIndex !== true) {
+    throw new InvalidArgumentError(
+      `Stream ${wholeNameOf(settings)} has no key index. ${howToGet('--key-index', settings, mayGetOne?.())}`
+    )
   }
-  const name = wholeNameOf(settings)
+}
 
-  throw new InvalidArgumentError(
-    settings.content === 'records'
-      ? `Stream ${name} has no key index. To add one: catenary stream alter ${name} --key-index`
-      : `Stream ${name} holds bytes, which have no keys. Create a stream with a key index: catenary stream create NAME --key-index`
-  )
+/** @throws {InvalidArgumentError} with the remedy, if the records of a key may be in any partition */
+export function checkPlacedKeys (partitions: ReadonlyArray<{ readonly settings: Settings }>): void {
+  if (
+    partitions.length > 1 &&
+    partitions.some(({ settings }) => settings.keyIndex === true && settings.placedKeys !== true)
+  ) {
+    const name = wholeNameOf(partitions[0]!.settings)
+    throw new InvalidArgumentError(
+      `The table ${name} can only be viewed and watched, because its writers may put a key into any partition. To check its keys, and refuse misplaced ones from now on: catenary stream alter ${name} --key-index`
+    )
+  }
+}
+
+/** Returns the remedy for a missing setting. @param mayAlter - whether `alter` would accept it; undefined if unknown */
+export function howToGet (flag: '--key-index' | '--compact', settings: Settings, mayAlter?: boolean): string {
+  const name = wholeNameOf(settings)
+  const alter = `catenary stream alter ${name} ${flag}`
+  const copy = `catenary stream create NEW ${flag}, and then catenary pipe ${name} NEW --name copy`
+
+  return settings.content !== 'records'
+    ? `It holds bytes, which have no keys. Create a stream for records: catenary stream create NEW ${flag}`
+    : mayAlter == null
+    ? `Copy it into a stream with the setting: ${copy}. Unless it has archived segments or added partitions, it can also get the setting itself: ${alter}`
+    : mayAlter
+    ? `To add the setting: ${alter}`
+    : `Copy it into a stream with the setting: ${copy}`
 }

@@ -206,6 +206,20 @@ describe('the state of a coordinator of transactions', () => {
     expect(state.isClosed(A)).to.equal(false)
   })
 
+  it('keeps the highest fence of a stream, and returns the decided transactions without aborting the open ones', () => {
+    const [unfinished, decided] = [open(), open('decided')]
+    state.end(decided, 'commit', now)
+    expect(state.fence(B, 3, target => target === A).map(({ key }) => key)).to.deep.equal([kafkaKey('decided')])
+    expect(state.fence(B, 2, () => false)).to.deep.equal([])
+    failOver()
+
+    expect([state.fenceOf(A), state.fenceOf(B)]).to.deep.equal([0, 3])
+    expect(refusalOf(() => state.end(unfinished, 'commit', now))).to.equal(undefined)
+    state.expire(now, stream => stream === B)
+    failOver()
+    expect(state.fenceOf(B)).to.equal(0)
+  })
+
   it('limits the bytes of a transaction and of a peer, and the streams of an epoch', () => {
     const fill = (request: ProducerRequest): readonly [number, string] => {
       for (let count = 0;; count++) {

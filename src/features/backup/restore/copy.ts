@@ -180,6 +180,7 @@ async function targetOf (
 ): Promise<CoreStream> {
   const { name, settings: { content = 'bytes', erasable = false, retention, compact: _, ...others } } = backedUp
   const settings = {
+    placedKeys: false,
     ...others,
     ...retention == null ? {} : { retention },
     content,

@@ -269,7 +269,8 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
     readers,
     admins: [...new Set([...admins, streams.peerId])]
   }, signal)
-  if (opened.name === target && opened.settings.partition == null && (opened.settings.partitions ?? 1) > 1) {
+  const { partition, partitions = 1, placedKeys = false } = opened.settings
+  if (partitions > 1 && (placedKeys || (opened.name === target && partition == null))) {
     throw new InvalidArgumentError(
       `deadLetters: ${target} has several partitions, and dead letters go to one. Use a stream that does not exist yet, or one without partitions`
     )

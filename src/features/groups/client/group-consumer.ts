@@ -113,26 +113,26 @@ export abstract class GroupConsumer {
   /**
    * Calls the handler with batches of blocks, one batch at a time. When it returns, the blocks that it hasn't settled
    * itself are acknowledged. When it throws, it gets the batch again in halves, so that only a block that fails alone
-   * counts as failed. In order `key` a batch has one block of a key, unless `repeatKeys` is set.
+   * counts as failed. In order `key` a batch has one block of a key, unless `repeatKeys` is set. Partitions take
+   * turns, so that one transaction can acknowledge a batch, unless `mixPartitions` is set.
    */
   async consumeBatch (
     handler: (deliveries: readonly Delivery[]) => unknown,
     options?: ConsumeBatchOptions
   ): Promise<void> {
     batchHandler.check(handler, 'consumeBatch: handler')
-    const { size, waitMs, repeatKeys, maxHandleMs, onError = warnOnce(this.name), onPause, signal } = BATCH_OPTIONS.of(
-      options
-    )
+    const { size, waitMs, mixPartitions, onError = warnOnce(this.name), ...plan } = BATCH_OPTIONS.of(options)
+    const patience = { moreMs: waitMs, isOnePartition: !mixPartitions }
 
     await runAsMember(
       this.#membership,
       this.#context.calls,
-      { concurrency: size, maxHandleMs, ackWhen: 'handled', onPause, signal, repeatKeys },
+      { ...plan, concurrency: size, ackWhen: 'handled' },
       async member => {
         for (
-          let batch = await member.take(size, { moreMs: waitMs });
+          let batch = await member.take(size, patience);
           batch.length > 0;
-          batch = await member.take(size, { moreMs: waitMs })
+          batch = await member.take(size, patience)
         ) {
           await settleBatch(member, batch, handler, onError)
         }

@@ -112,6 +112,11 @@ export interface ConsumeBatchOptions extends Pick<ConsumeOptions, 'maxHandleMs' 
    * false
    */
   readonly repeatKeys?: boolean | undefined
+  /**
+   * Allow blocks of several partitions in one batch. Batches are fuller then, but one transaction can't acknowledge
+   * them @default false
+   */
+  readonly mixPartitions?: boolean | undefined
 }
 
 export interface FetchOptions {
@@ -154,6 +159,7 @@ export const BATCH_OPTIONS = new Options(
     size: whole(1, BLOCKS_MAX).or(100),
     waitMs: milliseconds(0).or(50),
     repeatKeys: flag.or(false),
+    mixPartitions: flag.or(false),
     maxHandleMs: CONSUME_TABLE.maxHandleMs,
     onError: CONSUME_TABLE.onError,
     onPause: CONSUME_TABLE.onPause,

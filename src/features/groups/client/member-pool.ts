@@ -113,7 +113,8 @@ export class MemberPool implements Supply {
     return this.hasEnded || this.#options.how.ackWhen === 'delivered' || this.#isTurnDue ? undefined : this.#poll(1)[0]
   }
 
-  async take (most: number, { firstMs = Infinity, moreMs = 0, signal }: Patience = {}): Promise<Delivery[]> {
+  async take (most: number, patience: Patience = {}): Promise<Delivery[]> {
+    const { firstMs = Infinity, moreMs = 0, isOnePartition = false, signal } = patience
     const { ackWhen, concurrency } = this.#options.how
     let untilMs = this.#clock.nowMs() + (this.#wasStuck ? Math.max(ANEW_MS, firstMs) : firstMs)
     if (this.#wasStuck) {
@@ -129,7 +130,11 @@ export class MemberPool implements Supply {
       }
       while (true) {
         this.#ending.signal.throwIfAborted()
-        const ready = this.#poll(Math.min(most - taken.length, ackWhen === 'delivered' ? concurrency : most))
+        const only = isOnePartition ? taken[0]?.holder as Member | undefined : undefined
+        if (only != null && !this.#ready.has(only) && this.#ready.size > 0) {
+          return taken // other partitions must not wait for this one's next blocks
+        }
+        const ready = this.#poll(Math.min(most - taken.length, ackWhen === 'delivered' ? concurrency : most), only)
         const given = ackWhen === 'delivered' && ready.length > 0
           ? await (ready[0]!.holder as Member).acknowledgeFirst(ready)
           : ready
@@ -178,9 +183,9 @@ export class MemberPool implements Supply {
     return this.#serving.size > 0
   }
 
-  /** Returns up to `most` blocks of the next member that has any. */
-  #poll (most: number): Delivery[] {
-    for (const member of this.#ready) {
+  /** Returns up to `most` blocks of the next member that has any, or only of the given one. */
+  #poll (most: number, only?: Member): Delivery[] {
+    for (const member of only == null ? this.#ready : this.#ready.has(only) ? [only] : []) {
       // it is added again, after the others, if it has delivered any
       this.#ready.delete(member)
       let ready: Delivery[]

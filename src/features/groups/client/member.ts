@@ -40,6 +40,8 @@ export interface Patience {
   readonly firstMs?: number
   /** for more blocks after the first one @default 0 */
   readonly moreMs?: number
+  /** all blocks are of one partition @default false */
+  readonly isOnePartition?: boolean
   readonly signal?: AbortSignal
 }
 

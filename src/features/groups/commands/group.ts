@@ -1,8 +1,6 @@
-import { InvalidArgumentError, NotAllowedError } from '../../../base/errors.js'
-import { groupStreamName } from '../../../chain/index.js'
+import { InvalidArgumentError } from '../../../base/errors.js'
 import { formatHeights, parseHeights } from '../../../client/partitions/position.js'
-import { GROUP_STREAMS } from '../../kafka/groups/group-streams.js'
-import { readOffsets } from '../../kafka/groups/offsets.js'
+import { listGroups } from './list-groups.js'
 import { peerInTable } from '../../../cli/addresses.js'
 import { everyOption, positionOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'
@@ -23,28 +21,6 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { From, Group, GroupInfo, Stream } from '../../../api/surface.js'
 import type { ClusterContext } from '../../../cli/command.js'
 import type { Syntax } from '../../../cli/syntax.js'
-
-/**
- * Returns the groups of Kafka clients that have a position in a stream; none if the caller may not read their state.
- */
-async function kafkaGroupsOf (
-  source: Stream,
-  state: Stream,
-  signal: AbortSignal
-): Promise<Array<{ readonly group: string, readonly stream: StreamId, readonly committed: Height | string }>> {
-  try {
-    return [...await readOffsets(state, signal)].flatMap(([group, offsets]) => {
-      const heights = source.partitions.map(({ id }) => offsets.get(id)?.offset)
-      const committed = source.partitions.length > 1 ? formatHeights(heights) : heights[0]!
-      return heights.every(height => height == null) ? [] : [{ group, stream: state.id, committed }]
-    })
-  } catch (err) {
-    if (err instanceof NotAllowedError) {
-      return []
-    }
-    throw err
-  }
-}
 
 /** characters of a session's id that tell it from others */
 const SESSION_SHOWN = 8
@@ -82,15 +58,7 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const source = await client.openStream(name, { signal })
-        const prefix = groupStreamName(source.settings.name, '')
-        const names = await client.listStreams({ signal })
-        const groups: Array<{ readonly group: string, readonly stream: string, readonly committed?: Height | string }> =
-          names
-            .filter(({ name }) => name.startsWith(prefix))
-            .map(({ name, stream }) => ({ group: name.slice(prefix.length), stream }))
-        for (const { stream } of names.filter(({ name }) => GROUP_STREAMS.includes(name))) {
-          groups.push(...await kafkaGroupsOf(source, await client.openStream(stream, { signal }), signal))
-        }
+        const groups = await listGroups(client, source, signal)
         if (output.isJson) {
           await output.result(groups, '')
         } else if (groups.length > 0) {

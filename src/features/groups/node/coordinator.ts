@@ -219,11 +219,18 @@ export class GroupCoordinator {
     }
   }
 
-  /** @throws {LeaseLostError} unless a transaction may commit for all of these deliveries */
-  async checkUnhandled (blocks: readonly HandledBlock[]): Promise<void> {
+  /**
+   * Records a transaction's targets before it is decided.
+   *
+   * @throws {LeaseLostError} unless it may commit for all of these deliveries
+   */
+  async checkUnhandled (blocks: readonly HandledBlock[], targets: readonly StreamId[] = []): Promise<void> {
     this.#checkOpen()
     const lost = blocks.find(block => whyNotUnhandled(this.state, block) != null)
     const refusal = lost == null ? undefined : new LeaseLostError(lost.height, whyNotUnhandled(this.state, lost)!)
+    if (refusal == null && targets.some(target => !this.state.targets.has(target))) {
+      this.happen({ type: 'writing', targets })
+    }
     await this.log.committed(true)
     if (refusal != null) {
       throw refusal

@@ -112,6 +112,8 @@ function commandToPb (command: GroupCommand): PbCommand {
           to: command.to
         }
       }
+    case 'targets':
+      return { ...none, targets: command.targets }
     case 'paused':
       return { ...none, paused: command.reason }
     case 'resumed':
@@ -144,6 +146,7 @@ function commandFromPb (
     resumed,
     suspended,
     restored,
+    targets,
     snapshot
   }: PbCommand
 ): GroupCommand {
@@ -213,6 +216,9 @@ function commandFromPb (
       to: recalled.to
     }
   }
+  if (targets != null) {
+    return { type: 'targets', targets }
+  }
   if (snapshot != null) {
     return { type: 'snapshot', snapshot: snapshotFromPb(snapshot) }
   }
@@ -227,8 +233,7 @@ function commandFromPb (
 }
 
 function snapshotToPb (
-  { settings, next, leases, leasesAtMove, failedInRow, suspension, paused, entries, lost, deadLetters, deferred }:
-    GroupSnapshot
+  { settings, next, entries, deadLetters, deferred, ...unchanged }: GroupSnapshot
 ): PbSnapshot {
   const sessions = [...new Set(entries.map(({ session }) => session))].filter(session => session !== '')
   const indexes = new Map(sessions.map((session, index) => [session, index + 1]))
@@ -254,14 +259,9 @@ function snapshotToPb (
   }
 
   return {
+    ...unchanged,
     settings: settingsToPb(settings),
     next: placeToPb(next),
-    leases,
-    leasesAtMove,
-    failedInRow,
-    suspension,
-    paused,
-    lost,
     deadLetters: deadLetters.map(({ key, token, ...rest }) => ({
       ...rest,
       key: keysToPb(key === NO_KEY ? undefined : Int32Array.of(key)),
@@ -298,6 +298,7 @@ function snapshotFromPb (
     lost,
     deadLetters,
     deferred,
+    targets,
     sessions: pbSessions
   }: PbSnapshot
 ): GroupSnapshot {
@@ -309,6 +310,7 @@ function snapshotFromPb (
     next: placeFromPb(next),
     leases,
     ...leasesAtMove == null ? {} : { leasesAtMove },
+    ...targets == null ? {} : { targets },
     failedInRow,
     suspension,
     paused,

@@ -9,7 +9,7 @@ import { invariant } from '../../../base/errors.js'
 import { countOf, heightsOf, joined } from '../../../chain/heights.js'
 import { KeyIndex, NO_KEY, ONE_KEY } from './key-index.js'
 import { SpanList } from './span-list.js'
-import type { Height } from '../../../chain/index.js'
+import type { Height, StreamId } from '../../../chain/index.js'
 import type { Run } from '../../../chain/heights.js'
 import type { Session } from './session.js'
 import type { Span } from './span-list.js'
@@ -64,6 +64,8 @@ export class GroupState {
   leasesBeforeMove = 0
   /** number of the last lease before the group was moved: transactions can't acknowledge blocks of older ones */
   leasesAtMove = 0
+  /** the streams that its transactions may have written to, which an erasure can't search */
+  readonly targets = new Set<StreamId>()
   /**
    * the different blocks that failed since the last acknowledgement, at most `FAILED_IN_ROW_MAX`, and how often each
    * had failed before
@@ -128,6 +130,7 @@ export class GroupState {
       this.next = created.snapshot.next
       this.#keys = new KeyIndex(this.settings.order)
       this.leasesAtMove = created.snapshot.leasesAtMove ?? 0
+      this.targets = new Set(created.snapshot.targets)
       this.#restore(created.snapshot)
     }
     this.windowBlocks = this.settings.order === 'any' ? WINDOW_BLOCKS : KEYED_WINDOW_BLOCKS
@@ -246,6 +249,9 @@ export class GroupState {
         break
       case 'changed':
         this.settings = command.settings
+        break
+      case 'targets':
+        command.targets.forEach(target => this.targets.add(target))
         break
       case 'paused':
         this.paused = command.reason

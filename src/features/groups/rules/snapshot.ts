@@ -39,6 +39,7 @@ export function snapshotOf (state: GroupState): GroupSnapshot {
 
   return {
     ...state.leasesAtMove === 0 ? {} : { leasesAtMove: state.leasesAtMove },
+    ...state.targets.size === 0 ? {} : { targets: [...state.targets] },
     settings,
     next,
     leases,

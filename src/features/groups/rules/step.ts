@@ -9,6 +9,7 @@ import { SPANS_MAX } from './group-state.js'
 import { NO_KEY } from './key-index.js'
 import { handOut, isFull, leaseOf } from './hand-out.js'
 import { countOf, joined, runsOf, without } from '../../../chain/heights.js'
+import { GROUP_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { blocksWhere, groupedBy, heldBy, put } from './work.js'
 import type { Height } from '../../../chain/index.js'
 import type { GroupState } from './group-state.js'
@@ -79,6 +80,16 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
     case 'handled':
       acknowledgeHandled(work, event.blocks)
       break
+    case 'writing': {
+      const targets = event.targets.filter(id => !state.targets.has(id)).slice(
+        0,
+        GROUP_TARGETS_MAX - state.targets.size
+      )
+      if (targets.length > 0) {
+        put(work, { type: 'targets', targets })
+      }
+      break
+    }
     case 'move':
       move(work, event)
       break

@@ -102,6 +102,8 @@ export type GroupCommand =
   | { readonly type: 'suspended', readonly reason?: string, readonly delayMs: number }
   /** dead letters that failed only while nothing succeeded: each is delivered once more */
   | { readonly type: 'restored', readonly runs: readonly Run[] }
+  /** transactions that acknowledge blocks may write to these streams too */
+  | { readonly type: 'targets', readonly targets: readonly StreamId[] }
   | { readonly type: 'snapshot', readonly snapshot: GroupSnapshot }
 
 /** A key, and the height from which its blocks are meant. */
@@ -177,6 +179,7 @@ export interface GroupSnapshot {
   readonly leases: number
   /** number of the last lease before the group was last moved; undefined if there was none */
   readonly leasesAtMove?: number | undefined
+  readonly targets?: readonly StreamId[] | undefined
   /** different blocks that failed since the last acknowledgement */
   readonly failedInRow: readonly FailedBlock[]
   readonly suspension?: Suspension
@@ -248,6 +251,8 @@ export type GroupEvent =
   | Omit<Extract<GroupCommand, { type: 'recalled' }>, 'type'> & { readonly type: 'recall' }
   /** a transaction that is committed has handled these blocks */
   | { readonly type: 'handled', readonly blocks: readonly HandledBlock[] }
+  /** a transaction that writes to these streams is about to be decided */
+  | { readonly type: 'writing', readonly targets: readonly StreamId[] }
   | { readonly type: 'move', readonly to: SourcePosition }
   /** dead letters are redelivered, or any block is skipped */
   | { readonly type: 'retry' | 'skip', readonly heights: readonly Height[] }

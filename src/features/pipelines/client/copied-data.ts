@@ -1,6 +1,6 @@
 /** What a pipeline makes of a block, and where that goes. By default it copies the content. */
 import { InvalidArgumentError } from '../../../base/errors.js'
-import { partitionOfRecord, partitionOfSequence } from '../../../client/partitions/partitioner.js'
+import { partitionOfRecord, partitionOfSequence } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import type { Settings } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/read/block.js'
@@ -23,7 +23,7 @@ export type RouteBlock = (block: StreamBlock) => Routed | undefined | Promise<Ro
 /** Returns a function that maps a block once, and routes the result to one of `count` partitions. */
 export function routeInto (source: Described, target: Described, count: number, map: MapBlock | undefined): RouteBlock {
   const mapBlock = map ?? copyBetween(source, target)
-  const { content } = target.settings
+  const { content, placedKeys = false } = target.settings
   const toBytes = bytesFor(content)
   const route = (mapped: BlockData | null | undefined, block: StreamBlock): Routed | undefined => {
     if (mapped == null) {
@@ -33,7 +33,7 @@ export function routeInto (source: Described, target: Described, count: number, 
     const data = toBytes(mapped)
     // decided by the block's own count, so that a later growth of the source doesn't change where it belongs
     const partition = count === 1 ? 0 : map == null && block.partitions === count
-      ? block.partition
+      ? (placedKeys ? partitionOfRecord(data, count) : undefined) ?? block.partition
       : (content === 'records' ? partitionOfRecord(data, count) : undefined) ??
         partitionOfSequence(block.height, block.partition, count)
 
@@ -51,7 +51,7 @@ function isThenable<T> (value: T | PromiseLike<T>): value is PromiseLike<T> {
   return typeof (value as { then?: unknown } | null | undefined)?.then === 'function'
 }
 
-type Described = { readonly settings: Pick<Settings, 'name' | 'content'> }
+type Described = { readonly settings: Pick<Settings, 'name' | 'content' | 'placedKeys'> }
 
 /**
  * Returns the map of a copy. Records stay as they are, bytes become the value of a record, and of a record its value is

@@ -19,6 +19,8 @@ interface Origin {
   readonly pipelines: readonly string[]
   /** also returns blocks that are already erased, of which others may have been made @default false */
   readonly withErased?: boolean
+  /** also returns the blocks for which this returns true, whatever they were made of. It gets no erased ones */
+  readonly isAlsoWanted?: (data: Uint8Array, sourceHeight: Height) => boolean
 }
 
 export interface DerivedBlock {
@@ -36,7 +38,7 @@ export function producerNameInSeries (first: string, row: number): string {
 
 /** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
 export async function derivedFrom (
-  { source, ranges, pipelines, withErased = false }: Origin,
+  { source, ranges, pipelines, withErased = false, isAlsoWanted }: Origin,
   target: Pick<Partition, 'batches'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
@@ -65,7 +67,10 @@ export async function derivedFrom (
       lookAhead(producer.first, producer.row + 1)
       // such a block's sequence is one more than the height that it was made of
       for (const cursor = new BlockCursor(frame); cursor.next();) {
-        if ((withErased || !cursor.isErased) && isIn(ranges, cursor.sequence - 1)) {
+        if (
+          ((withErased || !cursor.isErased) && isIn(ranges, cursor.sequence - 1)) ||
+          (!cursor.isErased && isAlsoWanted?.(cursor.data, cursor.sequence - 1) === true)
+        ) {
           const token = `${segment}.${hashToId(frame.hashOf(cursor.index))}`
           blocks.push({ height: cursor.height, token, sourceHeight: cursor.sequence - 1, isErased: cursor.isErased })
         }

@@ -173,6 +173,7 @@ export class Pipeline {
     const { all: targets, count, first } = this.#target
     const source = this.#source.at(index)
     const route = routeInto(source, first, count, map)
+    const keepsPartition = map == null && (first.settings.placedKeys !== true || source.settings.placedKeys === true)
     let passed = this.#source.isFixed ? Infinity : firstCountOf(this.#source.first)
     const isToken = typeof from === 'string' && from !== 'start'
 
@@ -180,7 +181,7 @@ export class Pipeline {
       name: pairName(name, index),
       source,
       targets,
-      onlyTarget: () => map == null && this.#source.counts.every(each => each === count) ? index : undefined,
+      onlyTarget: () => keepsPartition && this.#source.counts.every(each => each === count) ? index : undefined,
       route: block =>
         block.partitions <= passed ? route(block) : this.#passFence(block.partitions, signal).then(async () => {
           passed = block.partitions

@@ -1,5 +1,15 @@
 /** Finds the copies that pipelines and dead-letter streams have made of blocks that are to be erased. */
-import { CatenaryError, NotAllowedError, StreamNotFoundError } from '../../../base/errors.js'
+import {
+  CatenaryError,
+  CompactedError,
+  ErasedError,
+  KeyConflictError,
+  NotAllowedError,
+  StreamLockedError,
+  StreamNotFoundError,
+  TrimmedError
+} from '../../../base/errors.js'
+import { hasKey, wholeNameOf } from '../../../chain/index.js'
 import { derivedFrom } from '../client/derived.js'
 import { isIn, joined, runsOf } from '../../../chain/heights.js'
 import { formatCount } from '../../../cli/sizes.js'
@@ -23,13 +33,16 @@ export interface FoundCopies {
   readonly copies: readonly FoundBlocks[]
   /** one sentence for each place that couldn't be searched */
   readonly unsearched: readonly string[]
+  /** the partitions that have or had the blocks or their copies */
+  readonly affected: readonly Stream[]
 }
 
-/** Returns the blocks that were made of the given ones, directly or through other streams. */
+/** Returns the blocks that were made of the given ones, directly or through other streams. `key` selected these. */
 export async function findCopies (
   client: Client,
   found: readonly FoundBlocks[],
-  signal: AbortSignal
+  signal: AbortSignal,
+  key?: Uint8Array
 ): Promise<FoundCopies> {
   const { pipelines, unread } = await pipelinesOf(found, signal)
   const unsearched = new Set(unread === 0 ? [] : [`${formatCount(unread, 'pipeline')} can't be read at the moment`])
@@ -38,19 +51,44 @@ export async function findCopies (
   }
   const copies: FoundBlocks[] = []
   const sources = found.map(({ stream, blocks, erased = [] }) => ({
+    stream,
     source: stream.id,
     ranges: joined([...runsOf(blocks.map(({ height }) => height)), ...erased].sort((a, b) => a.from - b.from))
   }))
   // grows while it is read
-  for (const { source, ranges } of sources) {
-    for (const { name, target, targetName } of pipelines.filter(one => one.source === source && ranges.length > 0)) {
+  for (const { stream: from, source, ranges } of sources) {
+    const readers = pipelines.filter(one => one.source === source)
+    // a trim or a compaction may have removed records with the key, so that nothing leads to their copies
+    const goneBelow = key == null || readers.length === 0
+      ? 0
+      : (await from.parts.first.provenDescriptor(signal)).firstKept?.height ?? 0
+    for (const { name, target, targetName } of ranges.length > 0 || goneBelow > 0 ? readers : []) {
       try {
         const stream = await openPartitionById(client, target, signal)
         const known = sources.filter(other => other.source === target)
-        const made = (await derivedFrom({ source, ranges, pipelines: [name], withErased: true }, stream, signal))
-          .filter(({ height }) => !known.some(other => isIn(other.ranges, height)))
+        const isAlsoWanted = (data: Uint8Array, sourceHeight: Height): boolean =>
+          sourceHeight < goneBelow && stream.settings.content === 'records' && hasKey(data, key!)
+        const all = await derivedFrom(
+          { source, ranges, pipelines: [name], withErased: true, isAlsoWanted },
+          stream,
+          signal
+        )
+        const made = all.filter(({ height, sourceHeight }) =>
+          isIn(ranges, sourceHeight) && !known.some(other => isIn(other.ranges, height))
+        )
+        if (all.some(({ sourceHeight }) => !isIn(ranges, sourceHeight))) {
+          const whole = wholeNameOf(stream.settings)
+          unsearched.add(
+            `${whole} has records with this key that were made of blocks that ${
+              wholeNameOf(from.settings)
+            } no longer has. If the key means the same there: catenary stream erase ${whole} --record-key KEY --derived`
+          )
+        }
+        if (made.length === 0) {
+          continue
+        }
         copies.push({ stream, blocks: made.filter(({ isErased }) => !isErased) })
-        sources.push({ source: target, ranges: runsOf(made.map(({ height }) => height)) })
+        sources.push({ stream, source: target, ranges: runsOf(made.map(({ height }) => height)) })
       } catch (err) {
         if (!(err instanceof CatenaryError)) {
           throw err
@@ -62,7 +100,35 @@ export async function findCopies (
     }
   }
 
-  return { copies, unsearched: [...unsearched] }
+  const affected = sources.filter(({ ranges }) => ranges.length > 0).map(({ stream }) => stream)
+
+  return { copies, unsearched: [...unsearched], affected }
+}
+
+/** Deletes each key of a table whose latest record is one of these blocks, so that views drop it. Returns how many. */
+export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal: AbortSignal): Promise<number> {
+  const { first: partition } = stream.parts
+  let deleted = 0
+  for (const { height, token } of blocks) {
+    try {
+      const { key, value } = (await partition.fetch(token!, { signal })).record()
+      if (key != null && value != null) {
+        await partition.append({ key }, { ifHeight: height, signal })
+        deleted++
+      }
+    } catch (err) {
+      // the key has a later record, the block is already gone, or views of the stream have ended
+      if (
+        ![KeyConflictError, ErasedError, CompactedError, TrimmedError, StreamLockedError].some(kind =>
+          err instanceof kind
+        )
+      ) {
+        throw err
+      }
+    }
+  }
+
+  return deleted
 }
 
 /** Names the targets that have results of lost blocks: these may be the same person's, and nothing leads to them. */

@@ -1,6 +1,7 @@
 /** The calls that start, hold and tend compactions. */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { NONCE_BYTES } from '../../../chain/index.js'
+import { howToGet } from '../../../protocols/find/service.js'
 import { COMPACTION } from '../protocol/calls.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
@@ -10,7 +11,9 @@ import type { CompactionResult } from '../protocol/compaction.pb.js'
 export async function compact (partitions: Partitions, signal: AbortSignal | undefined): Promise<CompactionResult> {
   await partitions.eachCurrent(signal, async (stream, signal) => {
     if (partitions.count > 1 && (await stream.provenDescriptor(signal)).settings.compact == null) {
-      throw new InvalidArgumentError(`${stream.name} doesn't have the setting compact, so nothing was compacted`)
+      const { name, settings } = stream
+      const remedy = howToGet('--compact', settings, partitions.counts.length > 1 ? false : undefined)
+      throw new InvalidArgumentError(`${name} doesn't have the setting compact, so nothing was compacted. ${remedy}`)
     }
   })
   const results = await partitions.each(async partition => await compactOne(partition, signal))

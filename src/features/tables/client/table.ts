@@ -4,11 +4,12 @@ import { InvalidArgumentError, KeyConflictError, TrimmedError } from '../../../b
 import { listOf } from '../../../base/options.js'
 import { toHex } from '../../../chain/index.js'
 import { closeLimit } from '../../../client/closing.js'
-import { partitionOfKey } from '../../../client/partitions/partitioner.js'
+import { partitionOfKey } from '../../../chain/partitioner.js'
 import { recordKey } from '../../../client/validators.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { checkCondition } from '../../../client/write/write-options.js'
 import { KeyFinder } from '../../../client/read/key-finder.js'
+import { checkPlacedKeys } from '../../../protocols/find/service.js'
 import { TABLE_OPTIONS } from './table-options.js'
 import { TableQueue } from './table-queue.js'
 import { TableView } from './table-view.js'
@@ -69,6 +70,8 @@ interface Part {
  * and no later one, and the records of a partition are in the order of their calls. Calls wait in a queue, and their
  * deadlines begin with their turn. Each throws a {@link BusyError} if the queue is full. If a partition is unavailable
  * until the deadline of one, those that wait behind it fail too.
+ *
+ * With several partitions, calls for a key throw an {@link InvalidArgumentError} unless the stream has `placedKeys`.
  */
 export class Table {
   readonly #partitions: Partitions
@@ -195,7 +198,7 @@ export class Table {
       throw new InvalidArgumentError('update: change must be a function that returns the new value')
     }
 
-    const part = this.#partOf(bytes)
+    const part = this.#placedPartOf(bytes)
     calls.checkOpen()
 
     return await this.#queue.run(
@@ -277,7 +280,7 @@ export class Table {
   }
 
   async #get (key: Uint8Array, options: CheckedGet): Promise<StreamBlock | undefined> {
-    const part = this.#partOf(key)
+    const part = this.#placedPartOf(key)
     const reading = this.#queue.run(
       { partition: part.number, key, kind: 'read', bytes: key.length, signal: options.signal },
       async turn => await turn.send('read', async () => await this.#find(part, key, options))
@@ -321,7 +324,7 @@ export class Table {
   async #write (call: string, record: RecordData, { signal, ...options }: AppendOptions): Promise<AppendResult> {
     const key = recordKey.needed.check(record.key, `${call}: key`)
     const data = encode({ ...record, key })
-    const part = this.#partOf(key)
+    const part = this.#placedPartOf(key)
     const kind = options.ifHeight != null || options.ifAbsent === true ? 'alone' : 'write'
     this.#context.calls.checkOpen()
 
@@ -329,6 +332,12 @@ export class Table {
       { partition: part.number, key, kind, bytes: data.length, signal },
       async turn => await append(part, turn, data, options)
     )
+  }
+
+  #placedPartOf (key: Uint8Array): Part {
+    checkPlacedKeys(this.#partitions.all)
+
+    return this.#partOf(key)
   }
 
   #partOf (key: Uint8Array): Part {

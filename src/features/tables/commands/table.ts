@@ -116,6 +116,10 @@ export const command = defineCommand('table', 'get, put and watch the latest val
 async function openTable ({ client, terminal }: ClusterContext, name: string): Promise<Table> {
   const stream = await client.openStream(name, { signal: terminal.interrupt })
   stream.checkWhole('a table')
+  if (stream.settings.keyIndex !== true) {
+    // unlike the client, a node can tell in its refusal whether the stream may get a key index
+    await stream.stream({ key: name, signal: terminal.interrupt }).next()
+  }
 
   return stream.table()
 }

@@ -1,14 +1,28 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { namedBySeal } from '../../../chain/index.js'
+import { howToGet } from '../../../protocols/find/service.js'
 import { hasGrown } from '../../../cluster/state/partitions.js'
 import { changedSettings, hasData } from '../../../node/services/stream-changes.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
-import type { Descriptor } from '../../../chain/index.js'
+import type { Descriptor, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Core } from '../../../node/feature.js'
 import type { SettingsChange } from '../../../protocols/admin/service.js'
 
 const SEALS_TIMEOUT_MS = 15_000
+
+export interface KeyIndexObstacles {
+  readonly catalog: Pick<Core['catalog'], 'byStream' | 'allStreams' | 'partitionsOf' | 'archivedBelow'>
+  readonly shards: Pick<Core['shards'], 'isLocked'>
+}
+
+/** Returns false if a stream is locked or has grown, or if any partition was ever archived. */
+export function mayGetKeyIndex ({ catalog, shards }: KeyIndexObstacles, stream: StreamId): boolean {
+  const named = catalog.byStream(stream)
+
+  return named != null && !shards.isLocked(stream) && !hasGrown(catalog.allStreams, named) &&
+    catalog.partitionsOf(named.genesis.partitionOf ?? stream).every(one => catalog.archivedBelow(one.stream) === 0)
+}
 
 /** @throws {InvalidArgumentError} if the stream can't get the key index or the compaction that the change asks for */
 export async function checkTableSettings (
@@ -20,7 +34,9 @@ export async function checkTableSettings (
   const named = catalog.byStream(stream)
   if (change.keyIndex === true && named != null && hasGrown(catalog.allStreams, named)) {
     throw new InvalidArgumentError(
-      `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. Pipe it into a new stream with the setting`
+      `${named.name} can't have a key index, because partitions were added, so the records of a key may be in several. ${
+        howToGet('--key-index', descriptor.settings, false)
+      }`
     )
   }
   if (changedSettings(descriptor, change).compact != null && descriptor.settings.compact == null) {
@@ -56,8 +72,10 @@ export async function checkCompactable (
 }
 
 /** Returns the error for a segment with records that aren't erasable. */
-function notCompactable ({ settings: { name }, baseHeight }: Descriptor): InvalidArgumentError {
+function notCompactable ({ settings, baseHeight }: Descriptor): InvalidArgumentError {
   return new InvalidArgumentError(
-    `${name} can't be compacted, because the records from height ${baseHeight} on were written while it wasn't erasable. Pipe it into a new stream with the setting`
+    `${settings.name} can't be compacted, because the records from height ${baseHeight} on were written while it wasn't erasable. ${
+      howToGet('--compact', settings, false)
+    }`
   )
 }

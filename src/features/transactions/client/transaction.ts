@@ -1,16 +1,24 @@
 import { InvalidArgumentError, TooLargeError } from '../../../base/errors.js'
-import { Options, shown } from '../../../base/options.js'
-import { kindOf } from '../../../chain/index.js'
-import { TRANSACTION_ACKS_MAX, TRANSACTION_RECORDS_MAX, TRANSACTION_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
+import { flag, Options, shown } from '../../../base/options.js'
+import { kindOf, partitionCountOf } from '../../../chain/index.js'
+import {
+  KEY_CONDITIONS_MAX,
+  TRANSACTION_ACKS_MAX,
+  TRANSACTION_RECORDS_MAX,
+  TRANSACTION_TARGETS_MAX
+} from '../../../chain/pb/options.pb.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX } from '../rules/limits.js'
 import { Delivery } from '../../groups/client/delivery.js'
-import { partitionOfRecord } from '../../../client/partitions/partitioner.js'
+import { partitionOfRecord } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { partsOf } from '../../../client/partitions/partitions.js'
-import { partitionNumber } from '../../../client/validators.js'
+import { height, partitionNumber } from '../../../client/validators.js'
+import { checkCondition } from '../../../client/write/write-options.js'
 import type { PartitionsChangedError } from '../../../base/errors.js'
 import type { OptionTable } from '../../../base/options.js'
-import type { StreamId } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { KeyCondition } from '../../../protocols/append/service.js'
+import type { Height, StreamId } from '../../../chain/index.js'
 import type { TargetRecords } from '../protocol/transaction.pb.js'
 import type { BlockData } from '../../../client/write/block-data.js'
 import type { Partitions, StreamHandle } from '../../../client/partitions/partitions.js'
@@ -19,11 +27,18 @@ import type { AckedBlock, GroupAcks } from '../../groups/rules/pb/group.pb.js'
 export interface TransactionAppendOptions {
   /** @default that of the record's key */
   readonly partition?: number | undefined
+  /**
+   * height of the key's latest record before the transaction, which fails if it is another one. With a condition, all
+   * records must go to one table with one partition and fit into one frame, and nothing can be acknowledged
+   */
+  readonly ifHeight?: Height | undefined
+  /** like `ifHeight`, but the key must have no value @default false */
+  readonly ifAbsent?: boolean | undefined
 }
 
 const APPEND_OPTIONS = new Options(
   'tx.append',
-  { partition: partitionNumber } satisfies OptionTable<TransactionAppendOptions>
+  { partition: partitionNumber, ifHeight: height, ifAbsent: flag } satisfies OptionTable<TransactionAppendOptions>
 )
 
 interface Appended {
@@ -36,18 +51,20 @@ interface Appended {
 export class Transaction {
   readonly #appended: Appended[] = []
   readonly #deliveries = new Map<Delivery, AckedBlock>()
+  readonly #conditions: KeyCondition[] = []
   #bytes = 0
   #hasEnded = false
 
   /**
    * Adds a copy of a block. The blocks for one stream are written in the order of the calls.
    *
-   * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks
+   * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks or 64 conditions
    * @throws {TooLargeError} if the block has more than 1,047,000 bytes, or all together more than 4 MiB
    */
   append (target: StreamHandle, data: BlockData, options?: TransactionAppendOptions): void {
     this.#checkOpen('append')
-    const { partition } = APPEND_OPTIONS.of(options)
+    const { partition, ifHeight, ifAbsent = false } = APPEND_OPTIONS.of(options)
+    checkCondition('tx.append', options)
     const stream = partsOf(target, 'tx.append: the target')
     const { name, settings } = stream.first
     if (kindOf(name).holds !== 'data') {
@@ -63,6 +80,12 @@ export class Transaction {
     }
     if (this.#appended.length === TRANSACTION_RECORDS_MAX) {
       throw new InvalidArgumentError(`tx.append: a transaction can have at most ${TRANSACTION_RECORDS_MAX} records`)
+    }
+    if (ifHeight != null || ifAbsent) {
+      if (this.#conditions.length === KEY_CONDITIONS_MAX) {
+        throw new InvalidArgumentError(`tx.append: a transaction can have at most ${KEY_CONDITIONS_MAX} conditions`)
+      }
+      this.#conditions.push({ index: this.#appended.length, height: ifHeight })
     }
     this.#bytes += bytes.length
     this.#appended.push({ stream, data: new Uint8Array(bytes), partition: index })
@@ -88,7 +111,9 @@ export class Transaction {
     }
     const [first = delivery] = this.#deliveries.keys()
     if (first.holder.groupStream !== delivery.holder.groupStream) {
-      throw new InvalidArgumentError('tx.ack: all blocks of a transaction must be of one group, on one partition')
+      throw new InvalidArgumentError(
+        'tx.ack: all blocks of a transaction must be of one group, on one partition. Use one transaction for each, or consumeBatch without mixPartitions'
+      )
     }
     if (this.#deliveries.size === TRANSACTION_ACKS_MAX) {
       throw new InvalidArgumentError(`tx.ack: a transaction can acknowledge at most ${TRANSACTION_ACKS_MAX} blocks`)
@@ -111,6 +136,34 @@ export class Transaction {
     const [first] = this.#deliveries.keys()
 
     return first == null ? undefined : { group: first.holder.groupStream, blocks: [...this.#deliveries.values()] }
+  }
+
+  /**
+   * Returns the one frame of a transaction with conditions; undefined if it has none. A coordinator can't judge them:
+   * a decided transaction must not fail, so it would need locks on keys, which would block other writers.
+   *
+   * @throws {InvalidArgumentError} unless one master can judge and write all of it
+   * @internal
+   */
+  conditional (): { table: Partition, records: Uint8Array[], conditions: KeyCondition[] } | undefined {
+    if (this.#conditions.length === 0) {
+      return undefined
+    }
+    const { first: table } = this.#appended[0]!.stream
+    const obstacle = this.#deliveries.size > 0
+      ? 'acknowledges blocks. Use a group of order key instead of the conditions'
+      : this.#appended.some(({ stream }) => partitionCountOf(stream.first.settings) > 1)
+      ? 'writes to a stream with several. Keep the keys that change together in a table with one partition'
+      : this.#appended.some(({ stream }) => stream.first.id !== table.id)
+      ? 'writes to several streams. Write to the table alone, and derive the other records from it with a pipeline'
+      : undefined
+    if (obstacle != null) {
+      throw new InvalidArgumentError(
+        `transaction: ifHeight and ifAbsent only work within one table with one partition, and this transaction ${obstacle}`
+      )
+    }
+
+    return { table, records: this.#appended.map(({ data }) => data), conditions: this.#conditions }
   }
 
   /** Tells the members that their blocks are done. @internal */

@@ -162,6 +162,10 @@ export class Transactions {
 
   async #commit (tx: Transaction, signal: AbortSignal | undefined): Promise<Map<StreamId, Height>> {
     const { calls, options: { clock } } = this.#context
+    const frame = tx.conditional()
+    if (frame != null) {
+      return new Map([[frame.table.id, await frame.table.appendAll(frame.records, frame.conditions, signal)]])
+    }
     this.#own ??= Math.floor(clock.random() * TRANSACTION_STREAMS.length)
     const { acks } = tx
     const coordinator = await this.#find(acks == null ? this.#own : coordinatorOf(acks.group), signal)

@@ -12,7 +12,7 @@ import {
   TooLargeError
 } from '../../../base/errors.js'
 import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, kindOf } from '../../../chain/index.js'
-import { TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
+import { GROUP_TARGETS_MAX, TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX, stagedFrameBytesMax } from '../rules/limits.js'
 import { Refusal } from '../rules/refusal.js'
@@ -105,7 +105,7 @@ interface Call {
 
 async function decide (call: Call, options: NativeCommitOptions): Promise<void> {
   const { request: { targets, acks, call: number }, peer, key, coordinator, isRepeat } = call
-  const { access, clock } = options
+  const { access, catalog, clock } = options
   checkSize(targets)
   if (acks != null) {
     await checkGroup(acks, call, options)
@@ -124,7 +124,8 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
         })
       }
       release = reserved.reserve(acks)
-      await coordinator.checkUnhandled(acks)
+      const wholes = new Set(targets.map(({ stream }) => catalog.byStream(stream)?.genesis.partitionOf ?? stream))
+      await coordinator.checkUnhandled({ ...acks, targets: [...wholes].slice(0, GROUP_TARGETS_MAX) })
     }
     if (coordinator.pause.isOn) {
       await coordinator.pause.over()
@@ -198,7 +199,7 @@ async function framesOf (
     throw over
   }
   const largest = records.reduce((most, { length }) => Math.max(most, length), 0)
-  const { frameBytesMax, isCompacted } = await coordinator.targets.admit(target)
+  const { frameBytesMax, ...rules } = await coordinator.targets.admit(target)
   const bytesMax = stagedFrameBytesMax(frameBytesMax)
   const recordBytesMax = Math.min(RECORD_BYTES_MAX, bytesMax - FRAME_HEADER_BYTES - LARGE_BLOCK_EXTRA_BYTES)
   if (largest > recordBytesMax) {
@@ -216,7 +217,7 @@ async function framesOf (
   }
 
   for (const frame of genesis.descriptor.settings.content === 'records' ? frames : []) {
-    checkRecordFrame(frame, isCompacted)
+    checkRecordFrame(frame, rules)
   }
 
   return frames.map(({ count, bytes }) => ({ target, count, bytes }))

@@ -17,7 +17,7 @@ import {
 } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { retry } from '../../../base/retry.js'
-import { frameBytesMax, kindOf } from '../../../chain/index.js'
+import { frameBytesMax, kindOf, recordRulesOf } from '../../../chain/index.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
@@ -254,12 +254,16 @@ export class NodeTransactionService implements TransactionService {
     })
   }
 
-  async closeTarget ({ coordinator: stream, target, partitions }: CloseTargetRequest, peer: string): Promise<void> {
+  async closeTarget (request: CloseTargetRequest, peer: string): Promise<void> {
+    const { coordinator: stream, target, partitions, reopens } = request
     const coordinator = await this.coordinator(stream, peer)
     // a new coordinator's catalog may lack a stream for which an earlier one has decided
     const isPartition = (id: StreamId): boolean => (this.#wholeOf(id) ?? target) === target
+    coordinator.targets.forget(target)
     const decided = await coordinator.answer(state =>
-      partitions == null ? state.close(target, coordinator.now) : state.fence(target, partitions, isPartition)
+      partitions != null
+        ? state.fence(target, partitions, isPartition)
+        : state[reopens === true ? 'drain' : 'close'](target, coordinator.now)
     )
     for (const { key } of decided) {
       if (await coordinator.finished(key, PATIENCE_MS) == null) {
@@ -302,7 +306,7 @@ export class NodeTransactionService implements TransactionService {
       throw await this.#notMaster(stream, peer)
     }
 
-    return { frameBytesMax: frameBytesMax(owner.descriptor), isCompacted: owner.descriptor.settings.compact != null }
+    return { frameBytesMax: frameBytesMax(owner.descriptor), ...recordRulesOf(owner.descriptor.settings) }
   }
 
   async commitOffsets (request: CommitOffsetsRequest, peer: string): Promise<void> {
@@ -354,6 +358,11 @@ export class NodeTransactionService implements TransactionService {
     }).catch((err: unknown) => {
       logger('transactions')('could not notify all coordinators of the new settings of %s: %e', target, err)
     })
+  }
+
+  /** Resolves once nothing that was staged under a stream's former settings is left to be written. */
+  async drain (target: StreamId): Promise<void> {
+    await this.#callCoordinators('closeTarget', { target, reopens: true })
   }
 
   /** @throws {StreamUnavailableError} unless every coordinator answers: the fence would have to wait for it */

@@ -401,6 +401,11 @@ export class TransactionState {
       this.#changes.push([CLOSED + target, new Uint8Array(0)])
     }
 
+    return this.drain(target, now)
+  }
+
+  /** Aborts the open transactions that have a target. Returns the decided ones that do. */
+  drain (target: StreamId, now: Now): Unfinished[] {
     return [...this.#unfinished.values()].filter(({ key }) =>
       this.get(key)!.targets.includes(target) && !this.abort(key, now)
     )

@@ -1,8 +1,9 @@
 /** Reads the current values of a table for the page. */
 import { systemClock } from '../../../../base/clock.js'
 import { fromText, toHex } from '../../../../chain/index.js'
-import { partitionOfKey } from '../../../../client/partitions/partitioner.js'
+import { partitionOfKey } from '../../../../chain/partitioner.js'
 import { KeyFinder } from '../../../../client/read/key-finder.js'
+import { checkPlacedKeys } from '../../../../protocols/find/service.js'
 import { TableWatch } from '../../../tables/client/table-watch.js'
 import { rowOf } from './rows.js'
 import type { Stream } from '../../../../api/stream.js'
@@ -27,6 +28,7 @@ export async function watchValues (
   if ((await stream.size({ signal })).bytes <= TABLE_BYTES_MAX) {
     await listValues(stream, prefix, signal, send)
   }
+  checkPlacedKeys(text === '' ? [] : stream.parts.all)
   const { context } = stream.parts.at(partitionOfKey(prefix, stream.parts.count))
   const query = { key: prefix, from: 0, limit: 1, newestFirst: true, fresh: true, trust: 'majority' } as const
   for (; !signal.aborted; await systemClock.delay(3 * UPDATE_MS, signal)) {

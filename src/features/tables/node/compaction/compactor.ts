@@ -14,6 +14,9 @@ import { CompactionRun, masteredTail, OvertakenError } from './compaction-run.js
 import { resultSoon } from './result-soon.js'
 import { askToTend } from '../../client/compaction.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
+import { howToGet } from '../../../../protocols/find/service.js'
+import { mayGetKeyIndex } from '../table-rules.js'
+import type { KeyIndexObstacles } from '../table-rules.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { ClockCheck } from '../../../../actors/maintenance/clock-check.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
@@ -40,7 +43,8 @@ const SHRINKS_TO = 0.75
 
 export interface CompactorOptions extends CompactionRunOptions {
   readonly storage: CompactionRunOptions['storage'] & Pick<Storage, 'fileBytes'>
-  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'owner' | 'untilSealIsKnown'>
+  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'owner' | 'untilSealIsKnown' | 'isLocked'>
+  readonly catalog: CompactionRunOptions['catalog'] & KeyIndexObstacles['catalog']
   readonly segments: Pick<SegmentList, 'of'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
   readonly events: Events<{ 'master:elected': SegmentOwner }>
@@ -114,11 +118,11 @@ export class Compactor extends Job {
 
   /** Compacts a stream now. Returns undefined if that takes long: the same nonce then asks for the result. */
   async compact (owner: SegmentOwner, nonce: string): Promise<CompactionResult | undefined> {
-    const { name, compact } = owner.descriptor.settings
+    const { settings } = owner.descriptor
+    const { name, compact, erasable } = settings
     if (compact == null) {
-      throw new InvalidArgumentError(
-        `${name} is not a compacted stream. To make it one: catenary stream alter ${name} --compact`
-      )
+      const mayAlter = erasable === true && (settings.keyIndex === true || mayGetKeyIndex(this.#options, owner.stream))
+      throw new InvalidArgumentError(`${name} is not a compacted stream. ${howToGet('--compact', settings, mayAlter)}`)
     }
     const { results, waiting } = this.#progressOf(owner.stream)
     if (!results.has(nonce)) {

@@ -1,6 +1,6 @@
 /**
- * Compare-and-set for one key. The master decides in the turn in which it places the frame, by its open segment
- * including uncommitted blocks. If the key isn't there, the earlier segments decide, which can't change.
+ * Compare-and-set for the keys of one frame. The master decides in the turn in which it places the frame, by its open
+ * segment including uncommitted blocks. If a key isn't there, the earlier segments decide, which can't change.
  */
 import { readableOf } from '../../../../actors/sealed/readable.js'
 import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
@@ -14,6 +14,8 @@ import {
   Survivor
 } from '../../../../chain/index.js'
 import { checkKeyIndex } from '../../../../protocols/find/service.js'
+import { mayGetKeyIndex } from '../table-rules.js'
+import type { KeyIndexObstacles } from '../table-rules.js'
 import { hasKeyDigest } from './record-key.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { ShardCatalog } from '../../../../actors/ports.js'
@@ -30,11 +32,18 @@ const ATTEMPTS_MAX = 16
 export interface KeyConditionsOptions {
   readonly keyIndexer: Pick<KeyIndexer, 'open'>
   readonly keySearch: Pick<KeySearch, 'find'>
-  readonly shards: Pick<ShardManager, 'tail' | 'owner'>
-  readonly catalog: Pick<ShardCatalog, 'dueErasures'>
+  readonly shards: Pick<ShardManager, 'tail' | 'owner'> & KeyIndexObstacles['shards']
+  readonly catalog: Pick<ShardCatalog, 'dueErasures'> & KeyIndexObstacles['catalog']
 }
 
 type Latest = Pick<Block, 'height' | 'data'> | undefined
+
+interface Condition extends Pick<KeyConflict, 'expected' | 'index'> {
+  /** the SHA-256 of the key */
+  readonly key: Uint8Array
+  /** the key's latest record before a segment, once that was searched */
+  earlier?: { readonly before: SegmentId, readonly latest: Latest }
+}
 
 export class KeyConditions {
   readonly #options: KeyConditionsOptions
@@ -44,37 +53,35 @@ export class KeyConditions {
   }
 
   /**
-   * Appends a record if the latest one of its key is as the request expects.
+   * Appends a frame if the latest records of its keys are as the request expects.
    *
-   * @throws {KeyConflictError} if it isn't; {@link InvalidArgumentError} {@link BusyError}; as `SegmentOwner.append`
+   * @throws {KeyConflictError} otherwise; {@link InvalidArgumentError} {@link BusyError}; as `SegmentOwner.append`
    */
   async append (first: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
-    const { stream, frame, expectKey } = request
-    checkKeyIndex(first.descriptor.settings)
-    const name = frame.count === 1 ? keyOfRecord(frame.data().next().value!) : undefined
-    if (name == null) {
-      throw new InvalidArgumentError('An append with ifHeight or ifAbsent needs exactly one record, with a key')
-    }
-    const key = sha256(name)
-    let earlier: { readonly before: SegmentId, readonly latest: Latest } | undefined
-    const searchBefore = async ({ segment, descriptor: { baseHeight: to } }: SegmentOwner): Promise<void> => {
-      const query = { stream, key, from: 0, to, limit: 1, newestFirst: true, isForwarded: false }
-      const { records: [found] } = await this.#options.keySearch.find(query)
-      earlier = { before: segment, latest: found && new Survivor(found.survivor, found.height) }
+    const { stream } = request
+    checkKeyIndex(first.descriptor.settings, () => mayGetKeyIndex(this.#options, stream))
+    const conditions = conditionsOf(request)
+    const searchBefore = async ({ segment, descriptor }: SegmentOwner, condition: Condition): Promise<void> => {
+      const range = { from: 0, to: descriptor.baseHeight, limit: 1, newestFirst: true, isForwarded: false }
+      const { records: [found] } = await this.#options.keySearch.find({ stream, key: condition.key, ...range })
+      condition.earlier = { before: segment, latest: found && new Survivor(found.survivor, found.height) }
     }
 
     for (let owner = first, attempt = 1;; attempt++) {
-      let waiting: Promise<void> | undefined
+      let waiting: Promise<unknown> | undefined
       // the owner of a later segment calls this if the frame doesn't fit
       const judge = (judging: SegmentOwner): KeyConflict | undefined => {
-        const latest = this.#latestIn(judging, key) ??
-          (earlier?.before === judging.segment ? earlier.latest : searchBefore(judging))
-        if (latest instanceof Promise) {
-          waiting = latest
+        const latest = conditions.map(one =>
+          this.#latestIn(judging, one.key) ??
+            (one.earlier?.before === judging.segment ? one.earlier.latest : searchBefore(judging, one))
+        )
+        const lookups = latest.filter(one => one instanceof Promise)
+        if (lookups.length > 0) {
+          waiting = Promise.all(lookups)
           waiting.catch(() => {/* awaited below */})
           throw new BusyError(`The latest record of a key in ${stream} is still being looked up`)
         }
-        return conflictOf(expectKey!, latest)
+        return conditions.map((one, at) => conflictOf(one, latest[at] as Latest)).find(conflict => conflict != null)
       }
       try {
         return await owner.append({ ...request, judge })
@@ -124,10 +131,27 @@ export class KeyConditions {
   }
 }
 
-function conflictOf (expected: Height | 'absent', latest: Latest): KeyConflict | undefined {
+/** @throws {InvalidArgumentError} unless each condition names a record with a key */
+function conditionsOf ({ frame, expectKey }: AppendRequest): Condition[] {
+  const records = [...frame.data()]
+  const given = typeof expectKey === 'object'
+    ? expectKey
+    : [{ index: undefined, height: expectKey === 'absent' ? undefined : expectKey }]
+
+  return given.map(({ index, height }) => {
+    const record = index == null && records.length > 1 ? undefined : records[index ?? 0]
+    const name = record && keyOfRecord(record)
+    if (name == null) {
+      throw new InvalidArgumentError('A condition with ifHeight or ifAbsent needs exactly one record, with a key')
+    }
+    return { key: sha256(name), expected: height, index }
+  })
+}
+
+function conflictOf ({ expected, index }: Condition, latest: Latest): KeyConflict | undefined {
   const height = latest == null || decodeRecord(latest.data).value == null ? undefined : latest.height
 
-  return (expected === 'absent' ? height == null : expected === latest?.height)
+  return (expected == null ? height == null : expected === latest?.height)
     ? undefined
-    : { reason: 'keyConflict', height }
+    : { reason: 'keyConflict', height, expected, index }
 }

@@ -1,5 +1,5 @@
 /** Chooses the partition of a record. */
-import { keyRangeOfRecord } from '../../chain/index.js'
+import { keyRangeOfRecord } from './records.js'
 
 /** number of consecutive records without a key that go to one partition, so that they share frames */
 const STICKY_RECORDS = 1024

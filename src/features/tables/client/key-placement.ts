@@ -1,0 +1,54 @@
+/** Turns on `placedKeys`, which is only true of a stream whose existing records were checked as well. */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { partitionCountOf, wholeNameOf } from '../../../chain/index.js'
+import { partitionOfRecord } from '../../../chain/partitioner.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
+import { howToGet } from '../../../protocols/find/service.js'
+import type { Height } from '../../../chain/index.js'
+import type { ChangeableSettings } from '../../../client/options.js'
+import type { Partition } from '../../../client/partition.js'
+import type { Partitions } from '../../../client/partitions/partitions.js'
+
+export class KeyPlacement {
+  readonly #partitions: Partitions
+  /** no key below these heights is misplaced */
+  readonly #checkedTo = new Map<Partition, Height>()
+
+  constructor (partitions: Partitions) {
+    this.#partitions = partitions
+  }
+
+  /** Returns true if a change turns it on. New lags of a compacted topic don't, so that its writers may continue. */
+  isAskedBy (change: ChangeableSettings): boolean {
+    const { keyIndex, compact = false, placedKeys } = Object(change) as ChangeableSettings
+    const { all, first } = this.#partitions
+    const isImplied = keyIndex ?? (compact !== false && first.settings.keyIndex !== true)
+
+    return placedKeys ?? (isImplied && all.some(({ settings }) => settings.placedKeys !== true))
+  }
+
+  /** Reads the records that it hasn't read yet. @throws {InvalidArgumentError} for a misplaced key */
+  async check (signal: AbortSignal | undefined): Promise<void> {
+    await this.#partitions.eachCurrent(signal, async (stream, signal) => {
+      const { settings } = stream
+      const count = partitionCountOf(settings)
+      if (count === 1) {
+        return
+      }
+      const from = Math.max(this.#checkedTo.get(stream) ?? 0, await stream.heightOf('start', { signal }))
+      for await (const { data, height } of stream.stream({ from, fresh: true, horizon: ANY_HORIZON, signal })) {
+        const home = partitionOfRecord(data, count)
+        if (home != null && home !== (settings.partition ?? 0)) {
+          throw new InvalidArgumentError(
+            `${
+              wholeNameOf(settings)
+            } can't be read by key, because the key at height ${height} belongs to partition ${home}. ${
+              howToGet('--key-index', settings, false)
+            }`
+          )
+        }
+        this.#checkedTo.set(stream, height + 1)
+      }
+    })
+  }
+}

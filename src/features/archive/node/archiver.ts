@@ -166,7 +166,7 @@ export class Archiver extends KeyedJob<StreamId> {
   }
 
   protected async work (stream: StreamId): Promise<WorkOutcome> {
-    const { shards } = this.#runtime
+    const { catalog, shards } = this.#runtime
     const progress = this.#progress.get(stream)
     if (progress == null) {
       return 'done'
@@ -179,9 +179,14 @@ export class Archiver extends KeyedJob<StreamId> {
     try {
       await inParallel(numbers, SEGMENTS_MAX, async number => {
         const segment = await this.#objects.certified(stream, number)
-        await (verifiable.includes(number) || hasMoved
+        const isRecovered = number === catalog.lastRecoveryOf(stream)?.recovery.number
+        await (verifiable.includes(number) || hasMoved || isRecovered
           ? this.#objects.settle(segment)
           : this.#objects.ensureUploaded(segment))
+        if (isRecovered) {
+          // until a page has this seal, older pages lead readers into the history that was cut off
+          await this.#objects.writeSeals(stream, number + 1)
+        }
         done.add(number)
       })
     } finally {

@@ -6,7 +6,7 @@
  * - `delay`: with 1,000 streams, ten of them busy, a backup may delay a commit by ten times its median latency, and
  *   appends not at all. Run this on a quiet machine.
  *
- *   npm run check -- bank [sums|delay]
+ *   npm run check -- bank [sums|delay] [STREAMS]
  */
 import '../../src/base/polyfill.js'
 import { execFile } from 'node:child_process'
@@ -14,7 +14,6 @@ import { copyFile, cp, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { inParallel } from '../../src/base/in-parallel.js'
 import { backup, restore } from '../../src/features/backup/index.js'
@@ -28,12 +27,21 @@ import type { BackupReport } from '../../src/features/backup/index.js'
 const [RUNS, WITH_ARCHIVE] = [5, [2, 4]]
 /** the group is kept this many transfers behind, so that it is always at work */
 const BACKLOG = 100
-const [STREAMS, BUSY] = [1_000, 10]
+const [STREAMS, BUSY] = [Number(process.argv[3] ?? 1_000), 10]
 const COMMIT_DELAY_MAX = 10
 /** the median latency of appends may differ by this factor, because the backup shares the machine with the nodes */
 const APPEND_RATIO_MAX = 1.25
-const [WARM_UP_MS, BASELINE_MS, PATIENCE_MS] = [5_000, 15_000, 120_000]
-const CATENARY = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
+const [WARM_UP_MS, BASELINE_MS, PATIENCE_MS] = [5_000, 10_000, 120_000]
+/** between a client's calls, so that they don't saturate the machine, in ms */
+const THINK_MS = 20
+/** a process of its own doesn't delay the clients. Unlike the command, it has normal priority, as on another machine */
+const BACKUP_PROGRAM = `
+  import { connect } from '${new URL('../../src/api/connect.js', import.meta.url).href}'
+  import { backup } from '${new URL('../../src/features/backup/index.js', import.meta.url).href}'
+  const [, peer, keyFile, directory] = process.argv
+  const client = await connect({ peers: [peer], keyFile })
+  process.stdout.write(JSON.stringify(await backup(client, directory)))
+  await client.close()`
 
 function report (isRight: boolean, line: string): void {
   process.stdout.write(`${isRight ? 'ok' : 'FAILED'}: ${line}\n`)
@@ -111,6 +119,7 @@ async function checkDelay (home: string): Promise<void> {
         const startMs = performance.now()
         await call(turn)
         latencies[kind].push(performance.now() - startMs)
+        await sleep(THINK_MS)
       }
     }
     const take = (): typeof latencies => {
@@ -126,9 +135,13 @@ async function checkDelay (home: string): Promise<void> {
     take()
     await sleep(BASELINE_MS)
     const before = take()
-    // in a process of its own, so that it doesn't delay the clients' events
-    const options = ['--peer', join(cluster.dir, CLUSTER_FILE), '--key', join(cluster.dir, OPERATOR_KEY_FILE), '--json']
-    const { stdout } = await promisify(execFile)(process.execPath, [CATENARY, 'backup', join(home, 'many'), ...options])
+    const paths = [join(cluster.dir, CLUSTER_FILE), join(cluster.dir, OPERATOR_KEY_FILE), join(home, 'many')]
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      '--input-type=module',
+      '-e',
+      BACKUP_PROGRAM,
+      ...paths
+    ])
       .finally(async () => {
         stop.abort()
         await load

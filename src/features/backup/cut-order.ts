@@ -101,8 +101,12 @@ async function cutRound<Cut> (
     streams.filter(one => (kindOf(one.name).backup !== 'copy') === isInternal && busy.has(one) === isBusy)
   const cutIdle = async (isInternal: boolean): Promise<Cut[]> =>
     await each(chosen(isInternal, false), async stream => await (await steps.prepare(stream))[0]?.() ?? [])
+  // a rehearsal opens the connections, and keeps a stream that is stuck out of the pause
   const prepareBusy = async (isInternal: boolean): Promise<Array<() => Promise<Cut[]>>> =>
-    await each(chosen(isInternal, true), async stream => await steps.prepare(stream))
+    await each(chosen(isInternal, true), async stream => {
+      const [end] = await steps.prepare(stream)
+      return end != null && (await end()).length > 0 ? [end] : []
+    })
 
   const cuts = [await cutIdle(true)]
   let [paused, resumed] = [first, first]

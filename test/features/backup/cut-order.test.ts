@@ -85,10 +85,11 @@ describe('the order of cuts', () => {
 
     return { torn, streams, rounds: trace.join(' ').split('list ask list ').slice(1).map(round => round.trim()) }
   }
-  const ROUND = 'idle/groups/idle pause debits/groups/busy debits ask idle ask list'
-  const ROUND_OF_ALL = 'pause debits/groups/busy idle/groups/idle debits idle ask ask list'
+  const ROUND = 'idle/groups/idle debits/groups/busy debits pause debits/groups/busy debits ask idle ask list'
+  const ALL = 'debits/groups/busy idle/groups/idle debits idle'
+  const ROUND_OF_ALL = `${ALL} pause ${ALL} ask ask list`
 
-  it('has groups before streams, only busy ones in the pause, and the catalog last', async () => {
+  it('has groups before streams, only busy ones in the pause after a rehearsal, and the catalog last', async () => {
     expect(await run()).to.deep.include({ torn: undefined, rounds: [`${ROUND} catalog`] })
   })
 

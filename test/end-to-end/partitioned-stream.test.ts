@@ -392,7 +392,7 @@ describe('a stream with partitions', () => {
       expect(byKey(handled)).to.deep.equal(byKey(records(20, 400)))
     })
 
-    it('delivers batches of several partitions, and keeps dead letters by partition', async () => {
+    it('delivers batches of several partitions on request, and keeps dead letters by partition', async () => {
       const orders = await create(3)
       await Promise.all([0, 1, 2].map(async partition => orders.append({ value: `${partition}` }, { partition })))
       await orders.lock()
@@ -403,7 +403,7 @@ describe('a stream with partitions', () => {
         if (batch.some(({ block }) => block.partition === 1)) {
           throw new Error('poisoned')
         }
-      }, { size: 3, waitMs: 30_000, onError: () => {} })
+      }, { size: 3, waitMs: 30_000, mixPartitions: true, onError: () => {} })
 
       expect(sizes[0]).to.equal(3)
       expect((await group.deadLetters()).map(({ partition, height, reason }) => [partition, height, reason]))

@@ -158,7 +158,7 @@ describe('a restore of a whole cluster', () => {
 
     const { stderr, code } = await runCommand(cluster, ['restore', folder, '--yes'])
     expect(code, stderr).to.equal(0)
-    expect(stderr).to.contain('restored only in part')
+    expect(stderr).to.contain('Unfinished transactions are lost.')
     await commit('after')
     const blocks = await collect((await client.openStream('orders')).stream({ fresh: true }))
     expect(blocks.slice(0, 3).map(block => block.text())).to.deep.equal(['first', 'before', 'after'])

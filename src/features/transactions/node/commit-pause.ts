@@ -1,4 +1,4 @@
-/** Delays a coordinator's decisions for a backup, and counts them, so that the backup can tell whether its cut holds. */
+/** Delays a coordinator's decisions for a backup, and counts them, so that it can tell whether its cut holds. */
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
 import { TOUCHED_MAX } from '../../../chain/pb/options.pb.js'

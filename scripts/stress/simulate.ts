@@ -16,11 +16,11 @@ import { EVENTS, FAULTS } from '../../test/simulation/node/coverage.js'
 import { simulateNodes } from '../../test/simulation/node/simulation.js'
 import { runInThreads } from '../../test/simulation/threads.js'
 import { scriptArguments } from '../script-arguments.js'
-import type { BrokenName, ProfileName } from '../../test/simulation/core/profile.js'
+import type { BrokenName, CoreProfileName } from '../../test/simulation/core/profile.js'
 import type { Mistake } from '../../test/simulation/node/broken.js'
 import type { Task } from '../../test/simulation/worker.js'
 
-const PROFILES: readonly ProfileName[] = [
+const PROFILES: readonly CoreProfileName[] = [
   'mixed',
   'calm',
   'restless',
@@ -28,7 +28,8 @@ const PROFILES: readonly ProfileName[] = [
   'torn',
   'handing over',
   'split',
-  'interval'
+  'interval',
+  'bad master'
 ]
 const RULES = Object.keys(BROKEN) as BrokenName[]
 const LEVELS = ['node', 'core'] as const

@@ -1,7 +1,6 @@
 /**
- * Certificates. A shard signs "all up to this hash is on my disk, in this epoch". Such signatures of a majority, over
- * the same epoch and hash, form a certificate: all blocks below are committed (`docs/internals/replication.md`, rule
- * 9).
+ * Certificates. A shard signs "all up to this hash is committed and on my disk, and I will never cut it". Such
+ * signatures of a majority, over the same epoch and hash, form a certificate (`docs/internals/replication.md`, rule 9).
  */
 import { InvalidCertificateError } from '../base/errors.js'
 import { fromHex, fromText } from './bytes.js'
@@ -17,7 +16,7 @@ import type { Signature as ShardSignature } from './pb/descriptor.pb.js'
 
 export type { ShardSignature }
 
-const DOMAIN = fromText('catenary/durable/2')
+const DOMAIN = fromText('catenary/durable/3')
 const RECOVERED_DOMAIN = fromText('catenary/recovered/1')
 const INCARNATION_BYTES = 16
 /** a recovery key has no data directory */
@@ -28,7 +27,8 @@ const SIGNATURE_BYTES = 64
 export const CERTIFICATE_BYTES_MAX = 4096
 
 /**
- * What a shard signs: everything below `end` is on its disk, in a log of `epoch`. The last of these blocks has `hash`.
+ * What a shard signs: everything below `end` is committed, and on its disk in a log of `epoch`. The last of these
+ * blocks has `hash`.
  */
 export interface DurableClaim {
   readonly stream: StreamId

@@ -19,7 +19,7 @@ import type { Proof, Proven, VerifyProofOptions } from './proof.js'
 
 /** most bytes of a proof's file: a chain of some forty thousand seals of three shards, or frames of half a segment */
 export const PROOF_FILE_BYTES_MAX = 64 * 1024 * 1024
-const VERSION = 3
+const VERSION = 4
 /** the start of the checksum's line; the checksum covers all bytes before it */
 const CHECKSUM_LINE = '  "sha256": '
 const FILE_END = '\n}\n'
@@ -304,7 +304,7 @@ export function jsonOf (bytes: Uint8Array): unknown {
 function proofOf (file: Fields): Proof {
   const version = file.integer('version')
   if (version !== VERSION) {
-    throw new InvalidProofError(`version ${version} is not ${VERSION}`)
+    throw new InvalidProofError(`version ${version} is not ${VERSION}. Verify it with the build that wrote it`)
   }
   const stream = file.id('stream')
   const genesisBytes = file.bytes('genesis')

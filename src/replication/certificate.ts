@@ -41,7 +41,7 @@ export function takeCertified (state: ShardState, certificate: Certificate): boo
   raiseCommitEnd(state, certificate.end)
   state.certificateWaiting = certificate
   settleReached(state, state.log.base)
-  settleProofs(state, certificate)
+  settleProofs(state, certificate, true)
   followCertificate(state, certificate)
   advance(state)
 

@@ -3,7 +3,7 @@
  * writes, or the end of the file was invalid at a start. Such a shard counts for no commit and no majority until it has
  * adopted a later epoch: its master was then elected by votes that no loss can have changed, or by all shards.
  */
-import { holdsSealed, isDoubtful } from './shard-state.js'
+import { holdsSealed, holdsSigned, isDoubtful } from './shard-state.js'
 import type { Epoch } from '../chain/index.js'
 import type { Ballots, ShardState } from './shard-state.js'
 import type { PreVote, ShardIndex, Vote } from './types.js'
@@ -23,10 +23,10 @@ export function doubtOfVote (state: ShardState, candidate: PreVote | Vote): Epoc
 
 /**
  * A shard's doubt ends only in an epoch later than the one in which it restarted: in that epoch its earlier
- * acknowledgements still count, and may be for blocks that it has lost.
+ * acknowledgements still count, and may be for blocks that it has lost. It also needs all blocks that it has signed.
  */
 export function mayAdopt (state: ShardState): boolean {
-  return !isDoubtful(state) || state.hard.doubt !== state.hard.epoch
+  return !isDoubtful(state) || (state.hard.doubt !== state.hard.epoch && holdsSigned(state))
 }
 
 export function ownBallot (state: ShardState): Ballots {

@@ -18,8 +18,8 @@ export function isLastEpoch (epoch: Epoch): boolean {
  * Returns the same promises in lower epochs. The order of epochs is preserved, also between shards, so committed blocks
  * are safe as long as no shard of the segment runs until all are converted. Converting twice changes nothing.
  */
-export function withLowerEpochs ({ epoch, votedFor, logEpoch, doubt }: HardState): HardState {
+export function withLowerEpochs ({ epoch, logEpoch, doubt, ...rest }: HardState): HardState {
   const lower = (of: Epoch): Epoch => isLastEpoch(of) ? of - LAST_EPOCHS + MOVED_TO : of
 
-  return { epoch: lower(epoch), votedFor, logEpoch: lower(logEpoch), ...(doubt == null ? {} : { doubt: lower(doubt) }) }
+  return { ...rest, epoch: lower(epoch), logEpoch: lower(logEpoch), ...(doubt == null ? {} : { doubt: lower(doubt) }) }
 }

@@ -235,7 +235,7 @@ describe('golden bytes', () => {
 
   it('a shard signs the domain and its claim at fixed width', () => {
     const signed = Buffer.concat([
-      Buffer.from('catenary/durable/2'),
+      Buffer.from('catenary/durable/3'),
       sha256('a stream'),
       sha256('a segment'),
       Buffer.from('0c00000000000000', 'hex'), // epoch 12

@@ -324,10 +324,10 @@ describe("a proof's file", () => {
       return err.message
     }
 
-    expect(await changed(text => text.replace('"version": 3', '"version": 3.0'))).to.match(/as it would be written/)
-    expect(await changed(text => text.replace('"version": 3', '"version": 4'))).to.match(/version 4 is not 3/)
+    expect(await changed(text => text.replace('"version": 4', '"version": 4.0'))).to.match(/as it would be written/)
+    expect(await changed(text => text.replace('"version": 4', '"version": 3'))).to.match(/version 3 is not 4/)
     expect(await changed(text => text.replace('{\n', '{\n  "more": 1,\n'))).to.match(/as it would be written/)
-    expect(await changed(text => text.replace('{\n', '{\n  "version": 3,\n'))).to.match(/as it would be written/)
+    expect(await changed(text => text.replace('{\n', '{\n  "version": 4,\n'))).to.match(/as it would be written/)
     expect(await changed(text => text.replace('"seals": [', '"seals": {'))).to.match(/not JSON/)
     expect(await changed(text => text.replace(/"seals": \[.*?\n {2}\]/s, '"seals": 3'))).to.match(
       /seals of the file is not a list/

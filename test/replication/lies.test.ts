@@ -9,13 +9,13 @@ import {
   SealReason,
   sha256
 } from '../../src/chain/index.js'
-import { CommittedBlocksLostError } from '../../src/base/errors.js'
 import { LEAP_MAX } from '../../src/base/peer-claims.js'
 import { createShard, shardStatus, step } from '../../src/replication/index.js'
 import { genesisOf } from './fixtures.js'
 import type { Certificate, Frame } from '../../src/chain/index.js'
 import type {
   AppendAnswer,
+  HardState,
   InboundAppend,
   Ready,
   Role,
@@ -35,14 +35,14 @@ function createMaster (): ShardState {
   return createOf(0)
 }
 
-function createOf (self: ShardIndex): ShardState {
+function createOf (self: ShardIndex, hard: Partial<HardState> = {}): ShardState {
   return createShard({
     stream,
     segment: stream,
     self,
     descriptor,
     descriptorBytes,
-    hardState: { epoch: 1, votedFor: 0, logEpoch: 1 },
+    hardState: { epoch: 1, votedFor: 0, logEpoch: 1, ...hard },
     frames: [],
     roomBytes: 60_000,
     producers: [],
@@ -156,13 +156,34 @@ describe('a master that holds a certified seal', () => {
 })
 
 describe('a follower with a malicious master', () => {
-  it('stops rather than cut committed blocks', () => {
-    const state = createFollower()
-    append(state, { frames: [frameAt(0, SEGMENT_HASH, 'a')], commitEnd: 1 })
+  it('keeps its committed blocks, and names the master that would cut them', () => {
+    for (const lie of [{ frames: [frameAt(0, SEGMENT_HASH, 'b')] }, { epoch: 6, frames: [] }]) {
+      const state = createFollower()
+      const committed = frameAt(0, SEGMENT_HASH, 'a')
+      append(state, { frames: [committed], commitEnd: 1 })
 
-    expect(shardStatus(state).commitEnd).to.equal(1)
-    expect(() => append(state, { frames: [frameAt(0, SEGMENT_HASH, 'b')] })).to.throw(CommittedBlocksLostError).that
-      .includes({ from: 0, to: 1 })
+      expect(append(state, lie)).to.deep.include({ refusedCut: { from: 0, height: 0 }, cut: undefined, write: [] })
+      expect(shardStatus(state)).to.include({ commitEnd: 1, master: undefined })
+      expect(state.log.holds(1, committed.lastHash)).to.equal(true)
+    }
+  })
+
+  it('signs nothing after it has lost signed blocks, until it has the same ones again', () => {
+    const signed = frameAt(0, SEGMENT_HASH, 'a')
+    const state = createOf(1, { signed: { end: 1, hash: signed.lastHash } })
+    const signedAfter = (epoch: number, frame: Frame): number[] => {
+      const readies = [append(state, { epoch, start: 1, frames: [frame], commitEnd: 1, proofEnd: 1 })]
+      for (let sync = 0; sync < 3; sync++) {
+        readies.push(step(state, { type: 'synced', writeId: state.writeId }), step(state, { type: 'flush' }))
+      }
+      return readies.flatMap(({ sendNow, sendAfterSync }) => [...sendNow, ...sendAfterSync])
+        .flatMap(({ message }) => message.type === 'appendAnswer' ? message.sign?.end ?? [] : [])
+    }
+
+    expect(shardStatus(state).doubt).to.equal(1)
+    expect(step(state, { type: 'tick', nowMs: 10_000 }).sendNow).to.deep.equal([])
+    expect(signedAfter(2, frameAt(0, SEGMENT_HASH, 'b'))).to.deep.equal([])
+    expect(signedAfter(3, signed)).to.deep.equal([1])
   })
 
   it('rejects a frame with an earlier time than the previous one', () => {

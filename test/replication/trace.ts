@@ -23,8 +23,10 @@ export function frameText (frame: Frame): string {
   return `${kind}[${frame.height},${frame.end})${sequence}`
 }
 
-export function hardStateText ({ epoch, votedFor, logEpoch, doubt }: HardState): string {
-  return `epoch ${epoch} votedFor ${votedFor ?? 'none'} logEpoch ${logEpoch}${doubtText(doubt)}`
+export function hardStateText ({ epoch, votedFor, logEpoch, doubt, signed }: HardState): string {
+  return `epoch ${epoch} votedFor ${votedFor ?? 'none'} logEpoch ${logEpoch}${doubtText(doubt)}${
+    signed == null ? '' : ` signed ${signed.end}`
+  }`
 }
 
 function doubtText (doubt: number | undefined): string {
@@ -174,6 +176,9 @@ export function readyLines (ready: Ready): string[] {
   }
   if (ready.behind != null) {
     lines.push(`behind end ${ready.behind.end}`)
+  }
+  if (ready.refusedCut != null) {
+    lines.push(`refuse cut ${ready.refusedCut.height} of ${ready.refusedCut.from}`)
   }
 
   return lines

@@ -3,14 +3,14 @@ import '../../src/base/polyfill.js'
 import { parentPort } from 'node:worker_threads'
 import { simulate } from './core/simulation.js'
 import { simulateNodes } from './node/simulation.js'
-import type { ProfileName } from './core/profile.js'
+import type { CoreProfileName } from './core/profile.js'
 
 export interface Task {
   readonly level: 'core' | 'node'
   readonly from: number
   readonly to: number
   /** the kind of trouble at the level of the core */
-  readonly profile?: ProfileName
+  readonly profile?: CoreProfileName
 }
 
 export interface Finding {

@@ -19,7 +19,7 @@ import { decodeOpenProof } from '../../protocols/open/codec.js'
 import type { HashId, Height, HeightRange, Recovery, SegmentId, Settings, StreamId } from '../../chain/index.js'
 
 /** version of manifests */
-export const BACKUP_VERSION = 2
+export const BACKUP_VERSION = 3
 
 export interface BackedUpStream {
   readonly name: string
@@ -157,7 +157,7 @@ function checkVersion (version: unknown, path: string): void {
     throw new InvalidBackupError(
       `${path} has the format ${
         String(version)
-      }, and this version of Catenary reads format ${BACKUP_VERSION}. Use the version that wrote it, or a newer one`
+      }, and this version of Catenary reads format ${BACKUP_VERSION}. Use the version that wrote it`
     )
   }
 }

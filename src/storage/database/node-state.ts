@@ -31,9 +31,9 @@ const KEY = {
   trimmedId: (segment: SegmentId) => `trimmed-id/${segment}`,
   value: (name: string) => `value/${name}`
 }
-const FORMAT_VERSION = '2'
+const FORMAT_VERSION = '3'
 /** of builds before the first release */
-const PRERELEASE_VERSION = '1'
+const PRERELEASE_VERSIONS = ['1', '2']
 
 /** Returns a new incarnation: 16 random bytes as hex. */
 export function newIncarnation (clock = systemClock): string {
@@ -65,7 +65,7 @@ export class NodeState {
     const format = text(await values.get(KEY.format) ?? new Uint8Array(0))
     if (format !== FORMAT_VERSION) {
       throw new StorageError(
-        format === PRERELEASE_VERSION
+        PRERELEASE_VERSIONS.includes(format)
           ? 'The data directory was written by a pre-release build, whose format is no longer supported. Start the node with a new one'
           : `The node's database has format '${format}', not ${FORMAT_VERSION}`
       )

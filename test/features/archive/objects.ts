@@ -44,7 +44,7 @@ export async function opened (
 
 /** Segment 0 of an erasable stream, with `block 0` to `block 19` and `last`. Blocks 3 and 4 are erased. */
 export const GOLDEN_KEY =
-  'streams/b23uv35yzi2sjtvl3mmm47aekrugw2psjphp7qqgjlyuaa3xtfq4a/0000000000-73c41f5e00ea69b5-2-0663aa7278c3d6b6e4a0749aa69bc7.segment'
+  'streams/b23uv35yzi2sjtvl3mmm47aekrugw2psjphp7qqgjlyuaa3xtfq4a/0000000000-73c41f5e00ea69b5-2-0663c171cd35a1a5290699862b924a.segment'
 export const GOLDEN_FILE = join(import.meta.dirname, '../../../../test/fixtures/segment-object.bin')
 
 export function goldenObject (): Buffer {

@@ -18,7 +18,7 @@ const OTHER = `b${'a'.repeat(50)}ca`
 
 function manifest (run: number): Manifest {
   return {
-    version: 2,
+    version: 3,
     run,
     cluster: CLUSTER,
     moment: new Date(0).toISOString(),

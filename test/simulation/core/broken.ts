@@ -1,10 +1,10 @@
 /** Rules broken on purpose: each must be noticed by what it leads to, within a bounded number of seeds. */
 import { simulate } from './simulation.js'
-import type { BrokenName, ProfileName } from './profile.js'
+import type { BrokenName, CoreProfileName } from './profile.js'
 import type { Outcome } from './simulation.js'
 
 /** Each rule, and the kind of trouble that brings it out soonest. */
-export const BROKEN: Readonly<Record<BrokenName, ProfileName>> = {
+export const BROKEN: Readonly<Record<BrokenName, CoreProfileName>> = {
   'adopt-before-start': 'tails',
   'cut-what-matches': 'tails',
   'log-epoch-before-cut': 'torn',
@@ -18,7 +18,9 @@ export const BROKEN: Readonly<Record<BrokenName, ProfileName>> = {
   'stay-master': 'mixed',
   'trust-doubter': 'interval',
   'guess-end': 'mixed',
-  'prove-alone': 'mixed'
+  'prove-alone': 'mixed',
+  'sign-before-commit': 'bad master',
+  'signed-end-not-synced': 'bad master'
 }
 
 /**

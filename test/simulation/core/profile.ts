@@ -110,6 +110,9 @@ const SMALL = {
 
 export type ProfileName = 'mixed' | 'calm' | 'restless' | 'tails' | 'torn' | 'handing over' | 'split' | 'interval'
 
+/** `bad master` has a world of its own (`bad-master.ts`), and only runs on request. */
+export type CoreProfileName = ProfileName | 'bad master'
+
 /** How often each is chosen. */
 const CHOICES: readonly ProfileName[] = [
   'mixed',

@@ -23,6 +23,12 @@ describe('simulated clusters', () => {
     })
   }
 
+  it('keep the promise of their signatures against a malicious master', () => {
+    for (let seed = 0; seed < SEEDS; seed++) {
+      expect(simulate({ seed, profile: 'bad master' }).violation, `seed ${seed}`).to.equal(undefined)
+    }
+  })
+
   it('go on where they once did not', () => {
     for (const seed of FAILED_ONCE) {
       expect(simulate({ seed }).violation, `seed ${seed}`).to.equal(undefined)

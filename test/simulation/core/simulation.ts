@@ -7,6 +7,7 @@ import { BlockKind, bytesEqual, parseFrame } from '../../../src/chain/index.js'
 import { InvalidFrameError } from '../../../src/base/errors.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { genesisOf, shardOf } from '../../replication/fixtures.js'
+import { BadMaster } from './bad-master.js'
 import { Checker, must, Violation } from './checker.js'
 import { Faults } from './faults.js'
 import { profileOf } from './profile.js'
@@ -17,7 +18,7 @@ import type { Frame } from '../../../src/chain/index.js'
 import type { BrokenRule, InboundMessage, ShardIndex, SuccessorPlan } from '../../../src/replication/index.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Opening } from './opening.js'
-import type { BrokenName, Profile, ProfileName } from './profile.js'
+import type { BrokenName, CoreProfileName, Profile, ProfileName } from './profile.js'
 import type { Carried, Counts, Machine, World } from './world.js'
 
 /** How long a run without faults may take until all that was asked for is done. */
@@ -30,14 +31,14 @@ export interface SimulationOptions {
   /** rules to break on purpose */
   readonly broken?: readonly BrokenName[]
   /** the kind of trouble; by seed if undefined */
-  readonly profile?: ProfileName
+  readonly profile?: CoreProfileName
   readonly trace?: (line: string) => void
 }
 
 export interface Outcome {
   readonly seed: number
   readonly profile: string
-  readonly counts: Counts
+  readonly counts: Counts | BadMaster['counts']
   /** what didn't hold, and when; undefined if all did */
   readonly violation?: string
 }
@@ -71,16 +72,12 @@ export class Simulation implements World {
   #lives = 0
   #clockUs = 1_000_000
 
-  constructor ({ seed, broken = [], profile, trace }: SimulationOptions) {
+  constructor ({ seed, broken = [], profile, trace }: SimulationOptions & { readonly profile?: ProfileName }) {
     this.#seed = seed
     this.#broken = new Set(broken)
-    this.random = { seed: Math.imul(seed + 1, 0x9e3779b1) >>> 0 }
+    this.random = generatorOf(seed)
     this.profile = profileOf(this.random, profile)
-    this.brokenRules = new Set(
-      broken.filter(name =>
-        name !== 'open-without-certificate' && name !== 'stale-sync' && name !== 'trust-durable-end'
-      )
-    )
+    this.brokenRules = rulesOfCore(broken)
     this.checker = new Checker({ words: broken.length === 0 })
     this.trace = trace == null ? undefined : line => {
       trace(`${this.timeline.nowMs.toFixed(1).padStart(8)} ${line}`)
@@ -356,6 +353,30 @@ export class Simulation implements World {
   }
 }
 
-export function simulate (options: SimulationOptions): Outcome {
-  return new Simulation(options).run()
+export function simulate ({ profile, ...options }: SimulationOptions): Outcome {
+  if (profile !== 'bad master') {
+    return new Simulation({ ...options, profile }).run()
+  }
+
+  const { seed, broken = [], trace } = options
+  const world = new BadMaster(generatorOf(seed), rulesOfCore(broken), trace)
+  try {
+    world.run()
+    return { seed, profile, counts: world.counts }
+  } catch (err) {
+    if (!(err instanceof Violation)) {
+      throw err
+    }
+    return { seed, profile, counts: world.counts, violation: err.message }
+  }
+}
+
+function generatorOf (seed: number): Random {
+  return { seed: Math.imul(seed + 1, 0x9e3779b1) >>> 0 }
+}
+
+function rulesOfCore (broken: readonly BrokenName[]): Set<BrokenRule> {
+  return new Set(
+    broken.filter(name => name !== 'open-without-certificate' && name !== 'stale-sync' && name !== 'trust-durable-end')
+  )
 }

@@ -1,7 +1,7 @@
 import { open } from 'node:fs/promises'
 import { encodeProof } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
-import type { Height, Receipt } from '../chain/index.js'
+import type { Height } from '../chain/index.js'
 import type { Stream, Writer } from '../api/surface.js'
 import type { ProgressCounter } from './progress-counter.js'
 
@@ -16,14 +16,11 @@ const BLOCK_OVERHEAD_BYTES = 160
 interface Piece {
   readonly from: Height
   readonly to: Height
-  /** of the last block */
-  readonly token: string
-  readonly receipt: Receipt
 }
 
 /**
- * Splits a large proof into pieces, since each is created and checked in memory: a receipt at intervals, and a proof
- * for each.
+ * Splits a large proof into pieces, since each is created and checked in memory: a proof for each. The writer
+ * verifies the receipts of its frames, so these heights have its blocks.
  */
 export class ProofPieces {
   readonly #writer: Writer
@@ -36,17 +33,12 @@ export class ProofPieces {
     this.#tally = tally
   }
 
-  /** the newest receipt */
-  get receipt (): Receipt | undefined {
-    return this.#pieces.at(-1)?.receipt
-  }
-
-  /** height after the last block that has a receipt */
+  /** height after the last block of the pieces */
   get end (): Height {
     return this.#pieces.at(-1)?.to ?? 0
   }
 
-  /** Counts written blocks, and requests a receipt once there are enough for a piece. */
+  /** Counts written blocks, and ends the piece once there are enough. */
   async wrote (blocks: readonly Uint8Array[]): Promise<void> {
     this.#bytes += blocks.reduce((sum, { length }) => sum + length + BLOCK_OVERHEAD_BYTES, 0)
     if (this.#bytes > PIECE_BYTES) {
@@ -54,26 +46,23 @@ export class ProofPieces {
     }
   }
 
-  /** Requests a receipt for all remaining blocks. */
+  /** Ends the piece, once its blocks are acknowledged. */
   async finish (): Promise<void> {
     if (this.#bytes === 0 && this.#pieces.length > 0) {
       return
     }
-    const receipt = await this.#writer.flush({ proof: true })
-    const { first, last, lastToken: token } = this.#tally
-    if (first != null && last != null && token != null) {
-      // without gaps, even if others write as well
-      this.#pieces.push({ from: this.#pieces.at(-1)?.to ?? first, to: last + 1, token, receipt })
+    await this.#writer.flush()
+    const { first, last } = this.#tally
+    if (first == null || last == null) {
+      throw new InvalidArgumentError('--proof: there is nothing to prove, because no block was written')
     }
+    // without gaps, even if others write as well
+    this.#pieces.push({ from: this.#pieces.at(-1)?.to ?? first, to: last + 1 })
     this.#bytes = 0
   }
 
   /** Creates the proofs, and writes them to the file one after another. */
   async save (stream: Stream, path: string): Promise<void> {
-    // a malicious node could have acknowledged heights of other blocks
-    for (const { token } of this.#pieces.slice(-1)) {
-      await stream.heightOf(token)
-    }
     const file = await written(open(path, 'w'))
     try {
       for (const { from, to } of this.#pieces) {

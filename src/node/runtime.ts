@@ -88,6 +88,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly changeQuota: ChangeQuota
   readonly creator: StreamCreator
   readonly guard: Guard
+  readonly readService: NodeReadService
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
   readonly stopCheck: StopCheck
@@ -134,9 +135,10 @@ export class NodeRuntime extends ShardRuntime {
     this.changeQuota = new ChangeQuota(this)
     this.creator = new StreamCreator(this)
     this.guard = guardOf(this)
+    this.readService = new NodeReadService(this)
     this.services = {
       append: tracedAppends(this.tracer, new NodeAppendService(this)),
-      read: new NodeReadService(this),
+      read: this.readService,
       directory: new NodeDirectoryService(this),
       admin: new NodeAdminService(this),
       recover: new NodeRecoverService(this),

@@ -33,7 +33,6 @@ import { FakeCluster, FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
 import type { Proof } from '../../src/chain/index.js'
 import type { AppendResult, ClientOptions } from '../../src/api/surface.js'
-import type { AppendAck } from '../../src/protocols/append/service.js'
 import type { Setup } from './support.js'
 
 describe('a client', () => {
@@ -438,21 +437,6 @@ describe('a client', () => {
       }
     })
 
-    it('but not without a receipt, or with that of other blocks', async () => {
-      const lies: Array<(ack: AppendAck) => AppendAck> = [
-        ack => ({ ...ack, receipt: undefined }),
-        ack => ({ ...ack, receipt: { ...ack.receipt!, end: ack.height } }),
-        ack => ({ ...ack, receipt: { ...ack.receipt!, hash: Buffer.alloc(32) } }),
-        ack => ({ ...ack, receipt: { ...ack.receipt!, segment: ack.receipt!.segment.replace('b', 'a') } })
-      ]
-      for (const lie of lies) {
-        all.cluster.node(0).ackAs = lie
-        expect(await rejection(all.stream.append(Buffer.from('x'), { proof: true }))).to.be.instanceOf(
-          InvalidCertificateError
-        )
-      }
-    })
-
     it('but not with invalid signatures or seals', async () => {
       all.log.seal(all.cluster.shards)
       const appended = await all.stream.append(Buffer.from('x'), { proof: true })
@@ -496,35 +480,16 @@ describe('a client', () => {
       expect(proven).to.include({ end: 1 }).and.to.have.property('blocks').that.deep.equals([])
     })
 
-    it('with a writer, by the receipt of its last frame', async () => {
-      const writer = all.stream.writer({ lingerMs: 1000 })
-      expect(await rejection(writer.flush({ proof: true }))).to.be.instanceOf(InvalidArgumentError)
-      numbers(0, 20).forEach(number => {
-        writer.write(Buffer.from(number))
-      })
-      const receipt = await writer.flush({ proof: true })
-      expect(all.cluster.node(0).requests.map(({ proof }) => proof)).to.deep.equal([true])
-      expect(await textsOf(await all.stream.prove({ height: 0, count: 20, receipt }))).to.deep.equal(numbers(0, 20))
-
-      // what was sent already is sent again, and is the same write
-      writer.write(Buffer.from('late'))
-      await writer.flush()
-      const late = await writer.flush({ proof: true })
-      expect(await textsOf(await all.stream.prove({ height: 20, receipt: late }))).to.deep.equal(['late'])
-      expect(all.log.writes).to.equal(2)
-      expect(await writer.flush({ proof: true })).to.have.property('end', 21)
-      await writer.close()
-    })
-
-    it('with a writer, even if blocks did not reach every shard in time', async () => {
-      const writer = all.stream.writer({ ack: 'all' })
-      for (const end of [1, 2]) {
-        all.cluster.node(0).appendErrors.push(new AckTimeoutError([]))
-        writer.write('late')
-        expect(await rejection(writer.flush({ proof: true }))).to.be.instanceOf(AckTimeoutError)
-        expect(await writer.flush({ proof: true })).to.have.property('end', end)
+    it('with a writer, which gets a receipt for every frame', async () => {
+      const receipts: Array<number | undefined> = []
+      const writer = all.stream.writer({ proof: true, onAck: ({ receipt }) => receipts.push(receipt?.end) })
+      for (const data of numbers(0, 2)) {
+        writer.write(data)
+        await writer.flush()
       }
-      await writer.close()
+
+      expect(receipts).to.deep.equal([1, 2])
+      expect(() => all.stream.writer({ proof: true, ack: 'master' })).to.throw(InvalidArgumentError, 'writer: proof')
     })
   })
 
@@ -607,7 +572,7 @@ describe('a client', () => {
 
     it('with pauses when two nodes redirect to each other', async () => {
       const clock = new ManualClock()
-      const { cluster: { nodes: [first, second] }, client, connector, stream } = await setup({ clock })
+      const { cluster: { nodes: [first, second] }, client, connector, stream } = await setup({ clock, trust: 'node' })
       let asked = 0
       let isOver = false
       connector.lockStream = async ({ peerId }) => {

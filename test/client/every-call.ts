@@ -68,9 +68,9 @@ export const EVERY_CALL: readonly SomeCall[] = [
     name: 'flush with a proof',
     writes: true,
     call: async ({ stream }, _, signal) => {
-      const writer = stream.writer()
+      const writer = stream.writer({ proof: true })
       writer.write(data)
-      await writer.flush({ proof: true, signal })
+      await writer.flush({ signal })
     }
   },
   {

@@ -1,5 +1,7 @@
 /** An honest log in memory: real frames on a real chain, with seals, as a cluster's shards would all have it. */
 import {
+  anchorBlocksOf,
+  anchorEndOf,
   BlockKind,
   bytesEqual,
   decodeSeal,
@@ -22,9 +24,11 @@ import {
   TailMismatchError
 } from '../../src/base/errors.js'
 import { rootOf } from '../chain/examples.js'
+import { runOf } from '../chain/signed-stream.js'
 import { fakePeerId, fakeReceipt, fakeSigner } from './fake-keys.js'
 import { sealByRecovery } from '../../src/replication/index.js'
 import type {
+  Anchor,
   Certificate,
   Descriptor,
   Frame,
@@ -120,11 +124,15 @@ export class FakeLog {
   }
 
   append (request: AppendRequest): AppendAck {
-    const ack = this.#append(request)
+    const ack = { ...this.#append(request), segmentNumber: this.tail.descriptor.number }
+    if (request.proof !== true) {
+      return ack
+    }
 
-    return request.proof === true
-      ? { ...ack, receipt: this.receipt(this.segments.find(({ id }) => id === ack.segment)) }
-      : ack
+    const segment = this.segments.find(({ id }) => id === ack.segment)!
+    const receipt = this.receipt(segment, {}, request.ack === 'all')
+
+    return { ...ack, receipt, anchor: anchorIn({ ...segment, certificate: receipt }, ack.height + request.frame.count) }
   }
 
   #append ({ frame, follows, mayBeFrom, expectTail }: AppendRequest): AppendAck {
@@ -174,8 +182,8 @@ export class FakeLog {
     this.#producers.clear()
   }
 
-  /** What a majority of a segment's shards signed of all that is in it. */
-  receipt (segment = this.tail, change: Partial<Certificate> = {}): Receipt {
+  /** What a majority of a segment's shards, or each of them, signed of all that is in it. */
+  receipt (segment = this.tail, change: Partial<Certificate> = {}, isByAll = false): Receipt {
     const { id, descriptor: { shards, firstEpoch }, frames } = segment
     const hash = Buffer.from(frames.at(-1)?.lastHash ?? idToHash(id))
 
@@ -187,7 +195,7 @@ export class FakeLog {
       hash,
       root: rootOf(frames),
       ...change
-    }, shards.slice(0, majority(shards.length)))
+    }, isByAll ? shards : shards.slice(0, majority(shards.length)))
   }
 
   /** Appends a frame of data, of no producer. */
@@ -326,4 +334,11 @@ export class FakeLog {
 
 export function endOf (segment: FakeSegment): Height {
   return segment.frames.at(-1)?.end ?? segment.descriptor.baseHeight
+}
+
+export function anchorIn ({ frames, descriptor, certificate }: FakeSegment, end: Height): Anchor {
+  return {
+    blocksBytes: anchorBlocksOf(frames.filter(({ height }) => height >= end), anchorEndOf(end, certificate!)),
+    path: runOf(frames, descriptor.baseHeight, certificate!.end, end - 1, end).path
+  }
 }

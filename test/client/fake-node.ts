@@ -3,17 +3,17 @@
  * goes wrong.
  */
 import {
-  anchorBlocksOf,
-  anchorEndOf,
   frameHashesOf,
   hashToId,
   parseFrame,
   readCommand,
-  recoveryOf
+  recoveryOf,
+  toHex
 } from '../../src/chain/index.js'
 import {
   AckTimeoutError,
   BlockNotFoundError,
+  BusyError,
   ClosedError,
   InternalError,
   NotAllowedError,
@@ -30,13 +30,12 @@ import { verifySignature } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'
 import { fakePeerId, fakeSigner } from './fake-keys.js'
-import { FakeLog, RECOVERY_KEY } from './fake-log.js'
+import { anchorIn, FakeLog, RECOVERY_KEY } from './fake-log.js'
 import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
 import type {
-  Anchor,
   CatalogCommand,
   CertifiedSeal,
   Frame,
@@ -52,6 +51,7 @@ import type {
   AskHeld,
   AttestRequest,
   ChangeStreamRequest,
+  ConfirmCommandRequest,
   CreateStreamRequest,
   Erasure,
   ForkStatus,
@@ -100,6 +100,8 @@ export class FakeNode {
   readonly appendErrors: Error[] = []
   /** what lookups say instead of the truth */
   lookupAs?: (answer: LookupAnswer) => LookupAnswer
+  /** acknowledges commands and changes of streams, and drops them */
+  dropsChanges = false
   /** what is acknowledged instead of the truth */
   ackAs?: (ack: AppendAck) => AppendAck
   /** the signatures of receipts for readers, if not those of a majority */
@@ -387,13 +389,6 @@ interface View {
   readonly isMaster: boolean
 }
 
-function anchorIn ({ frames, descriptor, certificate }: FakeSegment, end: Height): Anchor {
-  return {
-    blocksBytes: anchorBlocksOf(frames.filter(({ height }) => height >= end), anchorEndOf(end, certificate!)),
-    path: runOf(frames, descriptor.baseHeight, certificate!.end, end - 1, end).path
-  }
-}
-
 function placeIn (
   { id, descriptor }: FakeSegment,
   { frames, commitEnd, sealed, endKnown, isMaster }: View,
@@ -589,6 +584,8 @@ export class FakeConnector implements NodeConnector {
   /** what nodes were asked to scrub */
   readonly scrubs: Array<ScrubRequest & { readonly peerId: string }> = []
   isClosed = false
+  /** of the commands, by their bytes */
+  readonly #heights = new Map<string, number>()
 
   constructor (cluster: FakeCluster, local?: FakeNode) {
     this.cluster = cluster
@@ -679,7 +676,9 @@ export class FakeConnector implements NodeConnector {
     if (log.locked) {
       throw new StreamLockedError(stream)
     }
-    log.seal()
+    if (!node.dropsChanges) {
+      log.seal()
+    }
   }
 
   async changeStream (
@@ -692,7 +691,7 @@ export class FakeConnector implements NodeConnector {
       throw new NotMasterError(stream, this.cluster.master?.peerId, this.cluster.master?.addresses)
     }
     const log = this.cluster.log(stream)
-    if (dryRun !== true) {
+    if (dryRun !== true && !node.dropsChanges) {
       log.seal(log.tail.descriptor.shards, { settings: { ...log.tail.descriptor.settings, ...change } })
     }
     return log.tail.descriptorBytes
@@ -703,12 +702,12 @@ export class FakeConnector implements NodeConnector {
     { stream, before, dryRun }: TrimStreamRequest,
     signal: AbortSignal
   ): Promise<Uint8Array> {
-    await this.#reach(peer, signal)
+    const node = await this.#reach(peer, signal)
     const log = this.cluster.log(stream)
     const { id, descriptor: { number, baseHeight } } = log.segments.findLast(({ descriptor }) =>
       descriptor.baseHeight <= before
     )!
-    if (dryRun !== true) {
+    if (dryRun !== true && !node.dropsChanges) {
       log.seal(log.tail.descriptor.shards, { firstKept: { number, id, height: baseHeight } })
     }
     return log.tail.descriptorBytes
@@ -812,9 +811,16 @@ export class FakeConnector implements NodeConnector {
   }
 
   async command (peer: PeerAddresses, command: Uint8Array, signal: AbortSignal): Promise<number> {
-    await this.#reach(peer, signal)
-    this.commands.push(await readCommand(command, this.cluster.id, verifySignature))
+    if (!(await this.#reach(peer, signal)).dropsChanges) {
+      this.commands.push(await readCommand(command, this.cluster.id, verifySignature))
+      this.#heights.set(toHex(command), this.commands.length)
+    }
     return this.commands.length
+  }
+
+  async confirmCommand (peer: PeerAddresses, { command }: ConfirmCommandRequest, signal: AbortSignal): Promise<number> {
+    await this.#reach(peer, signal)
+    return this.#heights.get(toHex(command)) ?? await Promise.reject(new BusyError("The catalog doesn't have it"))
   }
 
   async checkCommand (peer: PeerAddresses, _command: Uint8Array, signal: AbortSignal): Promise<number> {

@@ -361,15 +361,13 @@ describe('a hostile node', () => {
 
   it("can't have another block proven for one that it has acknowledged and not written", async () => {
     await appendNumbers(all.stream, 0, 2)
-    const receipt = all.log.receipt(all.log.tail)
     const apart = new FakeLog(all.log.settings, [liar.shard], '1'.repeat(32), liar.peerId)
     all.cluster.node(0).append = async request => ({
-      ...apart.append({ ...request, proof: false }),
-      segment: receipt.segment,
-      receipt
+      ...apart.append(request),
+      segment: all.log.tail.id
     })
     const stream = await connect().openStream('orders')
-    const appended = await stream.append('never written', { proof: true })
+    const appended = await stream.append('never written')
 
     expect(await rejection(stream.prove(appended))).to.be.instanceOf(BlockNotFoundError)
   })

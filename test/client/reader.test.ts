@@ -56,6 +56,7 @@ describe('reading a stream', () => {
     tokens.push(...await appendNumbers(stream, 10, 20))
     log.control(BlockKind.producers, encodeProducers(0, 1, []))
     log.seal(cluster.shards.slice(1))
+    cluster.master = cluster.node(1)
     tokens.push(...await appendNumbers(stream, 20, 30))
   })
   afterEach(async () => all.client.close())

@@ -512,17 +512,6 @@ describe('a writer', () => {
       await next.append('block 4')
       expect(written()).to.deep.equal(numbers(0, 5))
     })
-
-    it('continues after a receipt for earlier blocks is no longer available', async () => {
-      const writer = write(1)
-      await writer.flush()
-      all.log.forgetProducers()
-      expect(await rejection(writer.flush({ proof: true }))).to.be.instanceOf(ProducerForgottenError)
-      await writer.append('block 1')
-      await writer.close()
-
-      expect(written()).to.deep.equal(numbers(0, 2))
-    })
   })
 
   it('continues when not every shard acknowledged in time, and reports it once', async () => {

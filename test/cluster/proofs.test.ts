@@ -29,6 +29,7 @@ describe('proofs', () => {
   it('result from appends during continuous writes, across seals', async () => {
     let last = 0
     await using writer = stream.writer({
+      proof: true,
       onAck: ({ height, count }) => {
         last = height + count - 1
       }
@@ -41,13 +42,13 @@ describe('proofs', () => {
       )
     }
     await writing
-    const receipt = await writer.flush({ proof: true })
+    await writer.flush()
 
     files = []
     for (const appended of proven) {
       files.push(encodeProof(await stream.prove(appended)))
     }
-    files.push(encodeProof(await stream.prove({ height: last, receipt })))
+    files.push(encodeProof(await stream.prove({ height: last })))
     expect((await stream.info()).segments.length).to.be.above(4)
   })
 

@@ -74,12 +74,13 @@ describe('a producer that repeats blocks that may have been written', () => {
           await using second = stream.writer({
             name,
             lastSequence,
+            proof,
             onAck: part => {
               acked.push(part)
             }
           })
           await write(second, BLOCKS, after)
-          const receipt = proof ? await second.flush({ proof }) : undefined
+          const receipt = acked.at(-1)?.receipt
 
           const blocks = await blocksOf(name)
           expect(blocks.map(({ sequence }) => sequence)).to.deep.equal(

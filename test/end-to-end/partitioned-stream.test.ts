@@ -203,7 +203,6 @@ describe('a stream with partitions', () => {
         async () => orders.trim({ before: 1 }),
         async () => orders.erase([0]),
         async () => orders.prove({ height: 0 }),
-        async () => orders.writer().flush({ proof: true }),
         () => orders.group('billing', { from: 0 }),
         async () => orders.group('billing').retry([0])
       ]

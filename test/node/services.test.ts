@@ -84,7 +84,7 @@ const failure = async (work: Promise<unknown>): Promise<unknown> =>
   await work.then(() => undefined, (err: unknown) => err)
 
 describe('a node without a shard of the segment that contains a repeated append', () => {
-  it('asks the current holders for the block and its proof, one after the other', async () => {
+  it('asks the current holders for the block, one after the other', async () => {
     const frame = unplacedFrame([Buffer.from('once')])
     const placed = frameAfter({ ...tipBefore(HEADER), end: 4 }, ['once'])
     const certificate = { segment } as unknown as Certificate
@@ -137,12 +137,11 @@ describe('a node without a shard of the segment that contains a repeated append'
       ack: 'quorum',
       follows: 0,
       producerName: '',
-      ackTimeoutMs: 1000,
-      proof: true
+      ackTimeoutMs: 1000
     }, 'a client')
 
-    expect(asked).to.deep.equal([`away ${segment} 4`, `there ${segment} 4`, `away ${segment} 1`, `there ${segment} 1`])
-    expect(ack).to.include({ segment, height: 4, timestamp: placed.timestamp, receipt: certificate })
+    expect(asked).to.deep.equal([`away ${segment} 4`, `there ${segment} 4`])
+    expect(ack).to.include({ segment, height: 4, timestamp: placed.timestamp })
     expect(Buffer.from(ack.lastHash).equals(placed.lastHash)).to.equal(true)
   })
 })

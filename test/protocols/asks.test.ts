@@ -388,6 +388,7 @@ describe('unary calls', () => {
       changeStream: async ({ change }) => Buffer.from(JSON.stringify(change)),
       status: async () => status,
       checkCommand: async bytes => bytes.length,
+      confirmCommand: async ({ height }) => height,
       command: async bytes => bytes.length,
       introduce: async nodes => nodes.length,
       recoveryKeys: async () => [],

@@ -25,7 +25,7 @@ import { ProgressCounter } from '../progress-counter.js'
 import { UnfinishedError } from '../unfinished-error.js'
 import { UsageError } from '../usage-error.js'
 import { appendFollowed } from './append-followed.js'
-import type { Client, Writer } from '../../api/surface.js'
+import type { AckedFrame, Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../records.js'
 import type { Output, Terminal } from '../terminal.js'
 
@@ -230,9 +230,12 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     progress.update(count)
   })
   const writing = { ack: options.ack, lingerMs: options.lingerMs, deadlineMs: options.deadlineMs ?? DELAY_MS_MAX }
+  let receipt: AckedFrame['receipt']
   const writer: Writer = stream.writer({
     ...writing,
+    proof: proving != null,
     onAck: (acked, partition) => {
+      receipt = acked.receipt
       if (stream.parts.count > 1) {
         tally.addOfPartition(acked, partition, writer.ackedSequence)
       } else {
@@ -267,8 +270,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
 
   let proven: string | undefined
   await orFail(async () => {
-    const receipt = pieces?.receipt
-    if (options.proof != null && proofFile != null && pieces != null && receipt != null) {
+    if (options.proof != null && proofFile != null && pieces != null && pieces.end > 0 && receipt != null) {
       await pieces.save(proving!, proofFile)
       const what = pieces.end > (tally.last ?? 0) ? 'the appended blocks' : `the blocks below height ${pieces.end}`
       proven = `wrote a proof of ${what} to ${options.proof}, signed by ${

@@ -1,15 +1,25 @@
-import { firstSegment, signCommand } from '../../chain/index.js'
+import { AnySignal } from '../../base/abort.js'
+import { firstSegment, signCommand, streamIdOf } from '../../chain/index.js'
 import {
+  ClosedError,
   HistoryMismatchError,
   InvalidArgumentError,
   InvalidDescriptorError,
   NotAllowedError,
+  ProtocolError,
   StreamNotFoundError
 } from '../../base/errors.js'
+import { dissentersOf } from '../routing/majority-votes.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
-import type { CatalogChange, Checkpoint, DescribedSegment, Height, StreamId } from '../../chain/index.js'
+import type { CatalogChange, Checkpoint, DescribedSegment, Height, Shard, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
 import type { CatalogPlace } from '../options.js'
+import type { Question, VoteResult } from '../routing/majority-votes.js'
+
+/** A question to the catalog's shards. The signal of `ask` aborts when the vote is over. */
+export interface CatalogQuestion<T> extends Pick<Question<T>, 'given' | 'signal'> {
+  readonly ask: (peerId: string, signal: AbortSignal) => Promise<T>
+}
 
 /** a command is rejected only if its time differs from the nodes' time by much more than this, in µs */
 const CLOCK_SLACK_MICROS = 60_000_000
@@ -42,8 +52,8 @@ export class CatalogClient {
   }
 
   /**
-   * Signs a command once, so that it is applied once, whichever nodes receive it. Resolves with its height once it is
-   * committed. With `dryRun`, a node only checks it.
+   * Signs a command once, so that it is applied once, whichever nodes receive it. Resolves with its height once a
+   * majority of the catalog's shards has applied it. With `dryRun`, a node only checks it.
    */
   async command (change: CatalogChange, signal?: AbortSignal, { dryRun = false } = {}): Promise<Height> {
     const { calls, connector, metadata, router, options: { clock } } = this.#context
@@ -58,17 +68,13 @@ export class CatalogClient {
       async limits =>
         await router.call({ anyNodeTo: 'take the command' }, async (peer, signal) => {
           const isFirst = ++attempts === 1
-          const give = async (cluster: StreamId): Promise<Height> =>
-            await connector[dryRun ? 'checkCommand' : 'command'](
-              peer,
-              await signCommand(change, {
-                cluster,
-                signer,
-                nonce,
-                issuedAt: issuedAt ??= clock.nowMicros() + this.#behindMicros
-              }),
-              signal
-            )
+          const give = async (cluster: StreamId): Promise<Height> => {
+            issuedAt ??= clock.nowMicros() + this.#behindMicros
+            const command = await signCommand(change, { cluster, signer, nonce, issuedAt })
+            return dryRun
+              ? await connector.checkCommand(peer, command, signal)
+              : await this.#confirmed(command, peer.peerId, await connector.command(peer, command, signal), signal)
+          }
           try {
             return await give(metadata.cluster ??= (await connector.status(peer, signal)).cluster)
           } catch (err) {
@@ -99,6 +105,82 @@ export class CatalogClient {
           }
         }, { ...limits, answerMs: CREATE_TIMEOUT_MS })
     )
+  }
+
+  /**
+   * Returns the height at which a majority of the catalog's shards has applied a command that a node has acknowledged.
+   *
+   * @throws {ProtocolError} otherwise, at which the command goes to the next node
+   */
+  async #confirmed (command: Uint8Array, node: string, height: Height, signal: AbortSignal): Promise<Height> {
+    const { connector, metadata, router, options: { trust } } = this.#context
+    if (trust === 'node' || connector.isLocal(node)) {
+      return height
+    }
+
+    const { shards, ...result } = await this.vote({
+      given: { peerId: node, answer: height },
+      ask: async (peerId, signal) =>
+        await router.ask(
+          metadata.peer(peerId),
+          async (peer, signal) => await connector.confirmCommand(peer, { command, height }, signal),
+          signal
+        ),
+      signal
+    })
+    if (result.answer == null) {
+      const [, reasons] = dissentersOf(shards, result, height)
+      throw new ProtocolError(
+        `${node} acknowledged the command, but no majority of the catalog's shards confirms it (${reasons.join('; ')})`,
+        { retryable: true }
+      )
+    }
+
+    return result.answer
+  }
+
+  /** Asks the catalog's shards until a majority gives the same answer. Returns the result, and these shards. */
+  async vote<T> (
+    { ask, given, signal }: CatalogQuestion<T>
+  ): Promise<VoteResult<T> & { readonly shards: readonly Shard[] }> {
+    const { metadata, proven, votes } = this.#context
+    const among = async ({ descriptor: { shards } }: DescribedSegment) => {
+      const asking = new AnySignal(signal)
+      try {
+        return { shards, ...await votes.take({ shards, given, ask: async id => await ask(id, asking.signal), signal }) }
+      } finally {
+        asking.abort(new ClosedError('the vote is over'))
+      }
+    }
+
+    const of = { stream: await this.clusterId(signal), genesisBytes: undefined }
+    const known = proven.lastKnown(of.stream) ?? await this.#someSegment(of.stream, signal)
+    const result = await among(known)
+    const newest = result.answer == null ? await proven.newest(of, signal) : known
+    if (newest.segment === known.segment) {
+      return result
+    }
+    await metadata.holders(of.stream, newest.segment, newest.descriptor.shards, signal) // it has moved to other nodes
+
+    return await among(newest)
+  }
+
+  /** Returns a segment of the catalog: the newest that one node knows. A majority of any has an honest shard. */
+  async #someSegment (cluster: StreamId, signal: AbortSignal): Promise<DescribedSegment> {
+    const { metadata, proven, options: { catalog } } = this.#context
+    const { genesisBytes, tail } = await metadata.lookup({ key: { stream: cluster }, limit: 1 }, signal)
+    const isGenesis = genesisBytes.length > 0 && streamIdOf(genesisBytes) === cluster
+    const of = { stream: cluster, genesisBytes: isGenesis ? genesisBytes : undefined }
+    const trusted = catalog == null || catalog.number === 0 ? undefined : await proven.walk.at(cluster, catalog, signal)
+    const first = await proven.first(of, signal)
+    if (trusted != null) {
+      proven.add(trusted)
+    }
+
+    return await proven.at(of, Math.max(tail.number, catalog?.number ?? 0), signal).catch(() => {
+      signal.throwIfAborted()
+      return trusted ?? first // the node may have made up the number
+    })
   }
 
   /** Returns the newest segment of the catalog, found by following the seals from the last known one. */

@@ -27,7 +27,7 @@ import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
 import { partitionOfKey, partitionOfRecord, partitionOfSequence } from '../../chain/partitioner.js'
 import { partitionNumber } from '../validators.js'
-import type { Receipt, Sequence } from '../../chain/index.js'
+import type { Sequence } from '../../chain/index.js'
 import type { CloseOptions } from '../closing.js'
 import type { CallOptions } from '../options.js'
 import type { AppendResult } from '../write/acked-frame.js'
@@ -224,20 +224,15 @@ export class StreamWriter {
   }
 
   /**
-   * Sends all accepted blocks and resolves when they are acknowledged. With `proof`, which needs a stream with one
-   * partition, it resolves with a receipt that covers everything written; `Stream.prove` creates a proof from it.
+   * Sends all accepted blocks and resolves when they are acknowledged.
    *
    * @throws {AckTimeoutError} if frames didn't reach every shard in time; the writer remains usable
    * @throws the error that ended the writer
    */
-  async flush (options: FlushOptions & { readonly proof: true }): Promise<Receipt>
-  async flush (options?: FlushOptions & { readonly proof?: false }): Promise<void>
-  async flush (options?: FlushOptions): Promise<Receipt | void> {
-    const { proof, signal } = FLUSH_OPTIONS.of(options)
+  async flush (options?: FlushOptions): Promise<void> {
+    const { signal } = FLUSH_OPTIONS.of(options)
     signal?.throwIfAborted()
     const last = this.#sequence
-    const receipt = proof ? this.#receipt(signal) : undefined
-    receipt?.catch(() => {/* thrown below, unless the writer has a better reason */})
     this.#send()
     while (this.#failure == null && this.ackedSequence < last) {
       await unlessAborted(this.#change(), signal)
@@ -248,19 +243,6 @@ export class StreamWriter {
     if (missing != null) {
       throw missing
     }
-
-    return await receipt
-  }
-
-  async #receipt (signal: AbortSignal | undefined): Promise<Receipt> {
-    if (this.#rerouting != null) {
-      await unlessAborted(this.#rerouting, signal)
-      this.#checkFailure()
-    }
-    this.#partitions.single('flush: a receipt')
-    const { writer } = this.#routes!.lanes[0] ??= this.#openLane(0, 1)
-
-    return await writer.flush({ proof: true, signal })
   }
 
   /**

@@ -1,5 +1,5 @@
-import { fillFrame, bytesEqual, hashToId, unplacedCopy, withStoredSalts } from '../../chain/index.js'
-import { BrokenChainError, InvalidCertificateError, InvariantError } from '../../base/errors.js'
+import { fillFrame, bytesEqual, hashToId, withStoredSalts } from '../../chain/index.js'
+import { BrokenChainError, InvariantError } from '../../base/errors.js'
 import type { Frame, Height, Receipt, SegmentId, Sequence, Timestamp } from '../../chain/index.js'
 import type { AppendAck } from '../../protocols/append/service.js'
 
@@ -14,7 +14,7 @@ export interface AppendResult {
    * before that
    */
   readonly provisional: boolean
-  /** with `proof`: the receipt from which `Stream.prove` creates a proof, after verifying it */
+  /** with `proof`: the shards' signatures, verified for this block. `Stream.prove` creates a proof from the result */
   readonly receipt?: Receipt
 }
 
@@ -30,43 +30,24 @@ export class AckedFrame {
   /** number of blocks */
   readonly count: number
   readonly provisional: boolean
-  /**
-   * the receipt, if requested; it belongs to this segment and covers the whole frame. Its signatures are verified when
-   * a proof is created from it
-   */
+  /** with `proof`: the verified receipt, which belongs to this segment and covers the whole frame */
   readonly receipt: Receipt | undefined
   readonly #frame: Frame
-  /** the frame as it was sent, if its data has been erased since */
-  readonly #sent: Frame | undefined
 
   /**
    * Takes ownership of the frame and writes its position into it.
    *
    * @throws {BrokenChainError} if the node chained different data
-   * @throws {InvalidCertificateError} if the receipt doesn't match the frame
    */
   constructor (sent: Frame, ack: Omit<AppendAck, 'count' | 'more'>, provisional: boolean, node: string) {
-    this.#sent = ack.stored != null && ack.stored.erased.length > 0 ? unplacedCopy(sent) : undefined
     const frame = ack.stored == null ? sent : withStoredSalts(sent, ack.stored)
     fillFrame(frame, ack)
     if (!bytesEqual(frame.lastHash, ack.lastHash)) {
       throw new BrokenChainError(`${node} acknowledged a hash that doesn't match the blocks that were sent`, ack.height)
     }
 
-    const { receipt } = ack
-    const end = ack.height + frame.count
-    if (
-      receipt != null &&
-      (receipt.segment !== ack.segment || receipt.end < end ||
-        (receipt.end === end && !bytesEqual(receipt.hash, ack.lastHash)))
-    ) {
-      throw new InvalidCertificateError(
-        `${node} acknowledged heights ${ack.height} to ${end} with a receipt of other blocks`
-      )
-    }
-
     this.segment = ack.segment
-    this.receipt = receipt
+    this.receipt = ack.receipt
     this.height = ack.height
     this.timestamp = ack.timestamp
     this.count = frame.count
@@ -96,11 +77,6 @@ export class AckedFrame {
 
   token (index: number): string {
     return `${this.segment}.${hashToId(this.hash(index))}`
-  }
-
-  /** Returns the frame as it was sent, ready to be sent again. */
-  unplaced (): Frame {
-    return this.#sent ?? unplacedCopy(this.#frame)
   }
 
   result (index: number): AppendResult {

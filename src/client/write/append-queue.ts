@@ -18,29 +18,31 @@ import {
   BrokenChainError,
   ClosedError,
   DeadlineError,
-  InvalidCertificateError,
   LostBlocksError,
   KeyConflictError,
   MasterReplacedError,
   NotMasterError,
   PartitionsChangedError,
   ProducerForgottenError,
+  ProtocolError,
   QuotaError,
   SequenceGapError,
   StreamNotFoundError,
   TailMismatchError
 } from '../../base/errors.js'
+import { isInvalidData, reportInvalidData } from '../read/invalid-data.js'
+import { AckVerifier } from './ack-verifier.js'
 import { AckedFrame } from './acked-frame.js'
 import { Attempts, isRetryableForKnownStream } from '../routing/attempts.js'
 import { ResponseTimeout } from './response-timeout.js'
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import type { Height, Recovery, Sequence, StreamId } from '../../chain/index.js'
+import type { Height, Recovery, Sequence } from '../../chain/index.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../protocols/append/service.js'
 import type { Ack } from '../../replication/types.js'
 import type { MetadataCache, Master } from '../routing/metadata-cache.js'
 import type { Router } from '../routing/router.js'
-import type { NodeConnector } from '../ports.js'
+import type { AckContext } from './ack-verifier.js'
 import type { Sessions } from './sessions.js'
 
 export interface AppendQueueOptions {
@@ -70,9 +72,7 @@ export interface AppendQueueOptions {
 }
 
 /** What a queue needs from its client. */
-export interface AppendContext {
-  readonly stream: StreamId
-  readonly connector: NodeConnector
+export interface AppendContext extends AckContext {
   readonly metadata: MetadataCache
   readonly router: Router
   readonly sessions: Sessions
@@ -90,8 +90,6 @@ export interface QueuedAppend {
   readonly expectKey?: AppendRequest['expectKey']
   readonly proof?: boolean
   readonly traceparent?: string
-  /** the frame was acknowledged before and is sent again only to get a receipt @default false */
-  readonly isWritten?: boolean
 }
 
 /** A frame in the queue. */
@@ -117,6 +115,8 @@ interface Entry extends QueuedAppend, PendingAppend {
   mayBeFrom?: Height
   /** its first block is sent alone, to introduce the producer to a master that has forgotten it */
   introduces: boolean
+  /** with `ack: 'all'` and a proof: the shards whose signatures a receipt lacks */
+  missing?: readonly string[]
   settled: boolean
   /** reports the outcome, after those of all earlier frames */
   report?: () => void
@@ -140,6 +140,8 @@ interface Link {
   isResending: boolean
   /** ignore further answers */
   isAbandoned: boolean
+  /** resolves when the answers that wait for a verification are handled; later ones wait for it */
+  verifying?: Promise<void> | undefined
 }
 
 /** errors with which a node confirms that it has written nothing of a request */
@@ -157,6 +159,7 @@ export class AppendQueue {
   readonly #attempts: Attempts
   readonly #closing = new AbortController()
   readonly #watch: ResponseTimeout
+  readonly #verifier: AckVerifier
   #entries: Entry[] = []
   #link: Link | undefined
   #connecting = false
@@ -174,6 +177,7 @@ export class AppendQueue {
     this.#onSettled = onSettled
     this.#watch = new ResponseTimeout(options.clock)
     this.#attempts = new Attempts(options)
+    this.#verifier = new AckVerifier(context)
   }
 
   /** the error that ended the queue: it accepts no more frames */
@@ -199,7 +203,7 @@ export class AppendQueue {
       attempts: 0,
       acked: promise,
       deadlineAt,
-      mayBeWritten: append.isWritten === true,
+      mayBeWritten: false,
       introduces: false,
       settled: false,
       resolve,
@@ -388,12 +392,59 @@ export class AppendQueue {
     }
     link.session.append(request).then(
       result => {
-        this.#onAck(link, entry, introduces ? { ...result, count: 1 } : result)
+        const ack = introduces ? { ...result, count: 1 } : result
+        if (link.verifying == null && proof !== true && this.#verifier.isPlausible(ack, link.master.peer.peerId)) {
+          this.#onAck(link, entry, ack)
+        } else {
+          this.#inTurn(link, async () => await this.#verify(link, entry, ack))
+        }
       },
       (err: unknown) => {
-        this.#onError(link, entry, err)
+        if (link.verifying == null) {
+          this.#onError(link, entry, err)
+        } else {
+          this.#inTurn(link, () => this.#onError(link, entry, err))
+        }
       }
     )
+  }
+
+  /** Handles an answer after the earlier ones. If it can't be verified, the frames are sent again, to any master. */
+  #inTurn (link: Link, handle: () => void | Promise<void>): void {
+    const turn = Promise.resolve(link.verifying).then(async () => {
+      await (link.isAbandoned || this.#failure != null ? undefined : handle())
+    }).catch((cause: Error) => {
+      const { peerId } = link.master.peer
+      if (isInvalidData(cause)) {
+        reportInvalidData(this.#context.options, peerId, cause)
+      }
+      if (this.#failure == null) {
+        const message = `could not verify the acknowledgement of ${peerId}: ${cause.message}`
+        this.#abandon(link, new ProtocolError(message, { retryable: true, cause }))
+      }
+    }).catch((err: Error) => {
+      this.fail(err)
+    }).finally(() => {
+      link.verifying = link.verifying === turn ? undefined : link.verifying
+    })
+    link.verifying = turn
+  }
+
+  async #verify (link: Link, entry: Entry, ack: AppendAck): Promise<void> {
+    const { peerId } = link.master.peer
+    const { signal } = this.#closing
+    if (entry.proof !== true) {
+      await (this.#verifier.isPlausible(ack, peerId) ? undefined : this.#verifier.verifySender(ack, peerId, signal))
+      this.#onAck(link, entry, ack)
+      return
+    }
+
+    const count = Math.min(ack.count ?? Infinity, entry.frame.count)
+    const missing = await this.#verifier.verifyReceipt(ack, count, peerId, signal)
+    if (entry.ack === 'all' && missing.length > 0) {
+      entry.missing = missing
+    }
+    this.#onAck(link, entry, { ...ack, more: [] })
   }
 
   #onAck (link: Link, entry: Entry, ack: AppendAck): void {
@@ -413,17 +464,17 @@ export class AppendQueue {
       entry.introduces = false
       this.#context.metadata.nodeHealth.answered(link.master.peer.peerId)
       try {
-        if (entry.proof === true && ack.receipt == null) {
-          throw new InvalidCertificateError(
-            `${link.master.peer.peerId} acknowledged without the receipt that was asked for`
-          )
-        }
         const isWhole = this.#place(entry, ack, link.master.peer.peerId)
         const { height, count, lastSequence: sequence } = entry.parts.at(-1)!
         this.#last = sequence > (this.#last?.sequence ?? 0) ? { height: height + count - 1, sequence } : this.#last
         if (isWhole) {
           this.#settle(entry, () => {
-            entry.resolve(entry.parts)
+            if (entry.missing == null) {
+              entry.resolve(entry.parts)
+            } else {
+              entry.parts.length = 0 // the blocks are written, but don't count as acknowledged
+              entry.reject(new AckTimeoutError(entry.missing))
+            }
           })
         } else {
           link.isResending = true
@@ -436,7 +487,8 @@ export class AppendQueue {
   }
 
   /** Removes the acknowledged blocks from the entry's frame. Returns false if some remain. */
-  #place (entry: Entry, { segment, receipt, more = [], ...first }: AppendAck, node: string): boolean {
+  #place (entry: Entry, { segment, receipt: given, more = [], ...first }: AppendAck, node: string): boolean {
+    const receipt = entry.proof === true ? given : undefined // only those are verified
     const provisional = entry.ack === 'none' || entry.ack === 'master'
     for (const place of [first, ...more]) {
       const { frame } = entry
@@ -475,8 +527,7 @@ export class AppendQueue {
     ) {
       if (
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
-        (err instanceof KeyConflictError && entry.expectKey != null) ||
-        (err instanceof ProducerForgottenError && entry.isWritten === true)
+        (err instanceof KeyConflictError && entry.expectKey != null)
       ) {
         // these errors leave no gap in the sequence, so only this frame fails and the queue continues
         this.#settle(entry, () => {

@@ -14,7 +14,7 @@ import { copyOf } from '../../actors/lifecycle/copy-of.js'
 import { holdersOf } from '../../placement/holders.js'
 import { PLACES_MAX, STORED_SALTS_BYTES_MAX } from '../../protocols/append/service.js'
 import { nextTurn } from '../../base/clock.js'
-import type { Certificate, Frame, Height, SegmentId, Sequence, StreamId } from '../../chain/index.js'
+import type { Frame, Height, SegmentId, Sequence, StreamId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
@@ -117,28 +117,6 @@ export class RepeatedAppends {
         throw err
       }
       return { height: undefined, sequence: repeated.first, lastSequence: repeated.until }
-    }
-  }
-
-  /** Returns the certificate of a sealed segment, which proves the blocks in it. */
-  async certificateOf (segment: SegmentId): Promise<Certificate> {
-    const { shards, segments } = this.#options
-    try {
-      const { certificate } = await shards.readable(segment)
-      if (certificate == null) {
-        throw new BusyError(`Segment ${segment} has no certificate yet`)
-      }
-      return certificate
-    } catch (err) {
-      const listed = segments.get(segment)
-      if (listed == null || !(err instanceof UnknownSegmentError || err instanceof CorruptSegmentError)) {
-        throw err
-      }
-      return await this.#elsewhere(
-        listed,
-        listed.baseHeight,
-        event => event.type === 'segment' ? event.certificate : undefined
-      )
     }
   }
 

@@ -1,5 +1,4 @@
 /** Changes open streams: a seal contains the settings of the next segment. */
-import { equals } from 'uint8arrays/equals'
 import {
   BlockKind,
   checkNewSettings,
@@ -13,6 +12,7 @@ import {
 } from '../../chain/index.js'
 import { trimmedTo } from '../../actors/maintenance/trimmer.js'
 import { BlockNotFoundError, BusyError, InvalidDescriptorError } from '../../base/errors.js'
+import { hasChange, withChange } from '../../protocols/admin/settings-change.js'
 import type { Descriptor, Height, Settings } from '../../chain/index.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
@@ -37,7 +37,7 @@ export async function changeSettings (
 ): Promise<Uint8Array> {
   const { descriptor } = owner
   const settings = changedSettings(descriptor, change)
-  if (equals(encodeDescriptor({ ...descriptor, settings }), encodeDescriptor(descriptor))) {
+  if (hasChange(descriptor, change)) {
     return await confirmedDescriptor(owner)
   }
 
@@ -120,21 +120,9 @@ function successorOf (owner: SegmentOwner, reason: SealReason): Uint8Array {
   return Uint8Array.from(seal.successorBytes)
 }
 
-function changed (settings: Settings, { retention, compact, ...change }: SettingsChange): Settings {
-  const keepsAll = retention != null && retention.bytes === 0 && retention.ageMs === 0 && retention.segments === 0
-
-  return {
-    ...settings,
-    ...'keyIndex' in change && change.keyIndex !== true ? { placedKeys: undefined } : {},
-    ...change,
-    retention: keepsAll ? undefined : retention ?? settings.retention,
-    compact: compact?.maxLagMs === 0 ? undefined : compact ?? settings.compact
-  }
-}
-
 /** Returns the settings after a change. @throws {InvalidDescriptorError} naming the invalid setting */
 export function changedSettings (descriptor: Descriptor, change: SettingsChange): Settings {
-  const settings = changed(descriptor.settings, change)
+  const settings = withChange(descriptor.settings, change)
   checkNewSettings(settings)
   const before = frameBytesMax(descriptor)
   const after = frameBytesMax({ capacity: settings.segmentBytes, settings })

@@ -36,6 +36,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   },
   command: { right: 'command' },
   checkCommand: { right: 'command' },
+  confirmCommand: { right: 'command' },
   present: { right: 'command' },
   recoveryKeys: { right: 'describe' },
   kafkaDefaults: { right: 'describe' },

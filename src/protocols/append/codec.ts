@@ -103,6 +103,8 @@ export function encodeAppendAnswer ({ id, ack, failure, credit }: AppendAnswer):
     lastHash: ack?.lastHash,
     credit,
     receipt: ack?.receipt,
+    anchor: ack?.anchor,
+    segmentNumber: ack?.segmentNumber,
     count: ack?.count ?? 0,
     more: ack?.more?.map(place => ({ ...place, count: place.count ?? 0, ...place.stored ?? NO_SALTS })) ?? [],
     isRepeat: ack?.isRepeat === true,
@@ -128,6 +130,8 @@ export function decodeAppendAnswer (
         ...placeOf(pb),
         ...(pb.more.length === 0 ? {} : { more: pb.more.map(placeOf) }),
         ...(pb.receipt == null ? {} : { receipt: pb.receipt }),
+        ...(pb.anchor == null ? {} : { anchor: pb.anchor }),
+        ...(pb.segmentNumber == null ? {} : { segmentNumber: pb.segmentNumber }),
         ...(pb.isRepeat ? { isRepeat: true } : {})
       }
       : undefined

@@ -1,5 +1,6 @@
 import { MORE_PLACES_MAX } from '../../chain/pb/options.pb.js'
 import type {
+  Anchor,
   Frame,
   Height,
   Receipt,
@@ -88,6 +89,10 @@ export interface AppendAck extends AppendPlace {
   readonly more?: readonly AppendPlace[]
   /** if requested: a receipt of this segment that covers at least these blocks */
   readonly receipt?: Receipt
+  /** leads from `lastHash` to a receipt that covers later blocks too. An ack with a receipt has no `more` */
+  readonly anchor?: Anchor
+  /** number of the segment whose master the node is; only repeated blocks may be in an earlier one @default 0 */
+  readonly segmentNumber?: number
   /** an earlier request wrote the blocks @default false */
   readonly isRepeat?: boolean
 }

@@ -1,0 +1,89 @@
+/** Verifies who has acknowledged an append, and its receipt, against the segments that seals prove. */
+import { bytesEqual, encodeCertificate, verifyAnchor, verifyCertificate } from '../../chain/index.js'
+import { InvalidCertificateError, InvalidProofError } from '../../base/errors.js'
+import type { DescribedSegment } from '../../chain/index.js'
+import type { AppendAck } from '../../protocols/append/service.js'
+import type { ClientContext } from '../client-context.js'
+import type { StreamOf } from '../read/proven-segments.js'
+
+const NO_ANCHOR = { blocksBytes: new Uint8Array(0), path: [] }
+
+export type AckContext = StreamOf & Pick<ClientContext, 'connector' | 'proven' | 'options'>
+
+export class AckVerifier {
+  readonly #context: AckContext
+  /** the segment of the last acknowledgement, and the shard that has sent it */
+  #last: { readonly segment: DescribedSegment, readonly node: string } | undefined
+  /** the last receipt whose signatures were verified, encoded: consecutive frames often share one */
+  #receiptBytes: Uint8Array = new Uint8Array(0)
+
+  constructor (context: AckContext) {
+    this.#context = context
+  }
+
+  /** Returns true if an acknowledgement without a receipt needs no further check, as all but a segment's first. */
+  isPlausible (ack: AppendAck, node: string): boolean {
+    const { connector, options } = this.#context
+
+    return (this.#last?.node === node && this.#last.segment.segment === ack.segment) || options.trust === 'node' ||
+      connector.isLocal(node)
+  }
+
+  /**
+   * Verifies that the node is a shard of the segment that it claims to master, and returns that segment.
+   *
+   * @throws {InvalidCertificateError} if it isn't; {@link StreamUnavailableError} if no node proves the segment
+   */
+  async verifySender (ack: AppendAck, node: string, signal: AbortSignal): Promise<DescribedSegment> {
+    const { proven, stream } = this.#context
+    const { segmentNumber = 0 } = ack
+    // repeated blocks may be in an earlier segment
+    const isMastered = ({ segment, descriptor: { shards } }: DescribedSegment): boolean =>
+      (segment === ack.segment || ack.isRepeat === true) && shards.some(({ peerId }) => peerId === node)
+    let segment = await proven.at(this.#context, segmentNumber, signal)
+    if (!isMastered(segment)) {
+      await proven.newest(this.#context, signal) // a recovery may have used the number again
+      segment = await proven.at(this.#context, segmentNumber, signal)
+    }
+    if (!isMastered(segment)) {
+      throw new InvalidCertificateError(
+        `${node} acknowledged an append to ${stream}, but has no shard of its segment ${ack.segment}`
+      )
+    }
+    this.#last = { segment, node }
+
+    return segment
+  }
+
+  /**
+   * Verifies the sender, the receipt's signatures, and that the first `count` acknowledged blocks lead to the receipt.
+   * Returns the peer ids of the shards that haven't signed. The caller checks that `lastHash` is that of its blocks.
+   *
+   * @throws as {@link verifySender}
+   */
+  async verifyReceipt (ack: AppendAck, count: number, node: string, signal: AbortSignal): Promise<string[]> {
+    const { proven, stream } = this.#context
+    const { receipt, anchor = NO_ANCHOR, height, lastHash } = ack
+    const mastered = await this.verifySender(ack, node, signal)
+    const { segment, descriptor } = (await proven.containing(this.#context, height, mastered, signal)).segment
+    const invalid = (why: string): Error =>
+      new InvalidCertificateError(`${node} acknowledged heights ${height} to ${height + count} ${why}`)
+    if (receipt?.stream !== stream || receipt.segment !== segment || ack.segment !== segment) {
+      throw invalid('without a receipt of their segment')
+    }
+
+    const receiptBytes = encodeCertificate(receipt)
+    if (!bytesEqual(receiptBytes, this.#receiptBytes)) {
+      await verifyCertificate(receipt, descriptor, proven.verify)
+      this.#receiptBytes = receiptBytes
+    }
+    try {
+      const end = height + count
+      verifyAnchor({ from: end, to: end, prevHash: lastHash }, anchor, receipt, descriptor.baseHeight)
+    } catch (err) {
+      throw err instanceof InvalidProofError ? invalid(`with a receipt of other blocks: ${err.reason}`) : err
+    }
+
+    return descriptor.shards.map(({ peerId }) => peerId).filter(id => !receipt.signatures.some(it => it.peerId === id))
+  }
+}

@@ -97,7 +97,8 @@ function flaggedLengthOf (fields: Uint8Array): number {
 export function chainOf (
   { from, to, prevHash }: ProvenRange,
   blocksBytes: Uint8Array,
-  segment: SegmentId
+  segment: SegmentId,
+  onHash?: (end: Height, hash: Uint8Array) => void
 ): { readonly blocks: ProvenBlock[], readonly end: Height, readonly hash: Uint8Array } {
   const blocks: ProvenBlock[] = []
   let hash = prevHash
@@ -121,6 +122,7 @@ export function chainOf (
 
     const header = hashedHeader(fields, height, hasData ? sha256(body) : body, hash)
     hash = sha256(header)
+    onHash?.(height + 1, hash)
     if (hasData) {
       blocks.push({
         token: `${segment}.${hashToId(hash)}`,

@@ -205,7 +205,7 @@ export async function* verifyProofFiles (
  * Splits bytes after each proof: a closing brace at the start of a line occurs only there. Other data is passed on
  * unchanged.
  */
-async function* filesIn (
+export async function* filesIn (
   source: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let rest: Uint8Array[] = []

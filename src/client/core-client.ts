@@ -214,7 +214,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Recovers a stream that can't be written to, because a majority of its last segment's shards is permanently lost. A
+   * Recovers a stream that can't be written to, because a majority of its last segment's shards is permanently lost,
+   * or because a malicious master has made them commit different blocks: remove that node first. A
    * recovery key seals that segment after its last remaining block, and the stream continues after a gap in its
    * heights. It keeps its id, tokens, times and everything that refers to them. Only operators may do this. Repeat the
    * call to finish an interrupted recovery.
@@ -224,7 +225,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoRoomError}
    */
   async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream<S>> {
-    const { acceptLoss, recoveryKey: signer, skip, signal } = RECOVER_OPTIONS.of(options)
+    const { acceptLoss, recoveryKey: signer, skip, keep, signal } = RECOVER_OPTIONS.of(options)
     if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
       throw new InvalidArgumentError(`recoverStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
     }
@@ -240,7 +241,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
           `A recovery applies to one partition, and ${nameOrId} has ${partitions.length}. Name the lost one, such as ${nameOrId}/0`
         )
       }
-      const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip }, signal)
+      const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip, keep }, signal)
       const stream = await this.openPartition(recovery.stream, { signal })
       // it waits for the new segment's master
       await stream.heightOf('end', { signal })

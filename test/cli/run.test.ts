@@ -31,7 +31,7 @@ describe('the command line', () => {
         ['read', 'catenary read <stream>'],
         ['append', 'catenary append <stream> [files..]'],
         ['fetch', 'catenary fetch <token>'],
-        ['verify-proof', 'catenary verify-proof <file>'],
+        ['verify-proof', 'catenary verify-proof <file> [other]'],
         ['cluster init', 'catenary cluster init <directory>'],
         ['cluster init d --host a b', 'argument b'],
         ['cluster init d --host /dns4/a/tcp/1', '--host: invalid host /dns4/a/tcp/1'],
@@ -593,6 +593,9 @@ describe('the command line', () => {
         expect(checked.stdout).to.match(/^r\.json is valid: 2 blocks of orders, .* 2 of 3 shards/).and.contain(
           appended.stdout.split('\n')[1]
         )
+        expect(checked.stdout).to.contain('2 of 3 signatures: one malicious node could get a contradicting receipt')
+        expect(await shell.run('verify-proof r.json r.json'))
+          .to.include({ code: 0, stdout: 'r.json and r.json are both valid, and show no contradiction\n' })
         expect(JSON.parse((await shell.run(`verify-proof r.json --json --stream ${stream}`)).stdout)).to.include({
           stream,
           isStreamConfirmed: true,

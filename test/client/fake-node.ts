@@ -2,14 +2,7 @@
  * Nodes for a client's tests: they serve honest logs in memory through the client's port, and have switches for what
  * goes wrong.
  */
-import {
-  frameHashesOf,
-  hashToId,
-  parseFrame,
-  readCommand,
-  recoveryOf,
-  toHex
-} from '../../src/chain/index.js'
+import { frameHashesOf, hashToId, parseFrame, readCommand, recoveryOf, toHex } from '../../src/chain/index.js'
 import {
   AckTimeoutError,
   BlockNotFoundError,
@@ -35,15 +28,7 @@ import { RECOVER } from '../../src/protocols/recover/calls.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { LISTED_MAX } from '../../src/chain/pb/options.pb.js'
-import type {
-  CatalogCommand,
-  CertifiedSeal,
-  Frame,
-  Height,
-  Receipt,
-  Shard,
-  StreamId
-} from '../../src/chain/index.js'
+import type { CatalogCommand, CertifiedSeal, Frame, Height, Receipt, Shard, StreamId } from '../../src/chain/index.js'
 import type { NodeConnector } from '../../src/client/ports.js'
 import type {
   AccessEntry,

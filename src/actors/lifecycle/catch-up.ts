@@ -19,7 +19,7 @@ import {
 } from '../../base/errors.js'
 import { copyOf } from './copy-of.js'
 import type { Clock } from '../../base/clock.js'
-import type { Certificate, Height } from '../../chain/index.js'
+import type { Certificate, Frame, Height } from '../../chain/index.js'
 import type { CopyEvent } from '../../protocols/copy/service.js'
 import type { SegmentStore } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
@@ -50,7 +50,7 @@ export interface CatchUpOptions {
  * if the signal aborts first.
  *
  * @throws {StorageError} from this shard's own disk; {@link TrimmedError} if the segment was trimmed meanwhile; {@link
- * CommittedBlocksLostError} if the seal precedes blocks that are committed here
+ * CommittedBlocksLostError} if the seal's history lacks blocks that are committed here
  */
 export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
   const { certificate, from, clock, log, signal, store } = options
@@ -77,6 +77,9 @@ export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
           throw err
         }
         await store.sync()
+        if (err instanceof BrokenChainError && await hasOtherHistory(peer, options).catch(() => false)) {
+          throw new CommittedBlocksLostError(certificate.segment, store.header.descriptor.baseHeight, store.end)
+        }
         log('could not copy segment %s from %s: %e', certificate.segment, peer, err)
       }
     }
@@ -89,6 +92,33 @@ export async function bringToSeal (options: CatchUpOptions): Promise<boolean> {
     }
     return false
   })
+}
+
+/** Returns true if a peer's blocks lead to the certificate from another block than this shard's last committed one. */
+async function hasOtherHistory (
+  peer: string,
+  { store, certificate, markedCommitEnd: end, peers, clock, signal }: CatchUpOptions
+): Promise<boolean> {
+  if (store.end !== end || end === store.header.descriptor.baseHeight) {
+    return false
+  }
+
+  let last: Frame | undefined
+  let differs = false
+  for await (
+    const event of copyOf(peer, certificate.segment, store.header.descriptor.baseHeight, { peers, clock, signal })
+  ) {
+    for (const frame of event.type === 'frames' ? framesOf(event.bytes) : []) {
+      if (!verifyFrame(frame) || (last != null && follows(frame, last.end, last.lastHash, last.timestamp) != null)) {
+        return false
+      }
+      differs ||= frame.height < end && end <= frame.end &&
+        !bytesEqual(frame.hashOf(end - 1 - frame.height), store.lastHash)
+      last = frame
+    }
+  }
+
+  return differs && bytesEqual(last!.lastHash, certificate.hash)
 }
 
 async function copyFrom (

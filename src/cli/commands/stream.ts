@@ -450,13 +450,18 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
               describe: 'accept that blocks stored only on the lost shards are permanently lost'
             })
             .option('recovery-key', recoveryKeyOption)
+            .option(
+              'keep',
+              textOption('peer id of the node whose history continues, if the shards have signed several')
+            )
             .option('skip', skipOption),
-        run: ({ stream: name, acceptLoss, recoveryKey: file, skip }) => async ({ client, terminal, output }) => {
+        run: ({ stream: name, acceptLoss, recoveryKey: file, skip, keep }) => async ({ client, terminal, output }) => {
           const recoveryKey = file == null ? undefined : await recoveryKeyOf(file, terminal.cwd)
           const { stream, recovery, isNew, missing } = await client.recoverStream(name, {
             acceptLoss,
             recoveryKey,
             skip,
+            keep,
             signal: terminal.interrupt
           })
           await output.summary({

@@ -4,14 +4,16 @@ import { firstSegment, namedBySeal, verifyCertificate, verifySeal } from '../../
 import { SealWalk } from '../../protocols/directory/seal-walk.js'
 import { producersOf, verifyProducers } from '../../protocols/open/producers.js'
 import { Remains } from '../../replication/recovery.js'
+import { chooseBranch } from './choose-branch.js'
 import type { Clock } from '../../base/clock.js'
 import type { DescribedSegment, Height, Receipt, VerifySignature } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { RemainingLog } from '../../replication/recovery.js'
+import type { Branch } from './choose-branch.js'
 import type { RecoverySource, SourceSegment } from './stream-source.js'
 
 /** The end of a stream's chain, and the blocks that remain of its last segment. */
-export interface Cut {
+export interface Cut extends Partial<Pick<Branch<unknown>, 'dissenters' | 'undecided'>> {
   /** proven from the genesis */
   readonly segment: DescribedSegment
   readonly openProof: OpenProof
@@ -31,10 +33,12 @@ export interface CutRequest {
   readonly sources: readonly RecoverySource[]
   readonly verify: VerifySignature
   readonly clock: Clock
+  /** the source whose branch is kept if shards have signed several @default none: the cut is `undecided` */
+  readonly keep?: string | undefined
 }
 
 /**
- * The certified seals that reach the greatest height win. After them, the shard with the best log wins if it has the
+ * The certified seals that reach the greatest height win. After them, the shard of `chooseBranch` wins if it has the
  * blocks of the last receipt, and otherwise the backup with that receipt. Everything is verified.
  *
  * @throws {StreamUnavailableError} if no source has the seals before the last segment
@@ -55,9 +59,17 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
     return { ...known, isLocked: true, height: sealed.end, copy: sealed, receipt: undefined }
   }
 
-  const [shard] = usable.filter(({ shard }) => shard != null).sort((a, b) =>
-    b.shard!.logEpoch - a.shard!.logEpoch || b.end - a.end
-  )
+  const read = new Map<SourceSegment | undefined, Remains>()
+  const remainsOf = async (copy: SourceSegment | undefined): Promise<Remains> =>
+    read.get(copy) ?? read.set(copy, await Remains.read(logOf({ ...known, copy }, signal))).get(copy)!
+  const shards = [...copies].flatMap(([{ name }, copy]) =>
+    copy?.shard?.hasFailed === false
+      ? [{ ...copy.shard, name, copy, end: copy.end, read: async () => (await remainsOf(copy)).log }]
+      : []
+  ).sort((a, b) => b.logEpoch - a.logEpoch || b.end - a.end)
+  const { shard: { copy: shard } = {}, ...branch } = shards.length === 0
+    ? {}
+    : await chooseBranch(shards, segment.descriptor.shards.length, request.keep)
   const [backup] = usable.filter(({ shard }) => shard == null).sort((a, b) =>
     (b.receipt?.end ?? 0) - (a.receipt?.end ?? 0) || b.end - a.end
   )
@@ -67,9 +79,9 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
   }
   // without a receipt, nothing shows that a shorter log isn't just behind
   for (const copy of receipt == null && (shard?.end ?? 0) < (backup?.end ?? 0) ? [backup] : [shard, backup]) {
-    const remains = await Remains.read(logOf({ ...known, copy }, signal))
+    const remains = await remainsOf(copy)
     if (receipt == null || remains.holds(receipt)) {
-      return { ...known, isLocked: false, height: remains.log.end, copy, receipt }
+      return { ...known, ...branch, isLocked: false, height: remains.log.end, copy, receipt }
     }
   }
 

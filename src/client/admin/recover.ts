@@ -73,6 +73,8 @@ export interface Survey {
   readonly listed: CertifiedSeal | undefined
   /** its segments before this number are archived */
   readonly archivedBelow: number
+  /** peer id of the shard whose branch to keep, if the shards have signed several */
+  readonly keep?: string | undefined
 }
 
 /** A recovery's seal, and the frames between the cut and the end of that seal. */
@@ -142,10 +144,10 @@ export class Recoverer {
   /** Runs all steps with the members as the only sources; see `Client.recoverStream`. */
   async recover (
     nameOrId: string,
-    options: SigningOptions & { readonly acceptLoss: boolean },
+    options: SigningOptions & Pick<Survey, 'keep'> & { readonly acceptLoss: boolean },
     signal: AbortSignal
   ): Promise<Pick<RecoveredStream<never>, 'recovery' | 'isNew'>> {
-    const plan = await this.plan(await this.survey(nameOrId, signal), [], signal)
+    const plan = await this.plan({ ...await this.survey(nameOrId, signal), keep: options.keep }, [], signal)
     const { name, cut } = plan
     if (plan.needs === 'nothing') {
       if (plan.recovery == null || !this.isRecent(plan.recovery)) {
@@ -163,8 +165,11 @@ export class Recoverer {
     }
     if (plan.needs === 'signing' && !options.acceptLoss) {
       this.checkKey(plan, options)
+      checkDecided(plan)
       throw new InvalidArgumentError(
-        `${name} has lost most shards of its last segment, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line)`
+        `${name} has lost most shards of its last segment${
+          cut.dissenters?.length ? ', or a faulty master has made them differ' : ''
+        }, and any blocks that they had from height ${cut.height} on. To continue without those, pass acceptLoss (--accept-loss on the command line)`
       )
     }
     const { recovery, isNew } = await this.carryOut(plan, [], options, signal)
@@ -286,18 +291,19 @@ export class Recoverer {
    */
   async plan (survey: Survey, backups: readonly RecoverySource[], signal: AbortSignal): Promise<RecoveryPlan> {
     const { proven: { verify }, options: { clock } } = this.#context
-    const { genesisBytes, members, listed } = survey
-    const cut = await chooseCut({ genesisBytes, sources: [...members, ...backups], verify, clock }, signal)
+    const { genesisBytes, members, listed, keep } = survey
+    const cut = await chooseCut({ genesisBytes, sources: [...members, ...backups], verify, clock, keep }, signal)
     const { segment, descriptor: { shards, baseHeight } } = cut.segment
     const recovery = listed == null ? undefined : recoveryOf(listed)
     const wasPurged = members.some(({ inspected }) => inspected.wasPurged)
-    // a shard that isn't open yet still has its vote
+    // a shard that isn't open yet still has its vote, and one that refuses every new master has none
     const hasMajority = (shards: Descriptor['shards'], copies?: Cut['copies']): boolean =>
       !wasPurged &&
       members.filter(member =>
         shards.some(({ peerId, incarnation }) =>
           peerId === member.name && incarnation === member.inspected.incarnation
-        ) && copies?.get(member)?.shard?.hasFailed !== true
+        ) && copies?.get(member)?.shard?.hasFailed !== true &&
+        (copies == null || cut.dissenters?.includes(member.name) !== true)
       ).length >= majority(shards.length)
 
     if (recovery?.segment === segment) {
@@ -342,6 +348,7 @@ export class Recoverer {
     const { stream, name, genesisBytes, members, cut } = plan
     const { skip, settings = cut.segment.descriptor.settings } = options
     this.checkKey(plan, options)
+    checkDecided(plan)
     const { descriptorBytes } = cut.segment
     const { shards, master, nowMicros, recoveryKeys } = await router.call(
       { anyNodeTo: `choose new shards for ${name}` },
@@ -491,6 +498,16 @@ export class Recoverer {
     }
 
     return missing
+  }
+}
+
+/** @throws {InvalidArgumentError} if the operator has to choose between branches */
+function checkDecided ({ name, cut: { undecided } }: RecoveryPlan): void {
+  if (undecided != null) {
+    const branches = undecided.map(({ name, signedEnd }) => `${name} below height ${signedEnd}`).join(', ')
+    throw new InvalidArgumentError(
+      `${name} has several histories that may have receipts: ${branches}. Remove the node that has caused this, and name the one whose history continues: catenary stream recover ${name} --keep PEER_ID. The others are quarantined`
+    )
   }
 }
 

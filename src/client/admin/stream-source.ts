@@ -15,7 +15,7 @@ import type {
 } from '../../chain/index.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
-import type { InspectedStream } from '../../protocols/recover/service.js'
+import type { InspectedStream, ShardLog } from '../../protocols/recover/service.js'
 import type { ClientContext } from '../client-context.js'
 
 const RETRY = { firstMs: 50, maxMs: 500 }
@@ -58,7 +58,11 @@ export interface SegmentCopy {
 export interface SourceSegment extends SegmentCopy {
   readonly openProof: OpenProof
   /** only for a member's shard */
-  readonly shard?: { readonly epoch: Epoch, readonly logEpoch: Epoch, readonly hasFailed: boolean }
+  readonly shard?: Pick<ShardLog, 'committed' | 'signed'> & {
+    readonly epoch: Epoch,
+    readonly logEpoch: Epoch,
+    readonly hasFailed: boolean
+  }
 }
 
 /** Sends a request to a member that no other one can stand in for. */
@@ -124,13 +128,13 @@ export class MemberSource implements RecoverySource {
     if (log == null) {
       return undefined
     }
-    const { state, openProof, certificate, epoch, logEpoch, end } = log
+    const { state, openProof, certificate, epoch, logEpoch, end, committed, signed } = log
 
     return {
       openProof,
       certificate,
       end,
-      shard: { epoch, logEpoch, hasFailed: state === 'failed' },
+      shard: { epoch, logEpoch, committed, signed, hasFailed: state === 'failed' },
       async *frames (from, signal) {
         for (let next = from; next < end;) {
           const { frames } = await read(next, signal)

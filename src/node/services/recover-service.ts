@@ -88,10 +88,17 @@ export class NodeRecoverService implements RecoverService {
 
     const { store, certificate, read } = await shards.readable(segment)
     const isSealed = certificate?.end === store.end
+    const owner = isSealed ? undefined : shards.owner(segment)
 
     return {
       ...known,
       ...isSealed ? { state: 'sealed', certificate } : { state: 'opened' },
+      ...owner == null ? {} : {
+        // as of the same moment as the end
+        logEpoch: owner.record.hardState.logEpoch,
+        committed: { end: owner.commitEnd, hash: owner.commitHash },
+        signed: owner.record.hardState.signed
+      },
       end: store.end,
       frames: from == null ? NO_BYTES : await readLog(store, from, read)
     }

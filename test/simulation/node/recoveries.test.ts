@@ -2,9 +2,10 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.js'
 import { CommittedBlocksLostError, StreamUnavailableError } from '../../../src/base/errors.js'
-import { BlockKind } from '../../../src/chain/index.js'
+import { BlockKind, fillFrame } from '../../../src/chain/index.js'
 import { chooseCut } from '../../../src/client/admin/choose-cut.js'
 import { recoveredSource } from '../../../src/client/admin/recover.js'
+import { unplacedFrame } from '../../chain/examples.js'
 import { collect } from '../../client/support.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { CalmCluster } from './calm-cluster.js'
@@ -229,6 +230,29 @@ describe('a recovery on simulated nodes', () => {
     expect([first.recovery.cut, recovery.cut, isNew]).to.deep.equal([1, 0, true])
     expect(await textsAfter('b')).to.deep.equal(['b'])
     expect((await cluster.until(stream.recoveries())).map(({ id }) => id)).to.deep.equal([recovery.id])
+  })
+
+  it('lets the operator choose between two signed histories, and quarantines the other one', async () => {
+    await addShard()
+    await append('a')
+    const shards = cluster.machines.filter(machine => ownerAt(machine)?.descriptor.number === 1)
+    const [bad, ...honest] = shards.toSorted((a, b) =>
+      Number(ownerAt(b)!.role === 'master') - Number(ownerAt(a)!.role === 'master')
+    )
+    const { segment, epoch, commitEnd: prev, commitHash: prevHash, lastTimestamp: timestamp, self } = ownerAt(bad!)!
+    for (const [index, machine] of honest.entries()) {
+      const frame = unplacedFrame([Buffer.from(`history ${index}`)])
+      fillFrame(frame, { height: prev, timestamp, prevHash })
+      const head = { epoch, start: prev, prev, prevHash, commitEnd: prev + 1, proofEnd: prev + 1, round: 1e6 }
+      ownerAt(machine)!.deliver(self, { type: 'append', ...head, frames: [frame] })
+    }
+    await lose([bad!])
+
+    expect((await failureOf(cluster.until(cluster.operator.recoverStream('orders', { acceptLoss: true })))).message)
+      .to.include('has several histories that may have receipts')
+    await cluster.until(cluster.operator.recoverStream('orders', { acceptLoss: true, keep: honest[1]!.peerId }))
+    expect(await textsAfter('b')).to.deep.equal(['a', 'history 1', 'b'])
+    expect(await quarantined()).to.deep.equal([new CommittedBlocksLostError(segment, prev - 1, prev + 1).message])
   })
 
   it('leaves a shard its committed blocks beyond the cut', async () => {

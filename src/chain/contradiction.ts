@@ -1,0 +1,70 @@
+/** Compares what the signatures in verified proofs state, to find the keys that have signed two histories. */
+import { toHex } from './bytes.js'
+import { chainOf } from './proof-blocks.js'
+import type { Certificate } from './certificate.js'
+import type { SegmentId } from './ids.js'
+import type { Height } from './numbers.js'
+import type { Proof } from './proof.js'
+
+/** A certificate of shards, with the hashes that are known to lead to it. */
+export interface SignedHistory {
+  readonly certificate: Certificate
+  readonly isSeal: boolean
+  /** the hash below each of these heights, in hex */
+  readonly hashes: ReadonlyMap<Height, string>
+}
+
+/** Two certificates of a segment that can't both be true. */
+export interface Contradiction {
+  readonly segment: SegmentId
+  /** the lowest height at which they are known to differ: they have other blocks there, or one has sealed before */
+  readonly height: Height
+  /** peer ids of the shards that have signed both; two majorities always share one */
+  readonly signers: readonly string[]
+}
+
+/** Returns what the shards have signed in a verified proof. A recovery may replace blocks, so it doesn't count. */
+export function signedHistoriesOf (proof: Proof): SignedHistory[] {
+  const { receipt, from, prevHash, seals, compacted } = proof
+  const hashes = new Map([[from, toHex(prevHash)], [receipt.end, toHex(receipt.hash)]])
+  chainOf(proof, proof.blocksBytes, receipt.segment, (end, hash) => hashes.set(end, toHex(hash)))
+
+  return [
+    ...[...compacted?.seals ?? [], ...seals].map(({ certificate }) => ({
+      certificate,
+      isSeal: true,
+      hashes: new Map([[certificate.end, toHex(certificate.hash)]])
+    })),
+    { certificate: receipt, isSeal: false, hashes }
+  ].filter(({ certificate }) => certificate.recovered !== true && certificate.signatures.length > 0)
+}
+
+/** Returns the first contradiction; undefined if they show none, which doesn't prove that there is one history. */
+export function contradictionOf (
+  ones: readonly SignedHistory[],
+  others: readonly SignedHistory[]
+): Contradiction | undefined {
+  for (const one of ones) {
+    const { segment, signatures } = one.certificate
+    for (const other of others.filter(({ certificate }) => certificate.segment === segment)) {
+      const height = Math.min(firstDifference(one, other), firstDifference(other, one))
+      if (height !== Infinity) {
+        const signers = signatures.map(({ peerId }) => peerId)
+          .filter(signer => other.certificate.signatures.some(({ peerId }) => peerId === signer))
+        return { segment, height, signers }
+      }
+    }
+  }
+
+  return undefined
+}
+
+/** Returns the lowest height at which `other` has a block that `one` excludes; Infinity if there is none. */
+function firstDifference ({ certificate, isSeal, hashes }: SignedHistory, other: SignedHistory): Height {
+  let height = isSeal && other.certificate.end > certificate.end ? certificate.end : Infinity
+  for (const [end, hash] of hashes) {
+    height = (other.hashes.get(end) ?? hash) === hash ? height : Math.min(height, end - 1)
+  }
+
+  return height
+}

@@ -20,6 +20,7 @@ import { memory, memoryLarge } from './memory.js'
 import { keys } from './keys.js'
 import { partitions } from './partitions.js'
 import { pipelines } from './pipelines.js'
+import { proofs } from './proofs.js'
 import { read } from './read.js'
 import { roll } from './roll.js'
 import { start } from './start.js'
@@ -31,6 +32,7 @@ export const CASES: readonly BenchCase[] = [
   directory,
   append,
   latency,
+  proofs,
   endToEnd,
   read,
   groups,

@@ -14,6 +14,7 @@ import {
 import { simulate } from '../../test/simulation/core/simulation.js'
 import { EVENTS, FAULTS } from '../../test/simulation/node/coverage.js'
 import { simulateNodes } from '../../test/simulation/node/simulation.js'
+import { findSealFault, SEAL_FAULTS, simulateSeals } from '../../test/simulation/seals/bad-sealer.js'
 import { runInThreads } from '../../test/simulation/threads.js'
 import { scriptArguments } from '../script-arguments.js'
 import type { BrokenName, CoreProfileName } from '../../test/simulation/core/profile.js'
@@ -53,8 +54,9 @@ const args = scriptArguments('Simulates clusters on a virtual clock, network and
       numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'Run this one, and print all that happens')
     )
     .option('level', {
-      choices: LEVELS,
-      describe: 'Whole nodes, or the core of replication alone; both if not given, whole nodes for --seed'
+      choices: [...LEVELS, 'seals'] as const,
+      describe: 'Whole nodes, the core of replication alone, or a master that sends arbitrary seals. By default the ' +
+        'first two, and whole nodes for --seed'
     })
     .option('profile', { choices: PROFILES, describe: 'The kind of trouble for the core; by seed if not given' })
     .option('broken', {
@@ -62,11 +64,38 @@ const args = scriptArguments('Simulates clusters on a virtual clock, network and
       describe: 'Break a rule of the core, or make a mistake around whole nodes, which must be noticed'
     }))
 
-process.exitCode = args.seed != null
+process.exitCode = args.level === 'seals'
+  ? await attackSeals()
+  : args.seed != null
   ? await replay(args.seed)
   : args.broken != null
   ? await breakRules()
   : await runMany()
+
+/** Runs the seeds, and then looks for each planted fault. */
+async function attackSeals (): Promise<number> {
+  const [from, seeds] = args.seed == null ? [args.start, args.seeds] : [args.seed, 1]
+  const counts: Record<string, number> = {}
+  let failed = 0
+  for (let seed = from; seed < from + seeds; seed++) {
+    const outcome = await simulateSeals(seed)
+    for (const [name, count] of Object.entries(outcome.counts)) {
+      counts[name] = (counts[name] ?? 0) + count
+    }
+    if (outcome.violation != null) {
+      failed++
+      console.log(`seed ${seed} (seals) ${outcome.violation}`)
+    }
+  }
+  console.log(`seals: ${seeds} seeds, ${failed} failed\n${countsText(counts)}`)
+  for (const fault of args.broken === 'all' ? SEAL_FAULTS : []) {
+    const found = await findSealFault(fault)
+    failed += Number(found == null)
+    console.log(`${fault}: ${found == null ? 'not noticed' : `seed ${found.seed}: ${found.violation}`}`)
+  }
+
+  return Math.min(1, failed)
+}
 
 async function replay (seed: number): Promise<number> {
   const trace = (line: string): void => {

@@ -14,6 +14,7 @@ import type { CopyEvent } from '../protocols/copy/service.js'
 import type { LookupAnswer, LookupRequest, SealsRequest } from '../protocols/directory/service.js'
 import type { OpenRequest } from '../protocols/open/service.js'
 import type { ReplicateMessage } from '../protocols/replicate/service.js'
+import type { VoteRequest } from '../protocols/reserve/service.js'
 import type { RoomPeers } from '../placement/ports.js'
 
 /** Verifies every certificate that arrives. */
@@ -54,8 +55,6 @@ export interface ShardCatalog {
   checkSeal(certificate: Certificate, number: number | undefined): void
   /** the keys that new segments name */
   readonly recoveryKeys: readonly string[]
-  /** returns true for the current list of recovery keys, and for recent ones */
-  hasHadRecoveryKeys(keys: readonly string[] | undefined): boolean
   /** height after the last block of the catalog that counts here */
   readonly end: Height
   /**
@@ -77,6 +76,8 @@ export interface ShardPeers extends RoomPeers {
   membersAsOf(): number
   /** Asks a peer which of these sealed segments it holds and is assigned to, and verifies its signature. */
   attest(peer: string, segments: readonly SegmentId[], signal: AbortSignal): Promise<Statement>
+  /** Asks a shard to vote for a seal; returns its signature, unverified. */
+  vote(peer: string, request: VoteRequest, signal: AbortSignal): Promise<Uint8Array>
   /** Sends a message without ever blocking. Returns false if it was dropped. */
   send(peer: string, segment: SegmentId, message: ReplicateMessage): boolean
   open(peer: string, request: OpenRequest, signal: AbortSignal): Promise<void>

@@ -3,17 +3,19 @@
  * introduces it with the votes of the shards that have checked it (`docs/reference/formats.md`).
  */
 import { BrokenChainError, InvalidDescriptorError } from '../base/errors.js'
-import { bytesEqual, concat, fromHex, fromText } from './bytes.js'
-import { verifyMajority } from './certificate.js'
+import { bytesEqual, concat } from './bytes.js'
 import { firstKeptBy } from './descriptor.js'
-import { hashToId, idToHash } from './ids.js'
-import { Compacted as PbCompacted, CompanionBlock, Plan as PbPlan } from './pb/descriptor.pb.js'
+import { hashToId } from './ids.js'
+import {
+  Compacted as PbCompacted,
+  CompanionBlock,
+  FirstKept as PbFirstKept,
+  Plan as PbPlan
+} from './pb/descriptor.pb.js'
 import { MANIFEST_PARTS_MAX } from './pb/options.pb.js'
 import { compactorProducerId } from './producer.js'
-import { sha256 } from './sha256.js'
-import type { ShardSignature, VerifySignature } from './certificate.js'
 import type { Compacted, Descriptor, FirstKept } from './descriptor.js'
-import type { SegmentId, StreamId } from './ids.js'
+import type { SegmentId } from './ids.js'
 import type { Height, Timestamp } from './numbers.js'
 import type { Manifest, ManifestPart, Plan } from './pb/descriptor.pb.js'
 import type { Seal } from './seal.js'
@@ -21,13 +23,11 @@ import type { Seal } from './seal.js'
 export { MANIFEST_PARTS_MAX }
 export type { Manifest as GenerationManifest, ManifestPart, Plan as CompactionPlan }
 
-const DOMAIN = fromText('catenary/compacted/1')
 /** most bytes of the frames of a part, which a reader keeps in memory until it has verified them */
 export const PART_BYTES_MAX = 17 * 1024 * 1024
 
 /** The segment whose seal may introduce a generation. */
 interface Sealed {
-  readonly stream: StreamId
   readonly segment: SegmentId
   readonly descriptor: Descriptor
 }
@@ -36,11 +36,6 @@ interface Sealed {
 export interface CheckedGeneration {
   readonly horizon: FirstKept
   readonly compacted: Omit<Compacted, 'time'>
-}
-
-/** A generation that a majority has voted for. */
-export interface VotedGeneration extends CheckedGeneration {
-  readonly votes: readonly ShardSignature[]
 }
 
 /** Encodes a plan or a manifest. */
@@ -87,61 +82,37 @@ export function isPlanFor (plan: Plan, descriptor: Descriptor): boolean {
   return bytesEqual(PbPlan.encode(plan), PbPlan.encode({ ...plan, ...baseOfPlan(descriptor) }))
 }
 
-/** Returns the bytes that a shard signs to vote for replacing the stream's present state by a generation. */
-export function voteBytes (
-  { stream, descriptor }: Omit<Sealed, 'segment'>,
-  { horizon, compacted }: CheckedGeneration,
-  incarnation: string
-): Uint8Array {
-  const change = PbPlan.encode({ ...baseOfPlan(descriptor), horizon, dropBelow: 0, expiredBefore: 0 })
+/** Returns true if two generations differ at most in their time. */
+export function isSameGeneration (a: CheckedGeneration, b: CheckedGeneration): boolean {
+  const encoded = ({ horizon, compacted }: CheckedGeneration): Uint8Array =>
+    concat([PbFirstKept.encode(horizon), PbCompacted.encode({ ...compacted, time: 0 })])
 
-  return concat([
-    DOMAIN,
-    idToHash(stream),
-    sha256(change),
-    sha256(PbCompacted.encode({ ...compacted, time: 0 })),
-    fromHex(incarnation)
-  ])
+  return bytesEqual(encoded(a), encoded(b))
 }
 
 /** Returns the generation that a seal introduces; undefined if the successor has the same one, or none. */
 export function newGenerationOf (
-  { segment, descriptor }: Omit<Sealed, 'stream'>,
-  { successor, votes = [] }: Pick<Seal, 'successor' | 'votes'>
-): (VotedGeneration & { readonly compacted: Compacted }) | undefined {
+  { segment, descriptor }: Sealed,
+  { successor }: Pick<Seal, 'successor'>
+): (CheckedGeneration & { readonly compacted: Compacted }) | undefined {
   const { compacted, firstKept: horizon } = successor ?? {}
   if (compacted == null || horizon == null) {
     return undefined
   }
-  const kept = firstKeptBy(descriptor, segment)
-  const isSame = descriptor.compacted != null &&
-    bytesEqual(PbCompacted.encode(descriptor.compacted), PbCompacted.encode(compacted)) &&
-    kept?.number === horizon.number && kept.id === horizon.id && kept.height === horizon.height
+  const before = descriptor.compacted
+  const isSame = before?.time === compacted.time &&
+    isSameGeneration({ horizon: firstKeptBy(descriptor, segment)!, compacted: before }, { horizon, compacted })
 
-  return isSame ? undefined : { horizon, compacted, votes }
+  return isSame ? undefined : { horizon, compacted }
 }
 
-/** Checks the rule for seals, except for the signatures. @throws {InvalidDescriptorError} */
-export function checkGeneration (sealed: Omit<Sealed, 'stream'>, seal: Seal, time: Timestamp): void {
+/** Checks the rule for seals, except for the votes. @throws {InvalidDescriptorError} */
+export function checkGeneration (sealed: Sealed, seal: Seal, time: Timestamp): void {
   const generation = newGenerationOf(sealed, seal)
-  if ((generation == null) !== (seal.votes == null)) {
-    throw new InvalidDescriptorError('a seal has votes if, and only if, it changes the generation or its horizon')
+  if (generation != null && seal.recovery != null) {
+    throw new InvalidDescriptorError("a recovery has no votes, so it can't change the generation or its horizon")
   }
   if (generation != null && generation.compacted.time !== time) {
     throw new InvalidDescriptorError(`the generation has the time ${generation.compacted.time}, and its seal ${time}`)
   }
-}
-
-/** Verifies that a majority of a segment's shards has voted for a generation. @throws {InvalidCertificateError} */
-export async function verifyVotes (
-  sealed: Sealed,
-  generation: VotedGeneration,
-  verify: VerifySignature
-): Promise<void> {
-  await verifyMajority(
-    { segment: sealed.segment, signatures: generation.votes },
-    sealed.descriptor.shards,
-    incarnation => voteBytes(sealed, generation, incarnation),
-    verify
-  )
 }

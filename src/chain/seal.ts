@@ -6,6 +6,7 @@ import { isPeerId } from './ids.js'
 import { Seal as PbSeal } from './pb/descriptor.pb.js'
 import type { Descriptor } from './descriptor.js'
 import type { Frame } from './frame.js'
+import type { Height } from './numbers.js'
 import type { SealRecovery, Signature } from './pb/descriptor.pb.js'
 
 export type { SealRecovery }
@@ -36,8 +37,12 @@ export interface Seal {
   readonly producersHash?: Uint8Array
   /** present if, and only if, the reason is `recovered` */
   readonly recovery?: SealRecovery
-  /** for the successor's new generation */
+  /** present if the seal changes the stream */
   readonly votes?: readonly Signature[]
+  /** the signed request of the admin who has asked for the change */
+  readonly request?: Uint8Array
+  /** if the seal trims its own segment: only control blocks are at this height or above */
+  readonly dataEnd?: Height
 }
 
 /** Uses the successor's committed bytes unchanged. */

@@ -1,10 +1,11 @@
 /** A stream's settings, as each of its descriptors carries them. */
 import { InvalidDescriptorError } from '../base/errors.js'
+import { bytesEqual } from './bytes.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
 import { isPeerId } from './ids.js'
+import { Settings } from './pb/descriptor.pb.js'
 import { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
 import { companionName, groupStreamName, kindOf } from './stream-kinds.js'
-import type { Settings } from './pb/descriptor.pb.js'
 
 export { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX }
 export type { Compact, Retention, Settings } from './pb/descriptor.pb.js'
@@ -205,6 +206,11 @@ function checkRange (name: string, value: number, least: number, most: number): 
   if (!Number.isSafeInteger(value) || value < least || value > most) {
     throw new InvalidDescriptorError(`${name} ${value} is not from ${least} to ${most}`)
   }
+}
+
+/** Returns true if two settings have the same encoding. */
+export function areSameSettings (a: Settings, b: Settings): boolean {
+  return bytesEqual(Settings.encode(a), Settings.encode(b))
 }
 
 /** Returns true if the list contains `peer` or `*`. */

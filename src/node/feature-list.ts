@@ -1,7 +1,9 @@
 import { InvalidArgumentError } from '../base/errors.js'
 import type { ColdStorage } from '../actors/sealed/cold-storage.js'
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
-import type { StreamId } from '../chain/index.js'
+import type { Allowance } from '../actors/shard/change-rules.js'
+import type { VotingShard } from '../actors/shard/seal-voter.js'
+import type { ChangeKind, StreamId } from '../chain/index.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Served } from './served.js'
 import type { Service } from './service-list.js'
@@ -48,6 +50,12 @@ export class FeatureList {
       (inner, { rules }) => rules?.change == null ? inner : async () => await rules.change!(owner, change, inner),
       apply
     )()
+  }
+
+  async allowance (shard: VotingShard, changes: readonly ChangeKind[]): Promise<Allowance> {
+    const all = await Promise.all(this.#features.map(async ({ rules }) => await rules?.allowance?.(shard, changes)))
+
+    return all.reduce<Allowance>((merged, one) => ({ ...merged, ...one }), {})
   }
 
   async checkGrowth (stream: StreamId): Promise<void> {

@@ -48,7 +48,7 @@ export interface NodePeersOptions {
 export function networkPeers (options: NodePeersOptions): NodePeers {
   const { network, members, cluster, verify, clock } = options
   const { open } = dialCalls(network, OPEN)
-  const { reserve, room, release } = dialCalls(network, RESERVE)
+  const { reserve, room, release, vote } = dialCalls(network, RESERVE)
   const { lookup, seals } = dialCalls(network, DIRECTORY)
   const { attest, status, catalogSnapshot, askObstacles, askHeld } = dialCalls(network, ADMIN)
   const at = (peerId: string): PeerAddresses => ({ peerId, addresses: options.addressesOf(peerId) })
@@ -75,6 +75,7 @@ export function networkPeers (options: NodePeersOptions): NodePeers {
     release: async (peer, key, signal) => {
       await release(at(peer), key, signal)
     },
+    vote: async (peer, request, signal) => await vote(at(peer), request, signal),
     lookup: async (peer, request, signal) => await lookup(at(peer), request, signal),
     seals: async (peer, request, signal) => await seals(at(peer), request, signal),
     copy: (peer, segment, from, signal) => callStreaming(network, COPY, at(peer), { segment, from }, signal),

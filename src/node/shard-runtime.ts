@@ -20,12 +20,14 @@ import { Repairer } from '../actors/maintenance/repairer.js'
 import { ShardReplacer } from '../actors/maintenance/shard-replacer.js'
 import { SurplusCopyCollector } from '../actors/maintenance/surplus-copy-collector.js'
 import { Trimmer } from '../actors/maintenance/trimmer.js'
+import { SealVoter } from '../actors/shard/seal-voter.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
 import { checkingSeals } from '../chain/index.js'
 import { Placement } from '../placement/placement.js'
 import { withDefaults } from './options.js'
 import { FeatureList } from './feature-list.js'
+import type { SealVoterOptions } from '../actors/shard/seal-voter.js'
 import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
 import type { CertificateVerifier, ShardCatalog, ShardPeers, MaintenanceOptions } from '../actors/ports.js'
 import type { Job } from '../actors/runtime/job.js'
@@ -55,6 +57,8 @@ export abstract class ShardRuntime {
   abstract readonly peers: ShardPeers
   abstract readonly certificateVerifier: CertificateVerifier
   abstract readonly catalog: ShardCatalog
+  abstract readonly catalogStream: SealVoterOptions['catalogStream']
+  abstract readonly access: SealVoterOptions['access']
   abstract readonly quota: StorageQuota | undefined
   /** the catalog, whose shard is opened first */
   abstract readonly cluster: StreamId | undefined
@@ -83,6 +87,7 @@ export abstract class ShardRuntime {
   readonly sealHistory: SealHistory
   readonly scrubber: Scrubber
   readonly placement: Placement
+  readonly sealVoter: SealVoter
   readonly shards: ShardManager
   readonly ticker: ShardTicker
   readonly openResender: OpenResender
@@ -116,6 +121,7 @@ export abstract class ShardRuntime {
     this.sealHistory = new SealHistory(this)
     this.scrubber = new Scrubber(this)
     this.placement = new Placement(this)
+    this.sealVoter = new SealVoter(this)
     this.shards = new ShardManager(this)
     this.ticker = new ShardTicker(this)
     this.openResender = new OpenResender(this)

@@ -1,5 +1,7 @@
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
-import type { Height, StreamId } from '../chain/index.js'
+import type { Allowance } from '../actors/shard/change-rules.js'
+import type { VotingShard } from '../actors/shard/seal-voter.js'
+import type { ChangeKind, Height, StreamId } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 
@@ -13,6 +15,8 @@ export type StreamChange =
 export interface StreamRules {
   /** Throws to refuse the change, or returns the result of `apply`, with its own work before and after. */
   change?<T>(owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T>
+  /** Returns what a shard may vote for without an admin's request. It must not rely on the stream's master. */
+  allowance?(shard: VotingShard, changes: readonly ChangeKind[]): Promise<Allowance>
   /** Throws to refuse more partitions for a stream, before any is created. */
   checkGrowth?(stream: StreamId): Promise<void>
   /** Delays the seal with which a partition states a higher count. It must not reject while the node runs. */

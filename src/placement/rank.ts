@@ -1,5 +1,5 @@
 /** Ranks nodes as places for a segment, for new streams and for successors alike. Pure. */
-import { createHash } from 'node:crypto'
+import { fromText, sha256, toHex } from '../chain/index.js'
 
 export interface Candidate {
   readonly peerId: string
@@ -92,5 +92,5 @@ export function assignInTurn<C extends Candidate> (
 
 /** Returns the tie-breaker of a node, by rendezvous hashing. */
 export function tieOf (key: string, peerId: string): string {
-  return createHash('sha256').update(`${key} ${peerId}`).digest('hex')
+  return toHex(sha256(fromText(`${key} ${peerId}`)))
 }

@@ -1,4 +1,4 @@
-import { nextCapacity } from '../chain/index.js'
+import { isSameShard, majority, nextCapacity } from '../chain/index.js'
 import { LEASE_MS } from './placement.js'
 import type { Clock } from '../base/clock.js'
 import type { Descriptor, ReservationKey, Settings, Shard, StreamId } from '../chain/index.js'
@@ -74,6 +74,21 @@ export class SuccessorPlanner {
   /** number of nodes with a reservation in the plan for the stream's present settings */
   get promised (): number {
     return this.ready() == null ? 0 : this.#plan!.placed.promised.length
+  }
+
+  /** Returns the plan with the present shards, if it has others and a majority of the present ones has reserved space. */
+  onPresentShards (): SuccessorPlan | undefined {
+    const { descriptor: { shards }, self } = this.#options
+    if (this.#plan == null) {
+      return undefined
+    }
+    const { plan, placed: { promised } } = this.#plan
+    const staying = shards.filter(shard => plan.shards.some(next => isSameShard(shard, next)))
+    const ready = staying.filter(({ peerId }) => promised.includes(peerId))
+
+    return ready.length < majority(shards.length) || staying.length === Math.max(shards.length, plan.shards.length)
+      ? undefined
+      : { ...plan, shards, master: shards.indexOf(ready.find(({ peerId }) => peerId === self) ?? ready[0]!) }
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Sealing: the producers' blocks, then the seal, which names the successor (rules 6, 7 and 9). */
 import {
   BlockKind,
+  decodeDescriptor,
   decodeProducers,
   decodeSeal,
   encodeDescriptor,
@@ -22,7 +23,7 @@ import {
 import { invariant } from '../base/errors.js'
 import { appendFrame } from './outbox.js'
 import { isSealAppended } from './shard-state.js'
-import type { Descriptor, FirstKept, Frame, Height, ProducerEntry, SegmentId, Timestamp } from '../chain/index.js'
+import type { Descriptor, FirstKept, Frame, Height, ProducerEntry, Seal, SegmentId, Timestamp } from '../chain/index.js'
 import type { LogTable } from './log-table.js'
 import type { ProducersTable } from './producers-table.js'
 import type { ShardState } from './shard-state.js'
@@ -39,7 +40,7 @@ const PRODUCERS_FRAME_BYTES = FRAME_HEADER_BYTES + 32
 const DESCRIPTOR_GROWTH_BYTES = SHARDS_MAX * SHARD_BYTES_MAX + 256
 /**
  * most bytes of other recovery keys, and of what a recovery adds to a seal besides the signatures of its receipt. A
- * seal with a new generation and its votes is smaller
+ * seal's votes and its new generation are smaller, and a request fits with what the shards leave of their bytes
  */
 const RECOVERY_BYTES = 576
 /** most bytes of a signature in a receipt */
@@ -77,27 +78,44 @@ export function seal (state: ShardState, request: SealRequest): void {
     return
   }
 
-  const endOfData = state.log.end - partsAppended(state.log)
+  const draft = draftSeal(state, request)
   for (const data of missingProducers(state.log, state.producers, state.settings.limits.producersPerBlock)) {
     appendControl(state, BlockKind.producers, data, request.now)
   }
+  const data = encodeSeal({ ...draft, producersHash: producersHashOf(state.log), votes: request.votes })
+  appendControl(state, BlockKind.seal, data, request.now)
+}
 
-  const producersHash = producersHashOf(state.log)
-  const timestamp = Math.max(request.now, state.log.lastTimestamp)
-  const successorBytes = request.successor == null
-    ? undefined
-    : encodeDescriptor(successorOf(state, request.successor, { timestamp, endOfData, reason: request.reason }))
-  appendControl(
-    state,
-    BlockKind.seal,
-    encodeSeal({
-      reason: request.reason,
-      successorBytes,
-      producersHash,
-      votes: generationOf(request.successor)?.votes
-    }),
-    request.now
-  )
+/** Returns the seal that `seal` appends as long as the log and the epoch don't change, for the shards to vote on. */
+export function draftSeal (state: ShardState, { reason, successor: plan, request, now }: SealRequest): Seal {
+  if (plan == null) {
+    return { reason, request }
+  }
+  const { log, producers, settings } = state
+  const missing = missingProducers(log, producers, settings.limits.producersPerBlock)
+  const endOfData = dataEndAt(log, log.rows)
+  const successorBytes = encodeDescriptor(successorOf(state, plan, {
+    timestamp: Math.max(now, log.lastTimestamp),
+    endOfData,
+    baseHeight: log.end + missing.length + 1,
+    bytes: missing.reduce((sum, data) => sum + controlFrame(log, BlockKind.producers, data, now).length, log.bytes),
+    reason,
+    isRequested: request != null
+  }))
+  const successor = decodeDescriptor(successorBytes)
+
+  return {
+    reason,
+    successor,
+    successorBytes,
+    request,
+    dataEnd: successor.firstKept?.id === OWN_ID ? endOfData : undefined
+  }
+}
+
+/** Returns the height at a boundary of the log, without the producers' blocks directly before it. */
+export function dataEndAt (log: LogTable, boundary: number): Height {
+  return log.boundary(boundary - partsAppended(log, boundary))
 }
 
 /**
@@ -121,9 +139,9 @@ export function producersHashOf (log: LogTable): Uint8Array | undefined {
   return log.lastKind === BlockKind.producers ? log.copyHash(log.rows) : undefined
 }
 
-function partsAppended (log: LogTable): number {
+function partsAppended (log: LogTable, rows = log.rows): number {
   let parts = 0
-  while (parts < log.rows && log.kind(log.rows - 1 - parts) === BlockKind.producers) {
+  while (parts < rows && log.kind(rows - 1 - parts) === BlockKind.producers) {
     parts++
   }
 
@@ -156,16 +174,20 @@ function appendControl (state: ShardState, kind: BlockKind, data: Uint8Array, no
 }
 
 function successorOf (
-  { settings, log, hard }: ShardState,
+  { settings, hard }: ShardState,
   plan: SuccessorPlan,
-  { timestamp, endOfData, reason }: {
+  { timestamp, endOfData, baseHeight, bytes, reason, isRequested }: {
     readonly timestamp: Timestamp,
     readonly endOfData: Height,
-    readonly reason: SealReason
+    readonly baseHeight: Height,
+    readonly bytes: number,
+    readonly reason: SealReason,
+    readonly isRequested: boolean
   }
 ): Descriptor {
   const { descriptor, stream, segment } = settings
-  const generation = generationOf(plan)
+  // a trim removes the generation, which is older than all segments, and wins over a new one
+  const generation = plan.firstKept == null ? plan.generation : undefined
   const kept = plan.firstKept == null ? descriptor.compacted : undefined
   for (const { zone } of plan.shards) {
     invariant(
@@ -178,24 +200,20 @@ function successorOf (
     streamId: stream,
     number: descriptor.number + 1,
     predecessor: segment,
-    baseHeight: log.end + 1,
+    baseHeight,
     baseTimestamp: timestamp,
-    ...totalsAfter(descriptor, log.bytes, reason === SealReason.full),
+    ...totalsAfter(descriptor, bytes, reason === SealReason.full),
     firstEpoch: hard.epoch + 1,
     capacity: plan.capacity,
     shards: plan.shards,
     master: plan.master,
     settings: plan.settings ?? descriptor.settings,
-    firstKept: generation?.horizon ?? firstKeptAfter(descriptor, segment, plan, { baseHeight: log.end + 1, endOfData }),
+    firstKept: generation?.horizon ?? firstKeptAfter(descriptor, segment, plan, { baseHeight, endOfData }),
     compacted: generation == null ? kept : { ...generation.compacted, time: timestamp },
     recoveryKeys: plan.recoveryKeys ?? descriptor.recoveryKeys,
-    lastRecovery: descriptor.lastRecovery
+    lastRecovery: descriptor.lastRecovery,
+    requestsFrom: isRequested ? descriptor.number + 1 : descriptor.requestsFrom
   }
-}
-
-/** A trim removes the generation, which is older than all segments, and wins over a new one. */
-function generationOf (plan: SuccessorPlan | undefined): SuccessorPlan['generation'] {
-  return plan?.firstKept == null ? plan?.generation : undefined
 }
 
 /** Blocks appended after the decision to trim are kept. */

@@ -26,6 +26,9 @@ export const noPeers: ShardPeers = {
   attest: async () => {
     throw new Error('away')
   },
+  vote: async () => {
+    throw new Error('away')
+  },
   room: async () => {
     throw new Error('away')
   },

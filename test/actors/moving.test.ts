@@ -1,6 +1,7 @@
 import { expect } from 'chai'
+import { BusyError, InvalidArgumentError, NotMasterError } from '../../src/base/errors.js'
 import { SealReason } from '../../src/chain/index.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { ShardWorld } from './shard-world.js'
 import type { StreamId } from '../../src/chain/index.js'
 import type { WorldNode, WorldOptions } from './shard-world.js'
@@ -56,22 +57,52 @@ describe('open shards that are lost', () => {
     await world.stop()
   })
 
-  it('followers accept a seal with other recovery keys only once their catalog has had those', async () => {
+  it('a seal gets other recovery keys only once the catalog of a majority has those', async () => {
     await begin(3)
     const recoveryKeys = [nodes[0].peerId]
-    let rejected = 0
-    for (const node of world.nodes.slice(1)) {
-      Object.assign(node.runtime.catalog, { hasHadRecoveryKeys: () => ++rejected < 0 })
-    }
-    Object.assign(nodes[0].runtime.catalog, { recoveryKeys, hasHadRecoveryKeys: () => true })
-    await eventually('the master has appended its seal', () => nodes[0].tail(stream)?.status.sealAppended === true)
-    const before = rejected
-    await eventually('it has sent the seal again', () => rejected > before + 10)
-    expect(world.nodes.map(node => node.tail(stream)?.status.end)).to.deep.equal([7, 6, 6])
+    expect(await failureOf(nodes[0].tail(stream)!.seal(SealReason.moved, { recoveryKeys }))).to.be.instanceOf(BusyError)
+    expect(world.nodes.map(node => node.tail(stream)?.status.end)).to.deep.equal([5, 5, 5])
+    await world.append(stream, 'block 5')
 
-    Object.assign(nodes[1].runtime.catalog, { recoveryKeys, hasHadRecoveryKeys: () => true })
+    for (const node of world.nodes.slice(0, 2)) {
+      Object.assign(node.runtime.catalog, { recoveryKeys })
+    }
     await eventually('the next segment is open', () => nodes[1].tail(stream)?.descriptor.number === 1)
     expect(nodes[1].tail(stream)?.descriptor.recoveryKeys).to.deep.equal(recoveryKeys)
+  })
+
+  it('a lock that no admin has signed is refused, and the writers that waited for it continue', async () => {
+    await begin(3)
+    const locking = failureOf(nodes[0].tail(stream)!.seal(SealReason.locked))
+    await world.append(stream, 'block 5')
+
+    expect(await locking).to.be.instanceOf(InvalidArgumentError)
+    await holdAll(world.nodes, 6)
+  })
+
+  it('a full segment keeps its shards if they vote for no others', async () => {
+    await begin(4)
+    const { peers } = nodes[0].runtime
+    Object.assign(peers, { members: () => world.members.filter((_, index) => index !== 2 && index !== 3) })
+    await nodes[0].tail(stream)!.seal(SealReason.full)
+    Object.assign(peers, { members: () => world.members })
+
+    expect((await shardsOf(1)).map(node => node.index)).to.deep.equal([0, 1, 2])
+  })
+
+  it('followers drop a seal without votes, name its master, and elect another one', async () => {
+    await begin(3)
+    Object.assign(nodes[0].runtime.sealVoter, { collect: async () => [] })
+    const locking = failureOf(nodes[0].tail(stream)!.seal(SealReason.locked))
+    await eventually('another master', () => world.nodes.slice(1).some(node => node.tail(stream)?.role === 'master'))
+    expect(await locking).to.be.instanceOf(NotMasterError)
+    await world.append(stream, 'block 5')
+
+    await holdAll(world.nodes, 6)
+    for (const { log } of world.nodes.slice(1)) {
+      expect(log.errors.filter(line => line.includes('refused a seal of the master'))).to.have.length(1)
+      expect(log.errors.join()).to.contain(nodes[0].peerId)
+    }
   })
 
   it('a follower whose disk fails is retired, and the stream continues with another node', async () => {

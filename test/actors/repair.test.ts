@@ -145,7 +145,8 @@ describe('a damaged sealed shard', () => {
 
   it('is copied by a node that does not know the previous segment', async () => {
     await begin(4)
-    await world.masterOf(stream)!.tail(stream)!.seal(SealReason.locked)
+    const master = world.masterOf(stream)!
+    await master.tail(stream)!.seal(SealReason.locked, { request: await master.request(stream, { lock: true }) })
     const [leaving, other, , newcomer] = world.nodes as [
       typeof world.nodes[0],
       typeof world.nodes[0],

@@ -81,6 +81,8 @@ describe("a segment whose successor exceeds the stream's quota", () => {
           throw new QuotaError('room', 1, 'somebody', '*')
         }
       },
+      fenced: (settings: Settings) => settings,
+      collectVotes: () => undefined,
       appendSeal: ({ reason }: { reason: SealReason }) => {
         seals.push(reason)
       },

@@ -10,6 +10,7 @@ import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { memoryLog } from './fixtures.js'
 import { TestRuntime } from './test-runtime.js'
+import { signRequest } from '../../src/protocols/admin/stream-request.js'
 import type { Clock } from '../../src/base/clock.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
@@ -139,6 +140,11 @@ export class WorldNode {
     return this.runtime.shards.tail(stream)
   }
 
+  /** Signs an admin's request for the open segment. Every key is an admin here. */
+  async request (stream: StreamId, asked: Parameters<typeof signRequest>[1]): Promise<Uint8Array> {
+    return await signRequest(this.tail(stream)!, asked, this.runtime.signer)
+  }
+
   /** The data file of a segment of the stream, to damage it. */
   file (stream: StreamId, number: number, kind: 'data' | 'index' = 'data'): Buffer {
     const path = this.storage.memory.paths.find(path =>
@@ -194,6 +200,7 @@ export class WorldNode {
         await at(peer).runtime.traffic.open(request)
       },
       reserve: async (peer, request) => await at(peer).runtime.traffic.reserve(request),
+      vote: async (peer, request) => await at(peer).runtime.traffic.vote(request),
       room: async peer => await at(peer).runtime.traffic.room(),
       release: async (peer, key) => {
         await at(peer).runtime.traffic.release(key)

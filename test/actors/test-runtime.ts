@@ -15,6 +15,8 @@ export class TestRuntime extends ShardRuntime {
   readonly peers: ShardPeers
   readonly catalog: ShardCatalog
   readonly certificateVerifier: CertificateVerifier
+  readonly catalogStream = { catchUp: async (): Promise<void> => {} }
+  readonly access = { may: (): boolean => true }
   readonly quota = undefined
   readonly cluster: StreamId | undefined
 
@@ -33,7 +35,6 @@ export class TestRuntime extends ShardRuntime {
       lastRecoveryOf: () => undefined,
       checkSeal: () => {},
       recoveryKeys: [],
-      hasHadRecoveryKeys: () => false,
       end: 0,
       lastDue: new Map(),
       dueErasures: () => undefined,

@@ -47,6 +47,7 @@ describe('expired data', () => {
       const owner = master?.tail(stream)
       try {
         await owner?.seal(SealReason.trimmed, {
+          request: await master!.request(stream, { trimBefore: owner.store.end }),
           firstKept: number > owner.descriptor.number
             ? { allBefore: owner.store.end }
             : trimmedTo(owner, await master!.runtime.sealHistory.find(stream, { number }))
@@ -289,8 +290,9 @@ describe('expired data', () => {
     const end = owner.commitEnd
     const frame = unplacedFrame([Buffer.from('new')], { producer, sequence: 2 })
 
+    const request = await nodes[0]!.request(stream, { trimBefore: end })
     const appending = owner.append({ stream, frame, ack: 'quorum', follows: 1, producerName: '', ackTimeoutMs: 1000 })
-    const [, descriptorBytes] = await Promise.all([appending, trimBefore(owner, end, runtime)])
+    const [, descriptorBytes] = await Promise.all([appending, trimBefore(owner, end, runtime, request)])
     expect(decodeDescriptor(descriptorBytes).firstKept).to.equal(undefined)
     expect(await world.texts(nodes[0]!, owner.segment)).to.deep.equal(['block 0', 'new'])
   })

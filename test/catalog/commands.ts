@@ -47,6 +47,7 @@ export function streamGenesis (
 ): Uint8Array {
   const descriptor = {
     ...firstDescriptor,
+    shards: firstDescriptor.shards.slice(0, 1),
     recoveryKeys: [OPERATOR],
     settings: { ...firstDescriptor.settings, writers: [], readers: [], admins: [creator], name, ...lists }
   }

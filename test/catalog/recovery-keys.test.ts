@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { BusyError, InvalidArgumentError, InvalidDescriptorError, NotAllowedError } from '../../src/base/errors.js'
 import { decodeGenesis, encodeGenesis } from '../../src/chain/index.js'
 import { decodeState, encodeState, foundCatalog, partOf } from '../../src/cluster/state/catalog-state.js'
-import { hasHadKeys, recoveryKeys } from '../../src/cluster/state/recovery-keys.js'
+import { recoveryKeys } from '../../src/cluster/state/recovery-keys.js'
 import {
   ALICE,
   apply,
@@ -22,14 +22,12 @@ import type { CatalogCommand } from '../../src/chain/index.js'
 const set = (author: string, ...keys: string[]): CatalogCommand => signed(author, { recoveryKeysSet: { keys } })
 
 describe("the catalog's recovery keys", () => {
-  it('are replaced by an operator, and the earlier lists are remembered in snapshots', () => {
+  it('are replaced by an operator, and are kept in snapshots', () => {
     const state = closedCatalog()
     expect(apply(state, set(OPERATOR, ALICE, BOB), set(OPERATOR, BOB, ALICE))).to.deep.equal([undefined, undefined])
     const part = partOf(decodeState(encodeState(state)), recoveryKeys)
 
-    expect(part).to.deep.equal({ current: [ALICE, BOB], former: [[OPERATOR]] })
-    expect([[OPERATOR], [ALICE, BOB], [ALICE], undefined].map(keys => hasHadKeys(part, keys)))
-      .to.deep.equal([true, true, false, false])
+    expect(part).to.deep.equal({ current: [ALICE, BOB] })
   })
 
   it("can't be set by a node or a temporary operator, or to an invalid list", () => {

@@ -1,6 +1,7 @@
 /** A stream in memory, on a real chain, whose shards have real keys: what proofs are made of. */
 import {
   BlockKind,
+  changesOf,
   encodeDescriptor,
   encodeGenesis,
   encodeProofBlock,
@@ -13,7 +14,8 @@ import {
   leafEndAfter,
   leavesBelow,
   SealReason,
-  streamIdOf
+  streamIdOf,
+  voteBytes
 } from '../../src/chain/index.js'
 import { genesis, rootOf, sign, signer } from './examples.js'
 import { sealByRecovery } from '../../src/replication/index.js'
@@ -153,7 +155,14 @@ export class SignedStream {
       }
     const successorBytes = successor == null ? undefined : encodeDescriptor(successor)
     const builder = new FrameBuilder({ kind: BlockKind.seal })
-    builder.add(encodeSeal({ reason: successor == null ? SealReason.locked : SealReason.full, successorBytes }))
+    const draft = { reason: successor == null ? SealReason.locked : SealReason.full, successor, successorBytes }
+    const voters = changesOf(this.segment, draft).length === 0 ? [] : this.signers.map(signer)
+    const votes = await Promise.all(voters.map(async ({ peerId, incarnation, privateKey }) => ({
+      peerId,
+      incarnation,
+      signature: await privateKey.sign(voteBytes(segment, draft, incarnation))
+    })))
+    builder.add(encodeSeal({ ...draft, votes }))
     const frame = this.#place(builder.finish())
     const seal = { frameBytes: Uint8Array.from(frame.bytes), certificate: await this.receipt(by) }
 

@@ -1,9 +1,9 @@
 /** Peers with real keys, made from their names: what they sign can be checked. */
 import { createPrivateKey, createPublicKey, sign } from 'node:crypto'
 import { base58btc } from 'multiformats/bases/base58'
-import { claimBytes, sha256 } from '../../src/chain/index.js'
+import { changesOf, claimBytes, majority, sha256, voteBytes } from '../../src/chain/index.js'
 import type { KeyObject } from 'node:crypto'
-import type { DurableClaim, Receipt, Shard, Signer } from '../../src/chain/index.js'
+import type { DurableClaim, EndingSegment, Receipt, Seal, Shard, Signer } from '../../src/chain/index.js'
 
 /** what stands before the 32 bytes of an Ed25519 private key in PKCS #8 */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
@@ -24,6 +24,21 @@ export function fakePeerId (name: string): string {
 
 export function fakeSigner (peerId: string): Signer {
   return { peerId, sign: bytes => sign(null, bytes, keys.get(peerId)!) }
+}
+
+/** The seal, with the votes of a majority if it needs them. */
+export function fakeVoted (sealed: EndingSegment, seal: Seal): Seal {
+  const { segment, descriptor: { shards } } = sealed
+  const voters = changesOf(sealed, seal).length === 0 ? [] : shards.slice(0, majority(shards.length))
+
+  return {
+    ...seal,
+    votes: voters.map(({ peerId, incarnation }) => ({
+      peerId,
+      incarnation,
+      signature: sign(null, voteBytes(segment, seal, incarnation), keys.get(peerId)!)
+    }))
+  }
 }
 
 /** The claim, signed by these shards. */

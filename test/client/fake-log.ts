@@ -25,7 +25,7 @@ import {
 } from '../../src/base/errors.js'
 import { rootOf } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
-import { fakePeerId, fakeReceipt, fakeSigner } from './fake-keys.js'
+import { fakePeerId, fakeReceipt, fakeSigner, fakeVoted } from './fake-keys.js'
 import { sealByRecovery } from '../../src/replication/index.js'
 import type {
   Anchor,
@@ -226,10 +226,9 @@ export class FakeLog {
         ...change
       }
     const successorBytes = successor == null ? undefined : encodeDescriptor(successor)
-    this.control(
-      BlockKind.seal,
-      encodeSeal({ reason: successor == null ? SealReason.locked : SealReason.full, successorBytes })
-    )
+    const reason = successor == null ? SealReason.locked : SealReason.full
+    const sealed = { segment: tail.id, descriptor: tail.descriptor }
+    this.control(BlockKind.seal, encodeSeal(fakeVoted(sealed, { reason, successor, successorBytes })))
     tail.sealed = true
 
     const seal = tail.frames.at(-1) as Frame

@@ -652,7 +652,11 @@ export class FakeConnector implements NodeConnector {
     return []
   }
 
-  async lockStream (peer: PeerAddresses, stream: StreamId, signal: AbortSignal): Promise<void> {
+  async lockStream (
+    peer: PeerAddresses,
+    { stream }: { readonly stream: StreamId },
+    signal: AbortSignal
+  ): Promise<void> {
     const node = await this.#reach(peer, signal)
     if (!node.isMaster) {
       throw new NotMasterError(stream, this.cluster.master?.peerId, this.cluster.master?.addresses)

@@ -34,6 +34,7 @@ describe('placement', () => {
     const peers = {
       members: () => [self, second, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => true,
+      incarnationOf: () => undefined,
       reserve: async (peerId: string) => peerId === second.peerId ? { incarnation: second.incarnation } : await never
     } as unknown as RoomPeers
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
@@ -56,6 +57,7 @@ describe('placement', () => {
     const peers = {
       members: () => [self, second, third].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => false,
+      incarnationOf: () => undefined,
       reserve: async () => await Promise.reject(new Error('no connection'))
     } as unknown as RoomPeers
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
@@ -78,6 +80,7 @@ describe('placement', () => {
     const peers = {
       members: () => [self, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => true,
+      incarnationOf: () => undefined,
       reserve: async () => await late.promise.then(() => ({ incarnation: stalled.incarnation })),
       release: async (peerId: string) => {
         released.resolve(peerId)
@@ -100,13 +103,14 @@ describe('placement', () => {
   })
 
   for (const refusal of [new NoRoomError(1024 * 1024, 0), new StorageError('no space left on device')]) {
-    it(`keeps the place of a present shard that refuses with ${refusal.name}, unless it is lost or another node has space`, async () => {
+    it(`keeps the place of a present shard that refuses with ${refusal.name}, unless another node has space`, async () => {
       const [full, other] = [second, stalled]
       const storage = await MemoryStorage.make({ incarnation: self.incarnation })
       const named = async (nodes: readonly Signer[], lost: ReadonlySet<string>): Promise<string[]> => {
         const peers = {
           members: () => nodes.map(({ peerId, zone }) => ({ peerId, zone })),
           isUp: () => true,
+          incarnationOf: () => undefined,
           room: async () => ({ roomBytes: 2 ** 30 }),
           reserve: async (peerId: string) => {
             if (peerId === full.peerId) {
@@ -130,7 +134,7 @@ describe('placement', () => {
 
       expect(await named([self, full, third], new Set())).to.deep.equal([self, full, third].map(({ peerId }) => peerId))
       expect(await named([self, full, third], new Set([full.peerId]))).to.deep.equal(
-        [self, third].map(({ peerId }) => peerId)
+        [self, full, third].map(({ peerId }) => peerId)
       )
       expect(await named([self, full, third, other], new Set())).to.deep.equal(
         [self, third, other].map(({ peerId }) => peerId)
@@ -145,6 +149,7 @@ describe('placement', () => {
     const peers = {
       members: () => [self, second].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => true,
+      incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 0 }),
       reserve: async (peerId: string) => {
         asked.push(peerId)
@@ -167,13 +172,14 @@ describe('placement', () => {
     await storage.close()
   })
 
-  it('keeps no place in the catalog that would make every other shard necessary', async () => {
+  it('fills the set with unreachable members instead of shrinking it', async () => {
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
     const away = [stalled.peerId, 'gone']
     const peers = {
       members: () =>
         [self, second, stalled, third, { peerId: 'gone', zone: '' }].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: (peerId: string) => !away.includes(peerId),
+      incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30 }),
       reserve: async (peerId: string) => {
         if (away.includes(peerId)) {
@@ -191,8 +197,7 @@ describe('placement', () => {
       lost: new Set()
     })
 
-    // with the one that is away there would be four, of which three are needed
-    expect(shards.map(({ peerId }) => peerId)).to.have.members([self, second, third].map(({ peerId }) => peerId))
+    expect(shards.map(({ peerId }) => peerId)).to.have.members([...away, self.peerId, second.peerId, third.peerId])
     await storage.close()
   })
 

@@ -54,6 +54,7 @@ describe('the shards of the next segment', () => {
     const peers = {
       members: () => zones == null ? all : nodes(zones),
       isUp: (peerId: string) => peerId !== away,
+      incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
       reserve: async (peerId: string) => {
         if (peerId === away) {
@@ -79,6 +80,7 @@ describe('the shards of the next segment', () => {
     const peers = {
       members: () => all,
       isUp: () => true,
+      incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
       reserve: async (peerId: string) => {
         await (peerId === '2' && isSlow ? late.promise : undefined)
@@ -107,6 +109,7 @@ describe('the shards of the next segment', () => {
     const peers = {
       members: () => all.map(node => ({ ...node, isDraining: node.peerId === draining })),
       isUp: () => true,
+      incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
       reserve: async () => ({ incarnation: INCARNATION })
     } as unknown as RoomPeers

@@ -381,7 +381,7 @@ describe('unary calls', () => {
       },
       listRemoved: async () => [],
       listStreams: async () => [{ name: 'orders', stream: someId(6), replication: 3, segmentBytes: 64 * MiB }],
-      lockStream: async stream => {
+      lockStream: async ({ stream }) => {
         throw new NotMasterError(stream, 'p2')
       },
       trimStream: async () => Buffer.from('descriptor'),
@@ -450,7 +450,9 @@ describe('unary calls', () => {
       expect(plain(await dialCalls(peer.network, ADMIN).status(node.where, giveUpSignal()))).to.deep.equal(
         plain(status)
       )
-      expect(await rejection(dialCalls(peer.network, ADMIN).lockStream(node.where, someId(6), giveUpSignal()))).to.be
+      expect(
+        await rejection(dialCalls(peer.network, ADMIN).lockStream(node.where, { stream: someId(6) }, giveUpSignal()))
+      ).to.be
         .instanceOf(NotMasterError).with.property('master', 'p2')
       const taken = await rejection(
         dialCalls(peer.network, ADMIN).createStream(node.where, {
@@ -642,6 +644,7 @@ describe('unary calls', () => {
     it('reserves and releases disk space', async () => {
       const released: unknown[] = []
       await serveCalls(node.gate, RESERVE, {
+        vote: async () => new Uint8Array(64),
         reserve: async (got, from) => {
           expect([from, got]).to.deep.equal([peer.peerId, request])
           return { incarnation: 'cd'.repeat(16), roomBytes: 2 ** 40, masterships: 0, clockMs: 0 }
@@ -679,6 +682,7 @@ describe('unary calls', () => {
 
     it('rejects values out of range before any reservation', async () => {
       await serveCalls(node.gate, RESERVE, {
+        vote: async () => new Uint8Array(64),
         reserve: async () => {
           throw new NoRoomError(1, 0)
         },

@@ -139,7 +139,7 @@ export const CALL_EXAMPLES: Record<string, Record<string, { readonly request?: u
           purgeAt: 1_800_000_000_000_000
         }]
       },
-      lockStream: { request: someId(6) },
+      lockStream: { request: { stream: someId(6) } },
       changeStream: {
         request: {
           stream: someId(6),

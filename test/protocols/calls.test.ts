@@ -82,6 +82,7 @@ describe('calls', () => {
 
   describe('calls of a node to itself', () => {
     const service: ReserveService = {
+      vote: async () => new Uint8Array(64),
       reserve: async ({ capacity }, caller) => ({
         incarnation: caller,
         roomBytes: capacity,

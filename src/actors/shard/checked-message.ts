@@ -1,13 +1,6 @@
-import {
-  BlockKind,
-  claimBytes,
-  decodeSealFrame,
-  newGenerationOf,
-  verifyCertificate,
-  verifyVotes
-} from '../../chain/index.js'
+import { BlockKind, changesOf, claimBytes, decodeSealFrame, verifyCertificate, verifyVotes } from '../../chain/index.js'
 import { InvalidCertificateError } from '../../base/errors.js'
-import type { Certificate, Descriptor, Frame, Height, SegmentId, StreamId, VotedGeneration } from '../../chain/index.js'
+import type { Certificate, Descriptor, Frame, Height, Seal, SegmentId, StreamId } from '../../chain/index.js'
 import type { InboundMessage, ShardIndex } from '../../replication/types.js'
 import type { CertificateVerifier } from '../ports.js'
 
@@ -25,7 +18,7 @@ export interface CheckContext {
  * answer. Returns a message without proofs immediately and unchanged.
  *
  * @throws {InvalidCertificateError} for a certificate that doesn't belong to this segment, or contradicts the known
- *   one, and for a seal with a generation that no majority has voted for
+ *   one, and for a seal with a change that no majority has voted for
  */
 export function checkedMessage (
   from: ShardIndex,
@@ -39,28 +32,39 @@ export function checkedMessage (
     return message
   }
   const { certificate } = message
-  const generations = message.type === 'append' && message.frames.some(isSeal)
-    ? message.frames.filter(isSeal).flatMap(frame => generationIn(frame, context) ?? [])
+  const seals = message.type === 'append' && message.frames.some(isSeal)
+    ? message.frames.filter(isSeal).flatMap(frame => changingSealIn(frame, context) ?? [])
     : NONE
-  if (certificate == null && generations.length === 0) {
+  if (certificate == null && seals.length === 0) {
     return message
   }
 
   return Promise.all([
     certificate == null ? undefined : checkCertificate(certificate, context),
-    ...generations.map(async generation => await verifyVotes(context, generation, context.certificateVerifier.verify))
+    ...seals.map(async seal => {
+      await verifyVotes(context, seal, context.certificateVerifier.verify).catch((err: Error) => {
+        throw new UnvotedSealError(
+          `its seal lacks the votes for ${changesOf(context, seal).join(', ')}: ${err.message}`
+        )
+      })
+    })
   ]).then(() => message)
 }
 
-const NONE: readonly VotedGeneration[] = []
+/** A master has sent a seal without valid votes, which no correct one does. */
+export class UnvotedSealError extends InvalidCertificateError {}
+
+const NONE: readonly Seal[] = []
 
 function isSeal ({ kind }: Frame): boolean {
   return kind === BlockKind.seal
 }
 
-function generationIn (seal: Frame, context: CheckContext): VotedGeneration | undefined {
+function changingSealIn (frame: Frame, context: CheckContext): Seal | undefined {
   try {
-    return newGenerationOf(context, decodeSealFrame(seal))
+    const seal = decodeSealFrame(frame)
+
+    return changesOf(context, seal).length > 0 ? seal : undefined
   } catch {
     return undefined // the core rejects a seal that can't be decoded
   }

@@ -6,13 +6,8 @@ import { ALL, isOperator } from '../../access/rules.js'
 import { access, checkUntil } from './access.js'
 import type { CatalogModule } from './catalog-module.js'
 
-/** number of earlier lists that are kept: a master that lags behind the catalog may still seal with one of them */
-const FORMER_MAX = 16
-
 export interface RecoveryKeys {
   current: readonly string[]
-  /** the newest first */
-  former: ReadonlyArray<readonly string[]>
 }
 
 export const recoveryKeys: CatalogModule<RecoveryKeys> = {
@@ -25,7 +20,7 @@ export const recoveryKeys: CatalogModule<RecoveryKeys> = {
       )
     }
 
-    return { current: descriptor.recoveryKeys, former: [] }
+    return { current: descriptor.recoveryKeys }
   },
 
   commands: {
@@ -46,25 +41,14 @@ export const recoveryKeys: CatalogModule<RecoveryKeys> = {
     }
   },
 
-  encode: ({ current, former }) =>
-    PbRecoveryKeysPart.encode({ lists: [current, ...former].map(keys => ({ peers: [...keys] })) }),
+  encode: ({ current }) => PbRecoveryKeysPart.encode({ keys: { peers: [...current] } }),
 
-  decode: bytes => {
-    const [current, ...former] = PbRecoveryKeysPart.decode(bytes).lists.map(({ peers }) => peers)
-
-    return { current: current!, former }
-  }
+  decode: bytes => ({ current: PbRecoveryKeysPart.decode(bytes).keys.peers })
 }
 
 /** Replaces the current list. The order of the keys has no meaning, and changing it alone has no effect. */
 export function setRecoveryKeys (part: RecoveryKeys, keys: readonly string[]): void {
   if (!areSameKeys(part.current.toSorted(), keys.toSorted())) {
-    part.former = [part.current, ...part.former].slice(0, FORMER_MAX)
     part.current = keys
   }
-}
-
-/** Returns true if this is the current list, or a recent one. */
-export function hasHadKeys ({ current, former }: RecoveryKeys, keys: readonly string[] | undefined): boolean {
-  return [current, ...former].some(list => areSameKeys(list, keys))
 }

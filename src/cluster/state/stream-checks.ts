@@ -1,5 +1,6 @@
 /** Checks of the commands for streams. Each returns the reason for a rejection, or undefined. */
 import {
+  BusyError,
   CatalogFullError,
   InvalidArgumentError,
   NotAllowedError,
@@ -8,7 +9,9 @@ import {
 } from '../../base/errors.js'
 import { governingName, isPeerId, kindOf, parentOf, PEERS_MAX, sourceOfGroupStream } from '../../chain/index.js'
 import { ALL, grantedPipelineName, isOperator, findGrant } from '../../access/rules.js'
+import { whyNotShards } from '../../placement/holders.js'
 import { access } from './access.js'
+import { members } from './members.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { ApplyContext } from './catalog-module.js'
@@ -27,6 +30,23 @@ export function checkUnused (part: Streams, added: readonly NamedStream[]): Cate
     }
     if (holder == null && (part.byId.has(stream) || part.purged.has(stream))) {
       return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
+    }
+  }
+
+  return undefined
+}
+
+/** Checks the shards of new streams, as voters check those of later segments. */
+export function checkShards (added: readonly NamedStream[], { part }: ApplyContext): CatenaryError | undefined {
+  const known = part(members).members
+  const all = [...known.values()]
+  for (const { name, genesis: { descriptor } } of added) {
+    // a founder may not have stated its incarnation yet
+    const unstated = (peer: string): string[] =>
+      known.get(peer)?.incarnation === '' ? descriptor.shards.map(({ incarnation }) => incarnation) : []
+    const reason = whyNotShards(descriptor, all, unstated)
+    if (reason != null) {
+      return new BusyError(`${name} can't be created on these nodes: ${reason}`)
     }
   }
 

@@ -43,6 +43,7 @@ import {
   checkGroups,
   checkMayCreate,
   checkPeers,
+  checkShards,
   checkUnused,
   checkWhole,
   firstGroupName,
@@ -92,6 +93,10 @@ export const streams: CatalogModule<Streams> = {
       const { current } = standing.part(recoveryKeys)
       if (added.some(({ genesis }) => !areSameKeys(genesis.descriptor.recoveryKeys, current))) {
         return new BusyError(`The genesis of ${first.name} doesn't have the cluster's current recovery keys`)
+      }
+      const misplaced = checkShards(added, standing)
+      if (misplaced != null) {
+        return misplaced
       }
 
       // the first of several entries checks the limits for all, so that nothing is created in vain

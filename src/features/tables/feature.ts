@@ -1,8 +1,9 @@
+import { kindOf } from '../../chain/index.js'
 import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { CompactionVoter } from './node/compaction/compaction-voter.js'
 import { Compactor } from './node/compaction/compactor.js'
-import { tendCompanion } from './node/compaction/companion.js'
+import { companionAllowance, tendCompanion } from './node/compaction/companion.js'
 import { NodeFindService } from './node/keys/find-service.js'
 import { KeyConditions } from './node/keys/key-conditions.js'
 import { KeyIndexer } from './node/keys/key-indexer.js'
@@ -18,8 +19,8 @@ export const tables: Feature = {
     const keyIndexer = new KeyIndexer(core)
     const keySearch = new KeySearch({ ...core, keyIndexer })
     const conditions = new KeyConditions({ ...core, keyIndexer, keySearch })
-    const compactor = new Compactor(core)
     const voter = new CompactionVoter(core)
+    const compactor = new Compactor({ ...core, voter })
 
     return {
       services: [keyIndexer, voter, compactor],
@@ -32,7 +33,7 @@ export const tables: Feature = {
             await core.access.check(caller, 'read', { stream })
             compactor.hold(await masteredOwner(core, stream, caller, 'compacted'), caller, release)
           },
-          checkCompaction: async request => await voter.vote(request),
+          checkCompaction: async request => await voter.check(request),
           tendCompanion: async ({ stream, beforePlan }, caller) => {
             const owner = await masteredOwner(core, stream, caller, 'trimmed')
             await tendCompanion(owner, beforePlan, core)
@@ -47,6 +48,12 @@ export const tables: Feature = {
           }
           return await apply()
         },
+        allowance: async (shard, changes) =>
+          kindOf(shard.descriptor.settings.name).holds !== 'survivors'
+            ? { generation: voter.auditedFor(shard) }
+            : changes.includes('trim') || changes.includes('settings')
+            ? await companionAllowance(shard, shard.commitEnd, core)
+            : {},
         appendIf: async (owner, request) => await conditions.append(owner, request)
       },
       // the core erases survivors and key indexes together with the segments that have them

@@ -52,6 +52,9 @@ function rulesOf (service: NodeTransactionService): StreamRules {
 
       return result
     },
+    // only the coordinator knows what is still staged
+    allowance: async ({ descriptor }) =>
+      kindOf(descriptor.settings.name).name === 'coordinator' ? { trimBefore: Infinity } : {},
     checkGrowth: async stream => await service.checkGrowth(stream),
     beforeFence: async (stream, partitions) => await service.beforeFence(stream, partitions)
   }

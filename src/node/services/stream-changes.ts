@@ -13,7 +13,7 @@ import {
 import { trimmedTo } from '../../actors/maintenance/trimmer.js'
 import { BlockNotFoundError, BusyError, InvalidDescriptorError } from '../../base/errors.js'
 import { hasChange, withChange } from '../../protocols/admin/settings-change.js'
-import type { Descriptor, Height, Settings } from '../../chain/index.js'
+import type { Descriptor, Height, Seal, Settings } from '../../chain/index.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { Trimmer } from '../../actors/maintenance/trimmer.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
@@ -26,6 +26,7 @@ const CONFIRM_TIMEOUT_MS = 5_000
  * if they already have these values.
  *
  * @param owner - the master of the stream's open segment
+ * @param request - the admin's signed request, without which the shards only vote for what a feature allows
  * @param trimmer - lets the seal apply a new retention to archived segments
  * @throws {InvalidDescriptorError} naming the invalid setting
  * @throws {BusyError} if the segment was sealed for another reason meanwhile: retry with the next one
@@ -33,6 +34,7 @@ const CONFIRM_TIMEOUT_MS = 5_000
 export async function changeSettings (
   owner: SegmentOwner,
   change: SettingsChange,
+  request?: Uint8Array,
   trimmer?: Pick<Trimmer, 'lookUp'>
 ): Promise<Uint8Array> {
   const { descriptor } = owner
@@ -45,9 +47,9 @@ export async function changeSettings (
   if (lookingUp != null) {
     await lookingUp
   }
-  await owner.seal(SealReason.settings, { settings })
+  await owner.seal(SealReason.settings, { settings, request })
 
-  return successorOf(owner, SealReason.settings)
+  return Uint8Array.from(sealOf(owner, SealReason.settings).successorBytes!)
 }
 
 /**
@@ -55,13 +57,15 @@ export async function changeSettings (
  * no such segment is left.
  *
  * @param owner - the master of the stream's open segment
+ * @param request - as for `changeSettings`
  * @throws {BlockNotFoundError} as `checkTrim` does
  * @throws {BusyError} as for `changeSettings`
  */
 export async function trimBefore (
   owner: SegmentOwner,
   before: Height,
-  { sealHistory }: { readonly sealHistory: Pick<SealHistory, 'findLast'> }
+  { sealHistory }: { readonly sealHistory: Pick<SealHistory, 'findLast'> },
+  request?: Uint8Array
 ): Promise<Uint8Array> {
   const { descriptor, stream } = owner
   await checkTrim(owner, before)
@@ -78,9 +82,15 @@ export async function trimBefore (
     return await confirmedDescriptor(owner)
   }
 
-  await owner.seal(SealReason.trimmed, { firstKept })
+  await owner.seal(SealReason.trimmed, { firstKept, request })
 
-  return successorOf(owner, SealReason.trimmed)
+  return Uint8Array.from(sealOf(owner, SealReason.trimmed).successorBytes!)
+}
+
+/** Locks a stream on an admin's signed request. @throws {BusyError} as for `changeSettings` */
+export async function lock (owner: SegmentOwner, request: Uint8Array | undefined): Promise<void> {
+  await owner.seal(SealReason.locked, { request })
+  sealOf(owner, SealReason.locked)
 }
 
 /** @throws {BlockNotFoundError} for a height after the end, which could trim more than intended */
@@ -109,15 +119,15 @@ export function hasData ({ store, descriptor }: SegmentOwner): boolean {
   return false
 }
 
-/** Returns the next segment's descriptor from the seal that ended the segment, if it has the expected reason. */
-function successorOf (owner: SegmentOwner, reason: SealReason): Uint8Array {
+/** Returns the seal that ended the segment, if it has the expected reason. */
+function sealOf (owner: SegmentOwner, reason: SealReason): Seal {
   const [frame] = owner.store.frames(owner.store.end - 1)
   const seal = decodeSealFrame(frame!)
-  if (seal.reason !== reason || seal.successorBytes == null) {
+  if (seal.reason !== reason) {
     throw new BusyError(`Segment ${owner.segment} was sealed for another reason`)
   }
 
-  return Uint8Array.from(seal.successorBytes)
+  return seal
 }
 
 /** Returns the settings after a change. @throws {InvalidDescriptorError} naming the invalid setting */

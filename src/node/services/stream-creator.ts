@@ -34,6 +34,7 @@ import { rejectionReason } from '../../cluster/state/catalog-state.js'
 import { KAFKA_CONFIGS_BYTES_MAX } from '../../cluster/state/kafka-configs.js'
 import { firstPartitionOf, namedPartitionsOf, unfinishedCount } from '../../cluster/state/partitions.js'
 import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
+import { activeMembers } from '../../placement/holders.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
@@ -175,7 +176,7 @@ export class StreamCreator {
     )
     if (drafts.length > 0) {
       await this.#settingsBeforeGrowth(catalog.partitionsOf(whole.stream), request.keyIndex)
-      await this.#check(drafts.map(draft => this.#anywhere(draft)))
+      await this.#check(() => drafts.map(draft => this.#anywhere(draft)))
     }
   }
 
@@ -320,7 +321,7 @@ export class StreamCreator {
   async #admit (draft: Draft): Promise<void> {
     const { catalog, changeQuota } = this.#options
     const { settings: { name }, creator, partitionOf } = draft
-    await this.#check([this.#anywhere(draft)])
+    await this.#check(() => [this.#anywhere(draft)])
     const source = kindOf(name).chargedTo === 'parent' ? catalog.byName(parentOf(name)!) : undefined
     const owner = partitionOf == null ? source : catalog.byStream(partitionOf)
     changeQuota.count(source == null ? creator : quotaOwnerOf(source), owner, name)
@@ -364,7 +365,7 @@ export class StreamCreator {
     )
     const entries = [...inEntries(geneses)]
     if (entries.length > 1) {
-      await this.#check(geneses) // a quota could otherwise refuse a later entry, after the first has taken effect
+      await this.#check(() => geneses) // a quota could otherwise refuse a later entry, after the first has taken effect
     }
     let named = 0
     for (const entry of entries) {
@@ -388,16 +389,16 @@ export class StreamCreator {
   async #explain ({ settings: { name } }: Draft, geneses: readonly Uint8Array[]): Promise<void> {
     const winner = this.#options.catalog.byName(name)
     if (winner == null || winner.genesis.partitionOf !== decodeGenesis(geneses[0]!).partitionOf) {
-      await this.#check(geneses)
+      await this.#check(() => geneses)
       throw new StreamUnavailableError(name)
     }
   }
 
   /** Throws the reason why the catalog would reject an entry now, except that its name is taken. */
-  async #check (geneses: readonly Uint8Array[]): Promise<void> {
+  async #check (geneses: () => readonly Uint8Array[]): Promise<void> {
     const { catalog, clock, catalogStream } = this.#options
     const wrong = (): CatenaryError | undefined =>
-      rejectionReason(catalog.state, { change: { streamsNamed: { geneses } } }, clock.nowMicros())
+      rejectionReason(catalog.state, { change: { streamsNamed: { geneses: geneses() } } }, clock.nowMicros())
     if (wrong() != null) {
       await catalogStream.recheck()
     }
@@ -409,7 +410,7 @@ export class StreamCreator {
 
   /** Returns a genesis with arbitrary shards. A node that has just joined may not know all data directories. */
   #anywhere (draft: Draft): Uint8Array {
-    const shards = this.#options.members.all().slice(0, draft.settings.replication)
+    const shards = activeMembers(this.#options.members.all()).slice(0, draft.settings.replication)
 
     return this.#genesis(
       draft,

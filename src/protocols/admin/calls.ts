@@ -1,6 +1,7 @@
 /** The permissions that the calls of `admin/1` need. `admin.proto` describes the calls. */
 import { defineCalls } from '../wire/calls.js'
 import { AdminCall, AdminResult } from './admin.pb.js'
+import { rightToChange } from './stream-request.js'
 import type { DialerOf, ServiceOf } from '../wire/calls.js'
 
 export const ADMIN = defineCalls('/catenary/admin/1', {
@@ -18,15 +19,8 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   confirmPartition: { right: 'find', need: stream => ({ right: 'find', stream }) },
   listStreams: { right: 'describe' },
   listRemoved: { right: 'describe' },
-  lockStream: { right: 'lock', need: stream => ({ right: 'lock', stream }) },
-  changeStream: {
-    right: 'alter',
-    // retention and compaction determine what is deleted permanently
-    need: ({ stream, change }) => ({
-      right: change.retention == null && change.compact == null ? 'alter' : 'trim',
-      stream
-    })
-  },
+  lockStream: { right: 'lock', need: ({ stream }) => ({ right: 'lock', stream }) },
+  changeStream: { right: 'alter', need: ({ stream, change }) => ({ right: rightToChange(change), stream }) },
   trimStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
   status: { right: 'describe' },
   scrub: {

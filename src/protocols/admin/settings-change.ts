@@ -1,4 +1,4 @@
-import { bytesEqual, encodeDescriptor } from '../../chain/index.js'
+import { areSameSettings } from '../../chain/index.js'
 import type { Descriptor, Settings } from '../../chain/index.js'
 import type { SettingsChange } from './service.js'
 
@@ -17,7 +17,5 @@ export function withChange (settings: Settings, { retention, compact, ...change 
 
 /** Returns true if a segment's settings already have the values of a change. */
 export function hasChange (descriptor: Descriptor, change: SettingsChange): boolean {
-  const settings = withChange(descriptor.settings, change)
-
-  return bytesEqual(encodeDescriptor({ ...descriptor, settings }), encodeDescriptor(descriptor))
+  return areSameSettings(withChange(descriptor.settings, change), descriptor.settings)
 }

@@ -1,5 +1,5 @@
 /** The permissions and checks of the calls of `reserve/1`. `reserve.proto` describes the calls. */
-import { SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN } from '../../chain/index.js'
+import { DESCRIPTOR_BYTES_MAX, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { defineCalls } from '../wire/calls.js'
 import { ReserveCall, ReserveResult } from './reserve.pb.js'
@@ -10,7 +10,7 @@ const LEASE_MS_MAX = 10 * 60_000
 
 export const RESERVE = defineCalls('/catenary/reserve/1', {
   between: 'nodes',
-  requestBytesMax: 1024,
+  requestBytesMax: DESCRIPTOR_BYTES_MAX + 1024,
   answerBytesMax: 4096,
   maxConcurrent: 64,
   request: ReserveCall,
@@ -25,7 +25,8 @@ export const RESERVE = defineCalls('/catenary/reserve/1', {
     }
   },
   room: { right: 'replicate' },
-  release: { right: 'replicate' }
+  release: { right: 'replicate' },
+  vote: { right: 'replicate' }
 })
 
 export type ReserveService = ServiceOf<typeof RESERVE>

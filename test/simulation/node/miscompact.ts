@@ -2,7 +2,8 @@
  * Mistakes in compactions. All nodes drop a live record, keep a superseded one, or drop a tombstone early, so that the
  * votes agree. A master seals without the votes of others. Erasures don't reach companions.
  */
-import { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
+import { SealVoter } from '../../../src/actors/shard/seal-voter.js'
+import { SealReason } from '../../../src/chain/index.js'
 import { CatalogActor } from '../../../src/cluster/catalog.js'
 import { KeyTable } from '../../../src/features/tables/rules/key-table.js'
 import { Marks } from '../../../src/features/tables/rules/marks.js'
@@ -43,11 +44,13 @@ export function miscompact (mistakes: readonly BrokenNode[]): () => void {
   if (mistakes.includes('kept-record')) {
     Object.defineProperty(KeyTable.prototype, 'ordinal', { get: () => -1 })
   }
-  const { seal } = Object.getOwnPropertyDescriptors(SegmentOwner.prototype)
+  const { collect } = Object.getOwnPropertyDescriptors(SealVoter.prototype)
   if (mistakes.includes('unvoted-seal')) {
-    SegmentOwner.prototype.seal = async function (reason, change) {
-      const generation = change?.generation && { ...change.generation, votes: change.generation.votes.slice(0, 1) }
-      await seal.value!.call(this, reason, { ...change, generation })
+    SealVoter.prototype.collect = async function (shard, seal) {
+      return (await collect.value!.call(this, shard, seal)).slice(
+        0,
+        seal.reason === SealReason.compacted ? 1 : undefined
+      )
     }
   }
   const { dueErasures } = Object.getOwnPropertyDescriptors(CatalogActor.prototype)
@@ -62,7 +65,7 @@ export function miscompact (mistakes: readonly BrokenNode[]): () => void {
   return () => {
     Object.defineProperties(Marks, { of })
     Object.defineProperties(KeyTable.prototype, { ordinal })
-    Object.defineProperties(SegmentOwner.prototype, { seal })
+    Object.defineProperties(SealVoter.prototype, { collect })
     Object.defineProperties(CatalogActor.prototype, { dueErasures })
   }
 }

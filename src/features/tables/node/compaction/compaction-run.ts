@@ -12,8 +12,7 @@ import {
   isPlanFor,
   majority,
   SealReason,
-  survivorProducerOf,
-  voteBytes
+  survivorProducerOf
 } from '../../../../chain/index.js'
 import { generationOf } from '../../rules/audit.js'
 import { expiredAt } from '../../rules/schedule.js'
@@ -32,10 +31,7 @@ import type {
   FirstKept,
   Height,
   Shard,
-  ShardSignature,
-  Signer,
-  StreamId,
-  VerifySignature
+  StreamId
 } from '../../../../chain/index.js'
 import type { CoreClient } from '../../../../client/core-client.js'
 import type { Partition } from '../../../../client/partition.js'
@@ -45,6 +41,7 @@ import type { Storage } from '../../../../storage/segment-store.js'
 import type { NodePeers } from '../../../../node/node-peers.js'
 import type { StreamCreator } from '../../../../node/services/stream-creator.js'
 import type { CompanionEntry } from './compaction-job.js'
+import type { CompactionVoter } from './compaction-voter.js'
 
 /** most bytes of survivors that aren't acknowledged */
 const IN_FLIGHT_BYTES = 4 * 1024 * 1024
@@ -55,9 +52,8 @@ const RETRY_MS = 50
 
 export interface CompactionRunOptions {
   readonly self: string
-  readonly signer: Signer
-  readonly verify: VerifySignature
-  readonly storage: Pick<Storage, 'incarnation' | 'roomBytes'>
+  readonly voter: Pick<CompactionVoter, 'accept'>
+  readonly storage: Pick<Storage, 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'untilSealIsKnown'>
   readonly catalog: Pick<CatalogActor, 'byName'>
   readonly creator: Pick<StreamCreator, 'createCompanion'>
@@ -243,26 +239,25 @@ export class CompactionRun {
     }
   }
 
-  /** Seals the open segment with the votes of its shards. Repeats that if another seal comes first. */
+  /** Seals the open segment once a majority has audited the generation. Repeats that if another seal comes first. */
   async #commit (plan: CompactionPlan, generation: CheckedGeneration): Promise<void> {
-    const { signer, self, storage: { incarnation } } = this.#options
-    const signature = await signer.sign(voteBytes(this.#base, generation, incarnation))
-    const votes: ShardSignature[] = [{ peerId: self, incarnation, signature }]
+    const { self, voter } = this.#options
+    voter.accept(this.#base.stream, plan, generation)
+    const auditors = [self]
     while (true) {
       const owner = await masteredTail(this.#options, this.#base.stream, this.#signal)
       const { shards, settings } = owner.descriptor
       if (!isPlanFor(plan, owner.descriptor) || settings.compact == null) {
         throw new OvertakenError('the stream was trimmed, recovered or changed meanwhile')
       }
-      const valid = votes.filter(vote => shards.some(shard => isSameShard(shard, vote)))
-      const missing = majority(shards.length) - valid.length
+      const others = shards.filter(({ peerId }) => !auditors.includes(peerId))
+      const missing = majority(shards.length) - (shards.length - others.length)
       if (missing > 0) {
-        const others = shards.filter(shard => !valid.some(vote => isSameShard(shard, vote)))
-        votes.push(...await this.#collect(others, missing, generation))
+        auditors.push(...await this.#findAuditors(others, missing, generation))
         continue
       }
       this.#order.checkAllowed()
-      await owner.sealEarly(SealReason.compacted, { generation: { ...generation, votes: valid } })
+      await owner.sealEarly(SealReason.compacted, { generation })
       const [seal] = owner.store.frames(owner.store.end - 1)
       const committed = decodeSealFrame(seal!).successor?.compacted?.manifestHash
       if (committed != null && bytesEqual(committed, generation.compacted.manifestHash)) {
@@ -273,14 +268,15 @@ export class CompactionRun {
   }
 
   /** Asks only as many shards as are needed, because each repeats the work. Another one replaces each that fails. */
-  async #collect (shards: readonly Shard[], count: number, generation: CheckedGeneration): Promise<ShardSignature[]> {
+  async #findAuditors (shards: readonly Shard[], count: number, generation: CheckedGeneration): Promise<string[]> {
     const { peers } = this.#options
     const waiting = shards.toSorted((a, b) => Number(peers.isUp(b.peerId)) - Number(peers.isUp(a.peerId)))
     const failures: Array<{ readonly peerId: string, readonly err: Error }> = []
-    const votes = await Promise.all(Array.from({ length: count }, async () => {
+    const found = await Promise.all(Array.from({ length: count }, async () => {
       for (let shard = waiting.shift(); shard != null; shard = waiting.shift()) {
         try {
-          return [await this.#voteOf(shard, generation)]
+          await this.#auditAt(shard, generation)
+          return [shard.peerId]
         } catch (err) {
           failures.push({ peerId: shard.peerId, err: err as Error })
         }
@@ -289,7 +285,7 @@ export class CompactionRun {
     }))
     this.#signal.throwIfAborted()
     this.#checkMaster()
-    if (votes.flat().length < count) {
+    if (found.flat().length < count) {
       const reasons = failures.map(({ peerId, err }) =>
         `${peerId}: ${err instanceof CompactionError ? err.reason : err.message}`
       )
@@ -297,18 +293,18 @@ export class CompactionRun {
       throw new Failure(`no majority of the shards has voted for the compaction (${reasons.join('; ')})`)
     }
 
-    return votes.flat()
+    return found.flat()
   }
 
-  async #voteOf ({ peerId, incarnation }: Shard, generation: CheckedGeneration): Promise<ShardSignature> {
-    const { peers, clock, verify } = this.#options
+  async #auditAt ({ peerId }: Shard, generation: CheckedGeneration): Promise<void> {
+    const { peers, clock } = this.#options
     const { planHeight, manifestHeight } = generation.compacted
     const request = { stream: this.#base.stream, planHeight, manifestHeight }
     const limit = { signal: this.#signal, late: () => new DeadlineError('it has not answered') }
     for (let answeredMs = clock.nowMs();;) {
       this.#checkMaster()
       try {
-        const vote = await withDeadline(
+        const isAudited = await withDeadline(
           clock,
           REQUEST_MS,
           limit,
@@ -316,11 +312,8 @@ export class CompactionRun {
             await this.#options.client.context.connector.dialer(COMPACTION)
               .checkCompaction({ peerId, addresses: this.#options.addressesOf(peerId) }, request, signal)
         )
-        if (vote != null && !await verify(peerId, voteBytes(this.#base, generation, incarnation), vote.signature)) {
-          throw new CompactionError('it has voted for another result')
-        }
-        if (vote != null) {
-          return { peerId, incarnation, signature: vote.signature }
+        if (isAudited) {
+          return
         }
         answeredMs = clock.nowMs()
       } catch (err) {
@@ -332,10 +325,6 @@ export class CompactionRun {
       await clock.delay(RETRY_MS, this.#signal)
     }
   }
-}
-
-function isSameShard (shard: Shard, vote: ShardSignature): boolean {
-  return shard.peerId === vote.peerId && shard.incarnation === vote.incarnation
 }
 
 /** Another change of the stream has come first, which is no fault. */

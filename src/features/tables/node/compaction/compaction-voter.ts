@@ -1,14 +1,21 @@
 /** Checks generations for the masters of other nodes: it repeats the marking, and compares the companion. */
 import PQueue from 'p-queue'
 import { BusyError, CompactionError, InvalidArgumentError } from '../../../../base/errors.js'
-import { bytesEqual, companionName, encodeCompanionBlock, isPlanFor, voteBytes } from '../../../../chain/index.js'
+import { lruCache } from '../../../../base/lru-cache.js'
+import { bytesEqual, companionName, encodeCompanionBlock, isPlanFor } from '../../../../chain/index.js'
 import { generationOf } from '../../rules/audit.js'
 import { expiredAt } from '../../rules/schedule.js'
 import { CompactionJob, entryAt } from './compaction-job.js'
 import { resultSoon } from './result-soon.js'
 import type { ShardManager } from '../../../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../../../base/clock.js'
-import type { CompactionPlan, Descriptor, ShardSignature, Signer, StreamId } from '../../../../chain/index.js'
+import type {
+  CheckedGeneration,
+  CompactionPlan,
+  DescribedSegment,
+  Descriptor,
+  StreamId
+} from '../../../../chain/index.js'
 import type { CoreClient } from '../../../../client/core-client.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { CatalogStream } from '../../../../node/catalog-stream.js'
@@ -18,11 +25,11 @@ import type { CheckCompactionRequest } from '../../protocol/compaction.pb.js'
 const CLOCK_APART_MS = 60_000
 /** A check is given up if its master hasn't asked for this long, in ms. */
 const ABANDONED_MS = 60_000
+/** most streams whose audited generation is remembered; its seal follows within moments */
+const AUDITED_MAX = 1_024
 
 export interface CompactionVoterOptions {
   readonly self: string
-  readonly signer: Signer
-  readonly storage: { readonly incarnation: string }
   readonly shards: Pick<ShardManager, 'tail'>
   readonly catalog: Pick<CatalogActor, 'byName'>
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
@@ -31,7 +38,7 @@ export interface CompactionVoterOptions {
 }
 
 interface Check extends CheckCompactionRequest {
-  readonly vote: Promise<ShardSignature>
+  readonly done: Promise<true>
   readonly ending: AbortController
   stopTimer?: () => void
 }
@@ -40,6 +47,7 @@ export class CompactionVoter {
   readonly name = 'votes for compactions'
   readonly #options: CompactionVoterOptions
   readonly #checks = new Map<StreamId, Check>()
+  readonly #audited = lruCache<StreamId, { plan: CompactionPlan, generation: CheckedGeneration }>(AUDITED_MAX)
   readonly #queue = new PQueue({ concurrency: 1 })
 
   constructor (options: CompactionVoterOptions) {
@@ -53,8 +61,20 @@ export class CompactionVoter {
     await this.#queue.onIdle()
   }
 
-  /** Returns this node's vote; undefined if the check still runs. @throws {CompactionError} if it refuses */
-  async vote (request: CheckCompactionRequest): Promise<ShardSignature | undefined> {
+  /** Records that this node has audited a generation. */
+  accept (stream: StreamId, plan: CompactionPlan, generation: CheckedGeneration): void {
+    this.#audited.set(stream, { plan, generation })
+  }
+
+  /** Returns the generation that this node has audited, if the seal of this segment may still introduce it. */
+  auditedFor ({ stream, descriptor }: Pick<DescribedSegment, 'stream' | 'descriptor'>): CheckedGeneration | undefined {
+    const { plan, generation } = this.#audited.get(stream) ?? {}
+
+    return plan != null && isPlanFor(plan, descriptor) && descriptor.settings.compact != null ? generation : undefined
+  }
+
+  /** Audits a generation; returns false if that still runs. @throws {CompactionError} if it refuses */
+  async check (request: CheckCompactionRequest): Promise<boolean> {
     const { shards, clock } = this.#options
     const { stream, planHeight, manifestHeight } = request
     if (shards.tail(stream) == null) {
@@ -69,10 +89,10 @@ export class CompactionVoter {
       this.#end(check)
     })
 
-    return await resultSoon(check.vote, clock).catch((err: unknown) => {
+    return await resultSoon(check.done, clock).catch((err: unknown) => {
       this.#end(check)
       throw err
-    })
+    }) ?? false
   }
 
   #begin (request: CheckCompactionRequest): Check {
@@ -81,7 +101,7 @@ export class CompactionVoter {
       this.#end(replaced)
     }
     const ending = new AbortController()
-    const check = { ...request, ending, vote: this.#queue.add(async () => await this.#check(request, ending.signal)) }
+    const check = { ...request, ending, done: this.#queue.add(async () => await this.#check(request, ending.signal)) }
     this.#checks.set(request.stream, check)
 
     return check
@@ -98,8 +118,8 @@ export class CompactionVoter {
   async #check (
     { stream, planHeight, manifestHeight }: CheckCompactionRequest,
     signal: AbortSignal
-  ): Promise<ShardSignature> {
-    const { client, catalog, catalogStream, signer, self, storage: { incarnation } } = this.#options
+  ): Promise<true> {
+    const { client, catalog, catalogStream } = this.#options
     signal.throwIfAborted()
     // so that it knows the erasures that the master knew
     await catalogStream.catchUp()
@@ -129,9 +149,9 @@ export class CompactionVoter {
       throw new CompactionError("the manifest doesn't describe the survivors")
     }
     const place = { companion: companion.id, planHeight, manifestHeight, manifestHash: last.hash }
-    const generation = generationOf(base.descriptor, first.plan, audit, place)
+    this.accept(stream, first.plan, generationOf(base.descriptor, first.plan, audit, place))
 
-    return { peerId: self, incarnation, signature: await signer.sign(voteBytes(base, generation, incarnation)) }
+    return true
   }
 
   /** Resolves once everything that the plan drops has expired by this node's clock. @throws {CompactionError} */

@@ -6,6 +6,7 @@ import { changeSettings, hasData, trimBefore } from '../../../../node/services/s
 import { entryAt } from './compaction-job.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
+import type { VotingShard } from '../../../../actors/shard/seal-voter.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Descriptor, Height, Settings } from '../../../../chain/index.js'
@@ -56,8 +57,32 @@ export async function plansIn (
 }
 
 /**
- * Trims a companion up to the generation of its stream. It relies on a proven descriptor, and not on the caller. An
- * outdated descriptor only keeps more.
+ * Returns how far a companion may be trimmed, and the replication that it should have. It relies on a proven descriptor
+ * of its stream. An outdated one only keeps more.
+ *
+ * @param end - the companion's end before this call: what is appended later stays
+ */
+export async function companionAllowance (
+  shard: VotingShard,
+  end: Height,
+  options: CompanionOptions
+): Promise<{ readonly trimBefore: Height, readonly change: Pick<Settings, 'replication'> }> {
+  const { catalog, client, clock } = options
+  const signal = clock.timeout(SEAL_TIMEOUT_MS)
+  const companionOf = catalog.byStream(shard.stream)?.genesis.companionOf
+  if (companionOf == null) {
+    throw new InvalidArgumentError(`Stream ${shard.stream} is not a companion`)
+  }
+  const source = await (await client.openPartition(companionOf, { signal })).provenDescriptor(signal)
+
+  return {
+    trimBefore: source.compacted?.planHeight ?? await firstUsablePlan(shard, source, options, signal) ?? end,
+    change: { replication: source.settings.replication }
+  }
+}
+
+/**
+ * Trims a companion up to the generation of its stream.
  *
  * @param owner - the master of the companion's open segment
  * @param beforePlan - also ends that segment, and adopts the stream's replication
@@ -67,18 +92,7 @@ export async function tendCompanion (
   beforePlan: boolean,
   options: CompanionOptions
 ): Promise<void> {
-  const { catalog, client, clock } = options
-  const signal = clock.timeout(SEAL_TIMEOUT_MS)
-  const companionOf = catalog.byStream(owner.stream)?.genesis.companionOf
-  if (companionOf == null) {
-    throw new InvalidArgumentError(`Stream ${owner.stream} is not a companion`)
-  }
-  // first: what is appended later stays
-  const { end } = owner.store
-  const source = await (await client.openPartition(companionOf, { signal })).provenDescriptor(signal)
-  const { replication } = source.settings
-  const before = source.compacted?.planHeight ??
-    await firstUsablePlan(owner, source, options, signal) ?? end
+  const { trimBefore: before, change: { replication } } = await companionAllowance(owner, owner.store.end, options)
 
   await trimBefore(owner, before, options)
   if (beforePlan && owner.certificate == null && replication !== owner.descriptor.settings.replication) {
@@ -91,7 +105,7 @@ export async function tendCompanion (
 
 /** Returns the height of the first plan that may still become the generation of a stream that has none. */
 async function firstUsablePlan (
-  { stream, descriptor }: SegmentOwner,
+  { stream, descriptor }: VotingShard,
   source: Descriptor,
   { client, segments }: CompanionOptions,
   signal: AbortSignal

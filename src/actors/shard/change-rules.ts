@@ -1,0 +1,142 @@
+/** Decides whether a shard votes for a seal that changes its stream. Pure. */
+import { BusyError, InvalidArgumentError, NotAllowedError } from '../../base/errors.js'
+import {
+  areSameKeys,
+  areSameSettings,
+  CATALOG_NAME,
+  changesOf,
+  isSameGeneration,
+  newGenerationOf,
+  partitionCountOf
+} from '../../chain/index.js'
+import { whyNotShards } from '../../placement/holders.js'
+import { withChange } from '../../protocols/admin/settings-change.js'
+import { rightToChange } from '../../protocols/admin/stream-request.js'
+import { mayTrimBefore } from '../maintenance/retention.js'
+import type { CatenaryError } from '../../base/errors.js'
+import type { ChangeKind, CheckedGeneration, EndingSegment, Height, Seal, Timestamp } from '../../chain/index.js'
+import type { PlacementMember } from '../../placement/holders.js'
+import type { SettingsChange, StreamRequest } from '../../protocols/admin/service.js'
+import type { Boundary } from '../maintenance/retention.js'
+import type { ListedSegment } from '../sealed/segment-list.js'
+
+/** What a feature lets the nodes change in a stream without an admin's request. */
+export interface Allowance {
+  readonly trimBefore?: Height
+  readonly change?: SettingsChange
+  /** the generation that this node has audited */
+  readonly generation?: CheckedGeneration | undefined
+}
+
+/** What a voter knows without relying on the master. */
+export interface VoterView {
+  readonly now: Timestamp
+  readonly members: readonly PlacementMember[]
+  readonly wasRemoved: (peer: string) => boolean
+  /** returns the incarnation that a node has reported to the voter, which the catalog may not have yet */
+  readonly incarnationOf: (peer: string) => string | undefined
+  readonly partitions: number
+  readonly recoveryKeys: readonly string[]
+  /** the seal's request, whose signature is valid */
+  readonly request?: StreamRequest | undefined
+  readonly may: (peer: string, right: 'lock' | 'trim' | 'alter') => boolean
+  /** the segment with the number from which the seal keeps the stream, unless that is the successor */
+  readonly kept?: Pick<ListedSegment, 'segment' | 'baseHeight' | keyof Boundary> | undefined
+  /** the time of the last block below the seal's `dataEnd`, if the voter knows that it is committed */
+  readonly lastTimestamp?: Timestamp | undefined
+  readonly allowed: Allowance
+}
+
+type Rule = (sealed: EndingSegment, seal: Seal, view: VoterView) => CatenaryError | undefined
+
+/** Returns why a shard doesn't vote for a seal; undefined if it does. A `BusyError` means that its view may change. */
+export function whyNotChange (sealed: EndingSegment, seal: Seal, view: VoterView): CatenaryError | undefined {
+  return changesOf(sealed, seal).map(kind => RULES[kind](sealed, seal, view)).find(err => err != null)
+}
+
+const RULES: Record<ChangeKind, Rule> = {
+  request ({ descriptor }, { successor }, { request, may }) {
+    const { settings: { name }, number, requestsFrom = 0, lastRecovery } = descriptor
+    if (request == null || name === CATALOG_NAME || (successor != null && successor.requestsFrom !== number + 1)) {
+      return unasked(name, 'changed')
+    }
+    const { author, lock, trimBefore, change = {} } = request
+    const right = lock === true ? 'lock' : trimBefore == null ? rightToChange(change) : 'trim'
+    if (!may(author, right)) {
+      return new NotAllowedError(author, right, name, 'admin')
+    }
+
+    // a recovery may use the numbers of lost segments again
+    return request.number < requestsFrom || request.number > number || request.gaps !== (lastRecovery?.gaps ?? 0)
+      ? new BusyError(`The request for segment ${request.number} of ${name} was used or overtaken. Sign a new one`)
+      : undefined
+  },
+
+  lock: ({ descriptor }, _, { request }) =>
+    request?.lock === true ? undefined : unasked(descriptor.settings.name, 'locked'),
+
+  shards ({ descriptor: { shards, settings } }, { successor }, { members, wasRemoved, incarnationOf }) {
+    // an early state of the catalog has few members, of which one would be enough
+    const unknown = shards.find(({ peerId }) => !wasRemoved(peerId) && members.every(one => one.peerId !== peerId))
+    const reason = unknown == null
+      ? whyNotShards(
+        successor!,
+        members,
+        peer => [incarnationOf(peer), shards.find(one => one.peerId === peer)?.incarnation]
+      )
+      : `this node's catalog hasn't admitted ${unknown.peerId} yet`
+
+    return reason == null ? undefined : new BusyError(`${settings.name} can't get these shards: ${reason}`)
+  },
+
+  settings ({ descriptor: { settings } }, { successor }, { request, allowed, partitions }) {
+    const next = successor!.settings
+    const asked = withChange(settings, request?.change ?? allowed.change ?? {})
+    if (!areSameSettings(next, { ...asked, partitions: next.partitions })) {
+      return unasked(settings.name, 'given these settings')
+    }
+    const count = partitionCountOf(next)
+
+    return next.partitions === settings.partitions || (count > partitionCountOf(settings) && count <= partitions)
+      ? undefined
+      : new BusyError(`${settings.name} has ${partitions} partitions in this node's catalog, not ${count}`)
+  },
+
+  trim ({ descriptor: { settings: { name } } }, { successor, dataEnd }, view) {
+    const { firstKept, number, baseHeight, baseTimestamp, baseBytes = 0, baseFull = 0, settings } = successor!
+    const end = { baseBytes, baseFull, baseTimestamp }
+    const isAll = firstKept?.number === number
+    const { lastTimestamp, kept, request, allowed, now } = view
+    const boundary = isAll
+      ? lastTimestamp == null || firstKept.height !== baseHeight ? undefined : { ...end, baseTimestamp: lastTimestamp }
+      : kept?.segment === firstKept?.id && kept?.baseHeight === firstKept?.height
+      ? kept
+      : undefined
+    if (firstKept == null || boundary == null) {
+      return new BusyError(`This node doesn't know the position to which ${name} would be trimmed`)
+    }
+    const height = isAll ? dataEnd ?? baseHeight : firstKept.height
+
+    return height <= Math.max(request?.trimBefore ?? -1, allowed.trimBefore ?? -1) ||
+        (settings.retention != null && mayTrimBefore(boundary, end, settings.retention, now))
+      ? undefined
+      : new BusyError(`Neither an admin nor its retention lets ${name} be trimmed before height ${height}`)
+  },
+
+  generation (sealed, seal, { allowed: { generation } }) {
+    const proposed = newGenerationOf(sealed, seal)!
+
+    return generation != null && isSameGeneration(generation, proposed)
+      ? undefined
+      : new BusyError(`This node hasn't audited that compaction of ${sealed.descriptor.settings.name}`)
+  },
+
+  recoveryKeys: (_, { successor }, { recoveryKeys }) =>
+    areSameKeys(successor!.recoveryKeys, recoveryKeys)
+      ? undefined
+      : new BusyError("The recovery keys are not those in this node's catalog")
+}
+
+function unasked (name: string, what: string): CatenaryError {
+  return new InvalidArgumentError(`${name} can't be ${what}: no admin has signed a request for that`)
+}

@@ -1,0 +1,162 @@
+/** Votes on the seals that change a stream, and collects the votes for this node's own seals. */
+import { withDeadline, withTimeout } from '../../base/deadline.js'
+import { BusyError, InvalidArgumentError, InvalidCertificateError, NotAllowedError } from '../../base/errors.js'
+import { changesOf, decodeSeal, encodeProposal, majority, voteBytes } from '../../chain/index.js'
+import { readRequest } from '../../protocols/admin/stream-request.js'
+import { listedOf } from '../sealed/segment-list.js'
+import { whyNotChange } from './change-rules.js'
+import type { Access } from '../../access/access.js'
+import type { Clock } from '../../base/clock.js'
+import type { ChangeKind, Seal, SegmentId, ShardSignature, Signer, VerifySignature } from '../../chain/index.js'
+import type { VoteRequest } from '../../protocols/reserve/service.js'
+import type { ShardCatalog, ShardPeers } from '../ports.js'
+import type { SealHistory } from '../sealed/seal-history.js'
+import type { Allowance, VoterView } from './change-rules.js'
+import type { SegmentOwner } from './segment-owner.js'
+
+/** how long a master waits for votes, in ms. Its writers wait as well */
+const COLLECT_MS = 3_000
+/** how long a voter that lags waits for its shard, and then for the catalog, in ms */
+const CATCH_UP_MS = 1_000
+const LOOK_EVERY_MS = 5
+
+/** What a voter needs of its shard. */
+export type VotingShard = Pick<SegmentOwner, 'stream' | 'segment' | 'descriptor' | 'commitEnd' | 'store' | 'self'>
+
+export interface SealVoterOptions {
+  readonly signer: Signer
+  readonly verify: VerifySignature
+  readonly shards: { owner(segment: SegmentId): VotingShard | undefined }
+  readonly peers: Pick<ShardPeers, 'members' | 'incarnationOf' | 'vote'>
+  readonly storage: { readonly incarnation: string }
+  readonly catalog: Pick<ShardCatalog, 'removedAt' | 'partitionCount' | 'recoveryKeys'>
+  readonly catalogStream: { catchUp(): Promise<void> }
+  readonly access: Pick<Access, 'may'>
+  readonly sealHistory: Pick<SealHistory, 'find' | 'segment'>
+  readonly features: { allowance(shard: VotingShard, changes: readonly ChangeKind[]): Promise<Allowance> }
+  readonly clock: Clock
+}
+
+export class SealVoter {
+  readonly #options: SealVoterOptions
+
+  constructor (options: SealVoterOptions) {
+    this.#options = options
+  }
+
+  /** Returns this node's signature for a seal. @throws the error of {@link whyNotChange}; `BusyError` if it lags */
+  async vote ({ segment, proposal }: VoteRequest): Promise<Uint8Array> {
+    const { shards, signer, clock } = this.#options
+    const seal = decodeSeal(proposal)
+    const untilMs = clock.nowMs() + CATCH_UP_MS
+    while ((shards.owner(segment)?.commitEnd ?? -1) < (seal.dataEnd ?? 0) && clock.nowMs() < untilMs) {
+      await clock.delay(LOOK_EVERY_MS)
+    }
+    const shard = shards.owner(segment)
+    if (shard == null) {
+      throw new BusyError(`This node has no open shard of segment ${segment}`)
+    }
+    // an outdated catalog would bring back recovery keys that were withdrawn
+    if (
+      changesOf(shard, seal).includes('recoveryKeys') ||
+      whyNotChange(shard, seal, await this.#view(shard, seal)) != null
+    ) {
+      await this.#catchUp()
+      const refusal = whyNotChange(shard, seal, await this.#view(shard, seal))
+      if (refusal != null) {
+        throw refusal
+      }
+    }
+
+    return await signer.sign(voteBytes(segment, seal, shard.descriptor.shards[shard.self]!.incarnation))
+  }
+
+  /**
+   * Asks all shards, including this one, and returns the first majority of their votes.
+   *
+   * @throws the reason of a shard that refuses permanently; otherwise {@link BusyError}
+   */
+  async collect ({ segment, descriptor: { shards } }: VotingShard, seal: Seal): Promise<ShardSignature[]> {
+    const { signer, peers, verify, clock } = this.#options
+    const request = { segment, proposal: encodeProposal(seal) }
+    const needed = majority(shards.length)
+    const votes: ShardSignature[] = []
+    const failures = new Map<string, Error>()
+    const failure = (): Error => {
+      const reasons = [...failures].map(([peerId, { message }]) => `${peerId}: ${message}`).join('; ') || 'no answer'
+      return [...failures.values()].find(isVerdict) ??
+        new BusyError(`No majority of the shards has voted for the seal of segment ${segment} (${reasons})`)
+    }
+
+    return await withDeadline(clock, COLLECT_MS, { late: failure }, async signal => {
+      const { promise, resolve, reject } = Promise.withResolvers<ShardSignature[]>()
+      const ask = async ({ peerId, incarnation }: Omit<ShardSignature, 'signature'>): Promise<void> => {
+        const signature = await (peerId === signer.peerId ? this.vote(request) : peers.vote(peerId, request, signal))
+        if (!await verify(peerId, voteBytes(segment, seal, incarnation), signature)) {
+          throw new InvalidCertificateError('it has voted for something else')
+        }
+        if (votes.push({ peerId, incarnation, signature }) === needed) {
+          resolve([...votes])
+        }
+      }
+      for (const shard of shards) {
+        ask(shard).catch((err: Error) => {
+          if (failures.set(shard.peerId, err).size > shards.length - needed) {
+            reject(failure())
+          }
+        })
+      }
+
+      return await promise
+    })
+  }
+
+  async #catchUp (): Promise<void> {
+    const { catalogStream, clock } = this.#options
+    const late = (): Error => new BusyError("This node can't read the catalog, by which it votes")
+    await withDeadline(clock, CATCH_UP_MS, { late }, async () => await catalogStream.catchUp()).catch(() => {
+      throw late()
+    })
+  }
+
+  async #view (shard: VotingShard, seal: Seal): Promise<VoterView> {
+    const { signer, storage, peers, catalog, access, features, verify, clock } = this.#options
+    const { stream, descriptor, store, commitEnd } = shard
+    const { successor, request, dataEnd = Infinity } = seal
+    const changes = changesOf(shard, seal)
+    const keptFrom = changes.includes('trim') ? successor?.firstKept?.number ?? Infinity : Infinity
+
+    return {
+      // the master could still replace a block that isn't committed
+      lastTimestamp: dataEnd > commitEnd
+        ? undefined
+        : dataEnd > descriptor.baseHeight
+        ? store.frameAt(dataEnd - 1)?.timestamp
+        : descriptor.baseTimestamp,
+      request: request && await readRequest(request, stream, verify),
+      kept: keptFrom > descriptor.number ? undefined : await this.#segment(shard, keptFrom),
+      allowed: await features.allowance(shard, changes),
+      now: clock.nowMicros(),
+      members: peers.members(),
+      wasRemoved: peer => catalog.removedAt(peer) != null,
+      incarnationOf: peer => peer === signer.peerId ? storage.incarnation : peers.incarnationOf(peer),
+      partitions: catalog.partitionCount(stream),
+      recoveryKeys: catalog.recoveryKeys,
+      may: (peer, right) => access.may(peer, right, { stream })
+    }
+  }
+
+  async #segment ({ stream }: VotingShard, number: number): Promise<VoterView['kept']> {
+    const { sealHistory, clock } = this.#options
+    const found = await sealHistory.find(stream, { number })
+
+    return found?.number === number ? found : listedOf(
+      await withTimeout(clock, COLLECT_MS, undefined, async signal => await sealHistory.segment(stream, number, signal))
+    )
+  }
+}
+
+/** Returns true for a refusal that no repetition changes. */
+function isVerdict (err: Error): boolean {
+  return err instanceof NotAllowedError || err instanceof InvalidArgumentError
+}

@@ -1,0 +1,44 @@
+/** An admin signs each request that changes a stream, so that the shards needn't take their master's word for it. */
+import { InvalidArgumentError } from '../../base/errors.js'
+import { concat, fromText, idToHash, isPeerId } from '../../chain/index.js'
+import { SignedRequest, StreamRequest } from './admin.pb.js'
+import type { DescribedSegment, Signer, StreamId, VerifySignature } from '../../chain/index.js'
+import type { SettingsChange } from './field-types.js'
+
+const DOMAIN = fromText('catenary/request/1')
+/** most bytes of a signed request: a segment keeps only so much space for its seal */
+const SIGNED_BYTES_MAX = 512
+
+/** Signs a request, which counts once, in this segment's seal or a later one. */
+export async function signRequest (
+  { stream, descriptor: { number, lastRecovery } }: Pick<DescribedSegment, 'stream' | 'descriptor'>,
+  asked: Pick<StreamRequest, 'lock' | 'trimBefore' | 'change'>,
+  signer: Signer
+): Promise<Uint8Array> {
+  const request = StreamRequest.encode({ ...asked, author: signer.peerId, number, gaps: lastRecovery?.gaps ?? 0 })
+
+  return SignedRequest.encode({ request, signature: await signer.sign(concat([DOMAIN, idToHash(stream), request])) })
+}
+
+/** @throws {InvalidArgumentError} unless its author has signed it for this stream; `ProtocolError` if it is invalid */
+export async function readRequest (
+  bytes: Uint8Array,
+  stream: StreamId,
+  verify: VerifySignature
+): Promise<StreamRequest> {
+  if (bytes.length > SIGNED_BYTES_MAX) {
+    throw new InvalidArgumentError(`A signed request has at most ${SIGNED_BYTES_MAX} bytes, not ${bytes.length}`)
+  }
+  const { request, signature } = SignedRequest.decode(bytes)
+  const read = StreamRequest.decode(request)
+  if (!isPeerId(read.author) || !await verify(read.author, concat([DOMAIN, idToHash(stream), request]), signature)) {
+    throw new InvalidArgumentError(`The request is not signed by its author for stream ${stream}`)
+  }
+
+  return read
+}
+
+/** Returns the right that a change of settings needs. Retention and compaction determine what is deleted. */
+export function rightToChange ({ retention, compact }: SettingsChange): 'alter' | 'trim' {
+  return retention == null && compact == null ? 'alter' : 'trim'
+}

@@ -1,0 +1,30 @@
+import { expect } from 'chai'
+import { BusyError } from '../../src/base/errors.js'
+import { decodeGenesis, encodeGenesis, fromHex } from '../../src/chain/index.js'
+import { shards } from '../chain/examples.js'
+import { apply, closedCatalog, OPERATOR, signed, streamGenesis } from './commands.js'
+import type { Shard } from '../../src/chain/index.js'
+
+describe('the shards of a new stream', () => {
+  it('must be as many active members as it should have, with their incarnations', () => {
+    const state = closedCatalog()
+    const [first, , third] = shards as [Shard, Shard, Shard]
+    const { peerId, incarnation } = third
+    apply(
+      state,
+      signed(OPERATOR, {
+        nodeAdmitted: { peerId, incarnation: fromHex(incarnation), name: '', zone: '', addresses: [] }
+      })
+    )
+    const genesis = decodeGenesis(streamGenesis(OPERATOR, 'orders'))
+    const nameOn = (...shards: Shard[]): unknown => {
+      const geneses = [encodeGenesis({ ...genesis, descriptor: { ...genesis.descriptor, shards } })]
+      return apply(state, { change: { streamsNamed: { geneses } } })[0]
+    }
+
+    expect(nameOn(first)).to.be.instanceOf(BusyError)
+    expect(nameOn(first, shards[1]!)).to.be.instanceOf(BusyError)
+    expect(nameOn(first, { ...third, incarnation: first.incarnation })).to.be.instanceOf(BusyError)
+    expect(nameOn(first, third)).to.equal(undefined)
+  })
+})

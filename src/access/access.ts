@@ -5,6 +5,7 @@
  * group reads, except for anything that would change its content.
  */
 import { CREDENTIAL_MS_MAX, governingName, isStreamName, kindOf } from '../chain/index.js'
+import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { NEEDED } from './rights.js'
@@ -32,7 +33,7 @@ const KNOWN_MAX = 65_536
 /** how often to check the wall clock until a permission ends, in ms: the clock may be set, and machines sleep */
 const WALL_EVERY_MS = 60_000
 
-/** most peers with a credential; beyond that, the least recently active one is rejected until it reconnects */
+/** most peers with a credential; beyond that, the issuer with the most loses its oldest until that reconnects */
 export const CREDENTIALS_MAX = 65_536
 /** how often to remove expired credentials, in ms */
 const LOOK_EVERY_MS = 500
@@ -52,6 +53,9 @@ const OF_NODES: readonly Right[] = [
 
 /** the rights to receive or change blocks: the cluster's initial permissions alone don't grant them */
 const OF_SHARDS: readonly Right[] = ['append', 'read', 'consume', 'audit', 'erase', 'lock', 'alter', 'trim', 'maintain']
+
+/** the rights whose objects are names of Kafka's groups and transactional ids, and not streams */
+const OF_KAFKA_NAMES: readonly Right[] = ['join', 'transact']
 
 /** the rights that clients can have on a companion, which only nodes change */
 const OF_COMPANIONS: readonly Right[] = ['find', 'read', 'audit', 'restore']
@@ -121,11 +125,13 @@ export class Access {
   readonly #payers = lruCache<string, string>(KNOWN_MAX)
   /** until the rules change: unauthenticated peers may ask as often as they like */
   #subjects: Subjects | undefined
+  /** those among them that may append to a stream, or consume one */
+  #writers: Subjects | undefined
   #disarm: (() => void) | undefined
   /** credentials by holder, each with a number of its own */
-  readonly #credentials = lruCache<string, { readonly credential: Credential, readonly number: number }>(
-    CREDENTIALS_MAX
-  )
+  readonly #credentials = new Map<string, { readonly credential: Credential, readonly number: number }>()
+  /** their holders, by issuer */
+  readonly #holders = new FairBoundedSet<string>(CREDENTIALS_MAX, 'oldest')
   #presented = 0
   #endLook: (() => void) | undefined
   /** rate limits */
@@ -136,7 +142,7 @@ export class Access {
     this.rates = new Rates({
       rules: () => options.catalog.rules,
       clock: options.clock,
-      quotaOwnerOf: (peer, right, stream) => this.#quotaOwnerOf(peer, right, stream)
+      quotaOwnerOf: (peer, right, stream) => this.quotaOwnerOf(peer, right, stream)
     })
     options.events.on('catalog:changed', () => {
       this.changed()
@@ -156,7 +162,7 @@ export class Access {
     const { clock, catalog } = this.#options
     this.#known.clear()
     this.#payers.clear()
-    this.#subjects = undefined
+    this.#subjects = this.#writers = undefined
     this.rates.changed()
     this.#disarm?.()
     this.#disarm = undefined
@@ -223,6 +229,8 @@ export class Access {
     }
 
     this.#credentials.set(peer, { credential, number: ++this.#presented })
+    this.#holders.delete(peer)
+    this.#credentials.delete(this.#holders.add(peer, issuer) ?? '')
     this.#lookForEnds()
 
     return until
@@ -234,7 +242,10 @@ export class Access {
         this.#endLook = undefined
         const now = this.#options.clock.nowMicros()
         const ended = [...this.#credentials].filter(([, { credential }]) => credential.until <= now)
-        ended.forEach(([peer]) => this.#credentials.delete(peer))
+        for (const [peer] of ended) {
+          this.#credentials.delete(peer)
+          this.#holders.delete(peer)
+        }
         if (ended.length > 0) {
           this.#wake()
         }
@@ -251,10 +262,13 @@ export class Access {
 
   /**
    * Returns the peer whose quota is charged: the peer itself, the issuer of its credential, or, if only the stream's
-   * own admins granted the permission, the creator of the stream. Undefined for nodes.
+   * own admins granted the permission, the creator of the stream. Without a stream, it is one of the first two.
    */
-  #quotaOwnerOf (peer: string, right: PassedOn, stream: StreamId): string {
+  quotaOwnerOf (peer: string, right: PassedOn, stream?: StreamId): string {
     const shown = this.#credentialOf(peer)
+    if (stream == null) {
+      return shown?.credential.issuer ?? peer
+    }
     const key = `${right} ${peer} ${shown?.number ?? ''} ${stream}`
     const known = this.#payers.get(key)
     if (known != null) {
@@ -377,6 +391,26 @@ export class Access {
     return this.#subjects.named.has(peer) || (!byName && this.#subjects.isAll)
   }
 
+  /** Returns true if the peer may append to any stream, or consume one. */
+  #isWriter (peer: string): boolean {
+    const { members, catalog, clock } = this.#options
+    const { isAll, named } = this.#writers ??= subjectsOf(catalog.rules, clock.nowMicros(), NEEDED.transact.granted)
+    const shown = this.#credentialOf(peer)?.credential
+
+    return isAll || named.has(peer) || members.has(peer) ||
+      (shown != null && named.has(shown.issuer) && shown.rights.some(one => NEEDED.transact.granted.includes(one)))
+  }
+
+  /** The grants of a stream's own admins apply to that stream, and not to a group or an id with the same name. */
+  #mayUseName (peer: string, right: GrantedRight, name: string): boolean {
+    const { catalog: { rules }, clock } = this.#options
+    const shown = this.#credentialOf(peer)?.credential
+
+    return [peer, ...shown != null && isPassedOn(shown, right, name) ? [shown.issuer] : []].some(user =>
+      [...rulesFor(rules, user, right, name, { at: clock.nowMicros() })].some(({ byList }) => byList == null)
+    )
+  }
+
   #judge (peer: string, right: Right, { stream, name }: Asked): boolean {
     const { members, cluster, catalog: { rules }, clock } = this.#options
     const { granted, byName } = NEEDED[right]
@@ -384,6 +418,9 @@ export class Access {
     if (right === 'command' || (right === 'find' && stream === cluster)) {
       // commands are judged by their content: a node that joins with a ticket has no permissions yet
       return true
+    }
+    if (OF_KAFKA_NAMES.includes(right)) {
+      return name == null ? this.#isWriter(peer) : this.isFollowed && this.#mayUseName(peer, granted[0]!, name)
     }
     const own = name ?? (stream == null ? '' : rules.lists.get(stream)?.name ?? '')
     const { holds, writtenBy, permissions } = kindOf(own)
@@ -441,11 +478,12 @@ function isPassedOn ({ rights, pattern }: Credential, right: GrantedRight, of: s
   return INCLUDED_IN[right].some(one => (rights as readonly string[]).includes(one)) && covers(pattern, of)
 }
 
-/** Returns the peers that have any permission by name, and whether everyone has one. */
-function subjectsOf ({ rules, groups, lists }: Rules, at: Timestamp): Subjects {
+/** Returns the peers that have any permission, or one of some, by name, and whether everyone has one. */
+function subjectsOf ({ rules, groups, lists }: Rules, at: Timestamp, only?: readonly GrantedRight[]): Subjects {
+  const counted = [...rules.values()].filter(({ right }) => only?.some(one => INCLUDED_IN[one].includes(right)) ?? true)
   const subjects = new Set([
-    ...[...rules.values()].flatMap(({ subject, until }) => until == null || at < until ? [subject] : []),
-    ...[...lists.values()].flatMap(({ writers, readers, admins }) => [...writers, ...readers, ...admins])
+    ...counted.flatMap(({ subject, until }) => until == null || at < until ? [subject] : []),
+    ...[...lists.values()].flatMap(({ writers, readers, admins }) => [...writers, ...only ? [] : readers, ...admins])
   ])
   const isAll = subjects.delete(ALL)
 

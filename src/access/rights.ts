@@ -17,6 +17,8 @@ export type Right =
   | 'consume'
   /** use the Kafka group with this name */
   | 'join'
+  /** use the transactional id with this name; without one, use the coordinators of transactions */
+  | 'transact'
   /** list a stream's erasures, and request the nodes' statements about them */
   | 'audit'
   /** learn which streams have copies of a stream's blocks, in order to erase them */
@@ -46,6 +48,20 @@ export interface Need {
   readonly what?: string
 }
 
+/** What every call, stream of messages and API of Kafka declares. A test walks all of these declarations. */
+export interface Use {
+  /** the right that it needs in general */
+  readonly right: Right
+  /** the most that it can do: report state, return records, store bytes, or change or delay anything else */
+  readonly does: 'report' | 'read' | 'store' | 'change'
+  /**
+   * What limits it. `rate`, `room` and `changes` are quotas, and `records` is both of the first two. `share` is a
+   * client's part of a coordinator's state or time. `budget` only limits each peer's requests, and `cluster` is for
+   * the work of nodes and operators.
+   */
+  readonly charge: 'rate' | 'room' | 'records' | 'changes' | 'share' | 'budget' | 'cluster'
+}
+
 /** What has to be granted for each right, as errors name it; `byName`: to the peer itself, not to everyone. */
 export const NEEDED: Record<
   Right,
@@ -59,6 +75,7 @@ export const NEEDED: Record<
   read: { words: 'read', granted: ['read'] },
   consume: { words: 'take part in the groups of', granted: ['consume'] },
   join: { words: 'use the Kafka group', granted: ['join'] },
+  transact: { words: 'use the transactions of', granted: ['append', 'consume'] },
   audit: { words: 'list the erasures of', granted: ['read', 'erase'] },
   // irreversible operations
   erase: { words: 'erase blocks of', granted: ['erase'], byName: true },

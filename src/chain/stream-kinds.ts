@@ -27,8 +27,11 @@ export interface StreamKind {
   readonly parentOf: (name: string) => string | undefined
   /** the grants that apply: those for its own name, those for its parent, or only those of operators */
   readonly permissions: 'own' | 'parent' | 'operators'
-  /** whose quota it counts against. A quota limits only the size of a stream that is charged to itself */
-  readonly chargedTo: 'itself' | 'parent' | 'nobody'
+  /**
+   * Whose quota it counts against. A quota limits only the size of a stream that is charged to itself. With `contents`,
+   * each record counts for the stream that it belongs to.
+   */
+  readonly chargedTo: 'itself' | 'parent' | 'contents'
   /** it is shown in lists of streams by default */
   readonly isListed: boolean
   readonly isArchived: boolean
@@ -66,14 +69,14 @@ const SURVIVORS: StreamKind = {
   name: 'companion',
   holds: 'survivors',
   parentOf: name => name.slice(0, -COMPANION.length),
-  chargedTo: 'nobody'
+  chargedTo: 'contents'
 }
 /** It stages the records of all clients. A backup would keep those that were aborted or erased. */
 const COORDINATOR: StreamKind = {
   ...GROUP,
   name: 'coordinator',
   permissions: 'operators',
-  chargedTo: 'nobody',
+  chargedTo: 'contents',
   backup: 'omit'
 }
 

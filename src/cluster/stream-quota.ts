@@ -1,12 +1,12 @@
 /** Checks the storage quota of a growing stream's creator. The catalog keeps the account, which all masters share. */
 import { QuotaError } from '../base/errors.js'
 import { idToHash } from '../chain/index.js'
-import { hasRoomToReturn, mustAskForRoom } from './state/stream-quotas.js'
+import { hasRoomToReturn, isRoomBounded, mustAskForRoom, roomOf } from './state/stream-quotas.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { StreamId } from '../chain/index.js'
 import type { CatalogActor } from './catalog.js'
-import type { StorageQuota } from '../actors/lifecycle/shard-manager.js'
+import type { StorageQuota } from '../actors/lifecycle/stream-accounts.js'
 import type { CatalogWriter } from './catalog-writer.js'
 
 export interface StreamQuotaOptions {
@@ -22,6 +22,13 @@ export class StreamQuota implements StorageQuota {
 
   constructor (options: StreamQuotaOptions) {
     this.#options = options
+  }
+
+  granted (stream: StreamId): number | undefined {
+    const { cluster, catalog, clock } = this.#options
+    const named = stream === cluster ? undefined : catalog.byStream(stream)
+
+    return named != null && isRoomBounded(catalog.rules, named, clock.nowMicros()) ? roomOf(named) : undefined
   }
 
   /**

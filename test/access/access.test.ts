@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { CREDENTIALS_MAX } from '../../src/access/access.js'
 import { BusyError, NotAllowedError } from '../../src/base/errors.js'
 import { ManualClock } from '../manual-clock.js'
 import { accessTo, CLUSTER, rulesOf } from './open-access.js'
@@ -42,6 +43,7 @@ describe('permissions', () => {
     read: ['node', 'reader', 'admin', 'keeper', 'consumer'],
     consume: ['node', 'admin', 'keeper', 'consumer'],
     join: ['keeper'],
+    transact: ['keeper', 'granted'],
     audit: ['node', 'reader', 'admin', 'keeper', 'consumer', 'officer'],
     erase: ['admin', 'keeper', 'officer'],
     lock: ['admin', 'keeper'],
@@ -56,7 +58,7 @@ describe('permissions', () => {
   for (const [right, peers] of Object.entries(MAY) as Array<[Right, readonly string[]]>) {
     it(`${right} a stream: ${peers.join(', ')}`, () => {
       const access = accessTo(rules, { isNode })
-      const asked = right === 'create' || right === 'join' ? { name: 'orders' } : { stream: ORDERS }
+      const asked = ['create', 'join', 'transact'].includes(right) ? { name: 'orders' } : { stream: ORDERS }
 
       expect(ALL.filter(peer => access.may(peer, right, asked))).to.have.members(
         right === 'describe' ? [...peers, 'creator'] : peers
@@ -236,6 +238,18 @@ describe('a credential', () => {
 
     await access.present({ ...credential, rights: ['read'] }, 'holder')
     expect([may('consume'), may('read')]).to.deep.equal([false, true])
+  })
+
+  it("is charged to its issuer, and can't be displaced by those of an issuer that has more", async () => {
+    now = rulesOf([['issuer', 'append', 'orders'], ['flooder', 'read', 'orders']], lists)
+    access.changed()
+    await access.present(credential, 'holder')
+    for (let count = 0; count < CREDENTIALS_MAX; count++) {
+      await access.present({ ...credential, issuer: 'flooder', holder: `${count}` }, `${count}`)
+    }
+
+    expect(['holder', '0', '1'].map(peer => access.quotaOwnerOf(peer, 'append')))
+      .to.deep.equal(['issuer', '0', 'flooder'])
   })
 
   it('has no effect once its issuer has lost the right', async () => {

@@ -465,7 +465,7 @@ describe('transactions', () => {
       }
 
       expect([await initAs(''), await initAs('x'.repeat(256)), await initAs('a/groups/b')])
-        .to.deep.equal([KAFKA.invalidRequest, KAFKA.invalidRequest, KAFKA.transactionalIdAuthorizationFailed])
+        .to.deep.equal([KAFKA.invalidRequest, KAFKA.invalidRequest, KAFKA.none])
       expect([await initAs('slow', 0), await initAs('slow', 86_400_001), await initAs('slow', 86_400_000)])
         .to.deep.equal([KAFKA.invalidTransactionTimeout, KAFKA.invalidTransactionTimeout, KAFKA.none])
       expect([

@@ -34,9 +34,9 @@ export class StreamBytes {
       generationOf(owner, from)
   }
 
-  /** Returns the disk space of all copies together, with the newest segment at its full capacity. */
-  async ofCopies (owner: SegmentOwner): Promise<number> {
-    return await this.#ofCopies(owner, this.#firstKept(owner), owner.descriptor.capacity, 0)
+  /** Returns the disk space of all copies together, by default with the newest segment at its full capacity. */
+  async ofCopies (owner: SegmentOwner, newestBytes = owner.descriptor.capacity): Promise<number> {
+    return await this.#ofCopies(owner, this.#firstKept(owner), newestBytes, 0)
   }
 
   /**

@@ -23,7 +23,7 @@ export function roomOf ({ roomBytes, genesis: { descriptor: { capacity, settings
 }
 
 function isCharged ({ name }: NamedStream): boolean {
-  return kindOf(name).chargedTo !== 'nobody'
+  return kindOf(name).chargedTo !== 'contents'
 }
 
 /** Returns the peer whose quota a stream uses. */
@@ -124,7 +124,7 @@ export function hasRoomToReturn (rules: Rules, named: NamedStream, bytes: number
 }
 
 /** Returns false for a group's stream, which is trimmed to a fixed size: an exhausted quota must not stop consumers. */
-function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
+export function isRoomBounded (rules: Rules, named: NamedStream, at: Timestamp): boolean {
   const name = grantedPipelineName(rules, wholeNameOf(named.genesis.descriptor.settings))
 
   return kindOf(named.name).chargedTo === 'itself' &&

@@ -5,6 +5,8 @@
  */
 import { RateLimiter } from '../../base/rate-limiter.js'
 import { ANONYMOUS } from './anonymous.js'
+import { API_USES } from './api-uses.js'
+import type { ApiName } from './apis.js'
 import type { Clock } from '../../base/clock.js'
 import type { Session } from './session.js'
 
@@ -19,8 +21,6 @@ const ADDRESSES_PER_LOGIN = 4
 const PAUSE_MS_MIN = 50
 /** requests that need a permission, and that busy clients send all the time: they have no least cost if they succeed */
 const FREQUENT = ['Produce', 'Fetch', 'Heartbeat', 'OffsetCommit']
-/** requests whose bytes count against the quotas for records instead */
-const WITH_RECORDS = ['Produce', 'Fetch']
 
 type Client = Pick<Session, 'peer' | 'host'>
 
@@ -59,9 +59,10 @@ export class RequestBudget {
    * @param bytes - of the request and its response together
    * @param errors - number of errors in the response
    */
-  answered (client: Client, api: string, bytes: number, errors: number): void {
+  answered (client: Client, api: ApiName, bytes: number, errors: number): void {
     const least = errors === 0 && FREQUENT.includes(api) ? 0 : REQUEST_COST_BYTES
-    const cost = Math.max(least, (WITH_RECORDS.includes(api) ? 0 : bytes) + errors * ERROR_COST_BYTES)
+    const isRated = ['rate', 'records'].includes(API_USES[api].charge)
+    const cost = Math.max(least, (isRated ? 0 : bytes) + errors * ERROR_COST_BYTES)
     if (cost > 0) {
       this.charge(client, cost)
     }

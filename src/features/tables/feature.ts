@@ -28,9 +28,10 @@ export const tables: Feature = {
         served(FIND, new NodeFindService({ ...core, keySearch })),
         served(COMPACTION, {
           compactStream: async ({ stream, nonce }, caller) =>
-            await compactor.compact(await masteredOwner(core, stream, caller, 'compacted'), nonce),
+            await compactor.compact(await masteredOwner(core, stream, caller, 'compacted'), nonce, name => {
+              core.changeQuota.count(caller, core.catalog.byStream(stream), name)
+            }),
           holdCompaction: async ({ stream, release }, caller) => {
-            await core.access.check(caller, 'read', { stream })
             compactor.hold(await masteredOwner(core, stream, caller, 'compacted'), caller, release)
           },
           checkCompaction: async request => await voter.check(request),

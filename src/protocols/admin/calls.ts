@@ -14,34 +14,51 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   request: AdminCall,
   answer: AdminResult
 }, {
-  createStream: { right: 'create', need: ({ settings: { name } }) => ({ right: 'create', name }) },
-  addPartitions: { right: 'alter', need: ({ stream }) => ({ right: 'alter', stream }) },
-  confirmPartition: { right: 'find', need: stream => ({ right: 'find', stream }) },
-  listStreams: { right: 'describe' },
-  listRemoved: { right: 'describe' },
-  lockStream: { right: 'lock', need: ({ stream }) => ({ right: 'lock', stream }) },
-  changeStream: { right: 'alter', need: ({ stream, change }) => ({ right: rightToChange(change), stream }) },
-  trimStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
-  status: { right: 'describe' },
+  createStream: {
+    right: 'create',
+    does: 'store',
+    charge: 'room',
+    need: ({ settings: { name } }) => ({ right: 'create', name })
+  },
+  addPartitions: { right: 'alter', does: 'store', charge: 'room', need: ({ stream }) => ({ right: 'alter', stream }) },
+  confirmPartition: { right: 'find', does: 'report', charge: 'budget', need: stream => ({ right: 'find', stream }) },
+  listStreams: { right: 'describe', does: 'report', charge: 'budget' },
+  listRemoved: { right: 'describe', does: 'report', charge: 'budget' },
+  lockStream: { right: 'lock', does: 'change', charge: 'budget', need: ({ stream }) => ({ right: 'lock', stream }) },
+  changeStream: {
+    right: 'alter',
+    does: 'change',
+    charge: 'changes',
+    need: ({ stream, change }) => ({ right: rightToChange(change), stream })
+  },
+  trimStream: { right: 'trim', does: 'change', charge: 'budget', need: ({ stream }) => ({ right: 'trim', stream }) },
+  status: { right: 'describe', does: 'report', charge: 'budget' },
   scrub: {
     right: 'maintain',
+    does: 'change',
+    charge: 'cluster',
     need: ({ start, segment }) =>
       segment != null ? { right: 'read', segment } : { right: start ? 'maintain' : 'describe' }
   },
-  command: { right: 'command' },
-  checkCommand: { right: 'command' },
-  confirmCommand: { right: 'command' },
-  present: { right: 'command' },
-  recoveryKeys: { right: 'describe' },
-  kafkaDefaults: { right: 'describe' },
-  askAccess: { right: 'describe' },
-  askHeld: { right: 'maintain' },
-  askObstacles: { right: 'maintain' },
-  attest: { right: 'maintain' },
-  catalogSnapshot: { right: 'observe' },
-  introduce: { right: 'maintain' },
-  listErasures: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) },
-  stateErased: { right: 'audit', need: ({ stream }) => ({ right: 'audit', stream }) }
+  command: { right: 'command', does: 'store', charge: 'changes' },
+  checkCommand: { right: 'command', does: 'report', charge: 'budget' },
+  confirmCommand: { right: 'command', does: 'report', charge: 'budget' },
+  present: { right: 'command', does: 'change', charge: 'budget' },
+  recoveryKeys: { right: 'describe', does: 'report', charge: 'budget' },
+  kafkaDefaults: { right: 'describe', does: 'report', charge: 'budget' },
+  askAccess: { right: 'describe', does: 'report', charge: 'budget' },
+  askHeld: { right: 'maintain', does: 'report', charge: 'cluster' },
+  askObstacles: { right: 'maintain', does: 'report', charge: 'cluster' },
+  attest: { right: 'maintain', does: 'report', charge: 'cluster' },
+  catalogSnapshot: { right: 'observe', does: 'report', charge: 'budget' },
+  introduce: { right: 'maintain', does: 'change', charge: 'cluster' },
+  listErasures: {
+    right: 'audit',
+    does: 'report',
+    charge: 'budget',
+    need: ({ stream }) => ({ right: 'audit', stream })
+  },
+  stateErased: { right: 'audit', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'audit', stream }) }
 })
 
 export type AdminService = ServiceOf<typeof ADMIN>

@@ -14,7 +14,7 @@ export const BOOTSTRAP = defineCalls('/catenary/bootstrap/1', {
   request: BootstrapCall,
   answer: BootstrapResult
 }, {
-  meet: { right: 'command' }
+  meet: { right: 'command', does: 'report', charge: 'budget' }
 })
 
 export type BootstrapService = ServiceOf<typeof BOOTSTRAP>

@@ -16,6 +16,8 @@ export const COPY: ServerStream<CopyRequest, CopyEvent> = {
   protocol: '/catenary/copy/1',
   between: 'nodes',
   right: 'replicate',
+  does: 'read',
+  charge: 'cluster',
   requestBytesMax: 256,
   answerBytesMax: ANSWER_BYTES_MAX,
   // concurrent copies between two nodes

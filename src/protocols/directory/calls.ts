@@ -13,6 +13,8 @@ export const DIRECTORY = defineCalls('/catenary/directory/1', {
 }, {
   lookup: {
     right: 'find',
+    does: 'report',
+    charge: 'budget',
     // permission is checked once the stream is identified
     need: ({ key }) => ({
       right: 'find',
@@ -20,10 +22,15 @@ export const DIRECTORY = defineCalls('/catenary/directory/1', {
       ...('stream' in key ? { stream: key.stream } : {})
     })
   },
-  seals: { right: 'find', need: ({ stream }) => ({ right: 'find', stream }) },
-  certify: { right: 'read', need: ({ stream }) => ({ right: 'read', stream }) },
+  seals: { right: 'find', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'find', stream }) },
+  certify: { right: 'read', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'read', stream }) },
   // permission is checked once the stream is identified
-  confirmName: { right: 'find', need: ({ name }) => ({ right: 'find', what: `stream ${name}` }) }
+  confirmName: {
+    right: 'find',
+    does: 'report',
+    charge: 'budget',
+    need: ({ name }) => ({ right: 'find', what: `stream ${name}` })
+  }
 })
 
 export type DirectoryService = ServiceOf<typeof DIRECTORY>

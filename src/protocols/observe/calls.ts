@@ -12,12 +12,12 @@ export const OBSERVE = defineCalls('/catenary/observe/1', {
   request: ObserveCall,
   answer: ObserveResult
 }, {
-  watch: { right: 'describe' },
-  history: { right: 'observe' },
-  byteHistory: { right: 'observe' },
-  logLines: { right: 'observe' },
-  metrics: { right: 'observe' },
-  lags: { right: 'observe' }
+  watch: { right: 'describe', does: 'report', charge: 'budget' },
+  history: { right: 'observe', does: 'report', charge: 'budget' },
+  byteHistory: { right: 'observe', does: 'report', charge: 'budget' },
+  logLines: { right: 'observe', does: 'report', charge: 'budget' },
+  metrics: { right: 'observe', does: 'report', charge: 'budget' },
+  lags: { right: 'observe', does: 'report', charge: 'budget' }
 })
 
 export type ObserveService = ServiceOf<typeof OBSERVE>

@@ -14,7 +14,7 @@ export const OPEN = defineCalls('/catenary/open/1', {
   request: OpenCall,
   answer: OpenResult
 }, {
-  open: { right: 'replicate' }
+  open: { right: 'replicate', does: 'change', charge: 'cluster' }
 })
 
 export type OpenService = ServiceOf<typeof OPEN>

@@ -14,11 +14,11 @@ export const RECOVER = defineCalls('/catenary/recover/1', {
   request: RecoverCall,
   answer: RecoverResult
 }, {
-  inspectStream: { right: 'maintain' },
-  readShard: { right: 'maintain' },
-  proposeShards: { right: 'maintain' },
-  offerSegments: { right: 'maintain' },
-  openProof: { right: 'read', need: ({ stream }) => ({ right: 'read', stream }) }
+  inspectStream: { right: 'maintain', does: 'report', charge: 'cluster' },
+  readShard: { right: 'maintain', does: 'read', charge: 'cluster' },
+  proposeShards: { right: 'maintain', does: 'report', charge: 'cluster' },
+  offerSegments: { right: 'maintain', does: 'store', charge: 'cluster' },
+  openProof: { right: 'read', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'read', stream }) }
 })
 
 export type RecoverService = ServiceOf<typeof RECOVER>

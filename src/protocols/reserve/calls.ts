@@ -18,15 +18,17 @@ export const RESERVE = defineCalls('/catenary/reserve/1', {
 }, {
   reserve: {
     right: 'replicate',
+    does: 'change',
+    charge: 'cluster',
     check: ({ capacity, leaseMs }) => {
       if (capacity < SEGMENT_BYTES_MIN || capacity > SEGMENT_BYTES_MAX || leaseMs > LEASE_MS_MAX) {
         throw new InvalidArgumentError(`A reservation of ${capacity} bytes for ${leaseMs} ms can't be made`)
       }
     }
   },
-  room: { right: 'replicate' },
-  release: { right: 'replicate' },
-  vote: { right: 'replicate' }
+  room: { right: 'replicate', does: 'report', charge: 'cluster' },
+  release: { right: 'replicate', does: 'change', charge: 'cluster' },
+  vote: { right: 'replicate', does: 'change', charge: 'cluster' }
 })
 
 export type ReserveService = ServiceOf<typeof RESERVE>

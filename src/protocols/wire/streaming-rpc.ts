@@ -7,7 +7,7 @@ import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { encodeFailed, throwIfFailed } from './errors.js'
 import { IdleStreamPool } from './idle-stream-pool.js'
 import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './window.js'
-import type { Right } from '../../access/rights.js'
+import type { Use } from '../../access/rights.js'
 import type { Channel } from './channel.js'
 import type { Gate } from './gate.js'
 import type { Network } from './network.js'
@@ -28,12 +28,10 @@ export const PEER_QUEUED_BYTES_MAX = 32 * 1024 * 1024
 /** After an answer of this size, the node handles its other input: encrypting a whole window would delay appends. */
 const TURN_BYTES = 256 * 1024
 
-interface Answers<Request, Event> {
+interface Answers<Request, Event> extends Use {
   readonly protocol: string
   /** which peers may use the protocol at all */
   readonly between: 'anyone' | 'nodes'
-  /** the right that the caller needs on the requested stream */
-  readonly right: Right
   readonly requestBytesMax: number
   readonly answerBytesMax: number
   /** most concurrent runs per connection */

@@ -279,6 +279,17 @@ describe('the state of a coordinator of transactions', () => {
     expect(refusalOf(() => state.stage(open('small', 'other peer'), 0, frame(A, 1, MIB), now))).to.equal(undefined)
   })
 
+  it("counts the ids of all keys that use one quota for its owner's share, also after a failover", () => {
+    const initAs = (peer: string, payer: string): string | undefined =>
+      refusalOf(() => state.init({ id: peer, peer, payer, timeoutMs: 1_000 }, now))
+    for (let count = 0; count < COORDINATOR_IDS.shared / 2; count++) {
+      initAs(`holder ${count}`, 'issuer')
+    }
+    failOver()
+
+    expect([initAs('last holder', 'issuer'), initAs('other', 'other')]).to.deep.equal(['busy', undefined])
+  })
+
   it('deletes idle ids after seven days, or after an hour if there are too many', () => {
     init('old')
     pass(7 * 24 * HOUR_MS)

@@ -10,9 +10,9 @@ export const ARCHIVE = defineCalls('/catenary/archive/1', {
   request: ArchiveCall,
   answer: ArchiveReply
 }, {
-  claimArchive: { right: 'maintain' },
-  archiveReport: { right: 'observe' },
-  sealForArchive: { right: 'maintain' },
-  archiveProgress: { right: 'maintain' },
-  discardCutOff: { right: 'maintain' }
+  claimArchive: { right: 'maintain', does: 'change', charge: 'cluster' },
+  archiveReport: { right: 'observe', does: 'report', charge: 'budget' },
+  sealForArchive: { right: 'maintain', does: 'change', charge: 'cluster' },
+  archiveProgress: { right: 'maintain', does: 'report', charge: 'cluster' },
+  discardCutOff: { right: 'maintain', does: 'change', charge: 'cluster' }
 })

@@ -14,14 +14,31 @@ export const GROUP = defineCalls('/catenary/group/1', {
   request: GroupCall,
   answer: GroupResult
 }, {
-  createGroup: { right: 'alter', need: () => ({ right: 'find' }) },
-  settleLeases: { right: 'consume', need: ({ stream }) => ({ right: 'consume', stream }) },
-  groupCredit: { right: 'consume', need: ({ stream }) => ({ right: 'consume', stream }) },
-  groupInfo: { right: 'read', need: stream => ({ right: 'read', stream }) },
-  groupMembers: { right: 'read', need: stream => ({ right: 'read', stream }) },
-  groupDeadLetters: { right: 'read', need: stream => ({ right: 'read', stream }) },
+  createGroup: {
+    right: 'alter',
+    does: 'store',
+    charge: 'room',
+    need: ({ source }) => ({ right: 'consume', stream: source })
+  },
+  settleLeases: {
+    right: 'consume',
+    does: 'store',
+    charge: 'room',
+    need: ({ stream }) => ({ right: 'consume', stream })
+  },
+  groupCredit: {
+    right: 'consume',
+    does: 'change',
+    charge: 'budget',
+    need: ({ stream }) => ({ right: 'consume', stream })
+  },
+  groupInfo: { right: 'read', does: 'report', charge: 'budget', need: stream => ({ right: 'read', stream }) },
+  groupMembers: { right: 'read', does: 'report', charge: 'budget', need: stream => ({ right: 'read', stream }) },
+  groupDeadLetters: { right: 'read', does: 'report', charge: 'budget', need: stream => ({ right: 'read', stream }) },
   controlGroup: {
     right: 'alter',
+    does: 'store',
+    charge: 'room',
     // members copy dead letters
     need: request => ({
       right: 'deadLetters' in request && request.deadLetters.given === 'copied' ? 'consume' : 'alter',
@@ -36,6 +53,8 @@ export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberM
   protocol: '/catenary/subscribe/1',
   between: 'anyone',
   right: 'consume',
+  does: 'store',
+  charge: 'room',
   requestBytesMax: 1024 * 1024,
   answerBytesMax: 1024 * 1024,
   maxConcurrent: 256,

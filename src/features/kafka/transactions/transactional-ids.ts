@@ -34,7 +34,7 @@ export async function allowedCoordinator (runtime: IdsRuntime, id: string, peer:
   if (id === '' || Buffer.byteLength(id) > ID_BYTES_MAX) {
     throw new KafkaError(KAFKA.invalidRequest, `A transactional id has 1 to ${ID_BYTES_MAX} bytes`)
   }
-  if (!mayUseId(runtime, id, peer) && !await knowsGrants(runtime, peer, 'append', id)) {
+  if (!mayUseId(runtime, id, peer) && !await knowsGrants(runtime, peer, 'transact', id)) {
     throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
   }
   if (!mayUseId(runtime, id, peer)) {
@@ -48,7 +48,7 @@ export async function allowedCoordinator (runtime: IdsRuntime, id: string, peer:
 }
 
 export function mayUseId ({ access }: Pick<IdsRuntime, 'access'>, id: string, peer: string): boolean {
-  return access.may(peer, 'append', { name: id })
+  return access.may(peer, 'transact', { name: id })
 }
 
 /** Returns the code for a request to a coordinator that has failed. */

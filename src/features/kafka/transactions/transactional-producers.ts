@@ -1,5 +1,5 @@
 /** Serves the requests of transactional producers to their coordinators, and those of tools that describe them. */
-import { CatenaryError } from '../../../base/errors.js'
+import { CatenaryError, NotAllowedError, StreamRemovedError } from '../../../base/errors.js'
 import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
 import { TIMEOUT_MS_MAX } from '../../transactions/rules/limits.js'
 import { Refusal } from '../../transactions/rules/refusal.js'
@@ -24,6 +24,7 @@ import type { IdsRuntime } from './transactional-ids.js'
 const WRITTEN_WAIT_MS = 5_000
 /** how long the id's next request waits for that, in ms */
 const NEXT_WAIT_MS = 2_000
+const DENIED: readonly number[] = [KAFKA.topicAuthorizationFailed, KAFKA.groupAuthorizationFailed]
 /** Kafka's names for the states of an id, of which only some occur here */
 const STATES = [
   'Empty',
@@ -83,7 +84,8 @@ export class TransactionalProducers {
       await coordinator.finished(kafkaKey(id), NEXT_WAIT_MS)
       const producer = await coordinator.answer(state => {
         const before = producerId < 0 ? undefined : { id: producerId, epoch: producerEpoch }
-        const producer = state.init({ id, peer: session.peer, timeoutMs, producer: before }, coordinator.now)
+        const payer = this.#runtime.access.quotaOwnerOf(session.peer, 'append')
+        const producer = state.init({ id, peer: session.peer, payer, timeoutMs, producer: before }, coordinator.now)
         this.#ruleOf(coordinator).note(id, producer, session)
         return producer
       })
@@ -148,17 +150,48 @@ export class TransactionalProducers {
   async #end (fields: RequestOf<'EndTxn'>, session: Session): Promise<void> {
     const request = producerRequestOf(fields)
     const coordinator = await this.#coordinator(request.id, session)
-    if (fields.committed && coordinator.pause.isOn) {
-      await coordinator.pause.over()
-    }
-    await coordinator.answer(state => {
+    await coordinator.answer(async state => {
+      let denial: KafkaError | undefined
+      while (fields.committed) {
+        denial = await this.#denial(state.get(kafkaKey(request.id)), session)
+        if (!coordinator.pause.isOn) {
+          break
+        }
+        await coordinator.pause.over()
+      }
       this.#checkSender(request, session, coordinator, state)
+      if (denial != null && state.get(kafkaKey(request.id))!.phase === 'open') {
+        state.end(request, 'abort', coordinator.now)
+        throw denial
+      }
       const decided = state.end(request, fields.committed ? 'commit' : 'abort', coordinator.now)
       if (decided != null) {
         coordinator.complete(decided)
       }
     })
     await coordinator.finished(kafkaKey(request.id), WRITTEN_WAIT_MS)
+  }
+
+  /** Returns the error for a client that may no longer use one of a transaction's partitions or groups. */
+  async #denial (stored: StoredId | undefined, session: Session): Promise<KafkaError | undefined> {
+    try {
+      for (const stream of stored?.targets ?? []) {
+        await this.#runtime.access.check(session.peer, 'append', { stream }).catch((err: unknown) => {
+          if (!(err instanceof StreamRemovedError)) { // its records are dropped
+            throw err instanceof NotAllowedError ? new KafkaError(KAFKA.topicAuthorizationFailed, err.message) : err
+          }
+        })
+      }
+      for (const { name } of stored?.groups ?? []) {
+        await this.#checkGroup(name, session)
+      }
+      return undefined
+    } catch (err) {
+      if (err instanceof KafkaError && DENIED.includes(err.code)) {
+        return err
+      }
+      throw err
+    }
   }
 
   /** The epoch comes first: a fenced producer must not make its successor's connection look old. */

@@ -10,5 +10,5 @@ export const COPIES = defineCalls('/catenary/copies/1', {
   request: CopiesCall,
   answer: CopiesReply
 }, {
-  findCopies: { right: 'erase', need: ({ stream }) => ({ right: 'erase', stream }) }
+  findCopies: { right: 'erase', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'erase', stream }) }
 })

@@ -10,9 +10,18 @@ export const COMPACTION = defineCalls('/catenary/compaction/1', {
   request: CompactionCall,
   answer: CompactionReply
 }, {
-  compactStream: { right: 'trim', need: ({ stream }) => ({ right: 'trim', stream }) },
-  // the service also checks `read` on the stream
-  holdCompaction: { right: 'observe' },
-  checkCompaction: { right: 'replicate' },
-  tendCompanion: { right: 'replicate' }
+  compactStream: {
+    right: 'trim',
+    does: 'change',
+    charge: 'changes',
+    need: ({ stream }) => ({ right: 'trim', stream })
+  },
+  holdCompaction: {
+    right: 'read',
+    does: 'change',
+    charge: 'budget',
+    need: ({ stream }) => [{ right: 'observe' }, { right: 'read', stream }]
+  },
+  checkCompaction: { right: 'replicate', does: 'read', charge: 'cluster' },
+  tendCompanion: { right: 'replicate', does: 'change', charge: 'cluster' }
 })

@@ -1,12 +1,13 @@
 /**
  * What a coordinator knows of its targets. Before it first stages for one, it asks that stream's master, which refuses
- * once a lock has begun. So a lock reaches every coordinator that may have records for the stream.
+ * once a lock has begun. So a lock reaches every coordinator that may have records for the stream. The master of a
+ * stream with a storage quota also learns how much is staged for it.
  */
 import { BusyError, StreamLockedError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { TargetFormat } from '../protocol/transaction.pb.js'
-import type { Now, TransactionState } from '../rules/transaction-state.js'
+import type { FrameToStage, Now, TransactionState } from '../rules/transaction-state.js'
 
 const KNOWN_MAX = 16_384
 /** how long an answer is used, in ms: a stream's settings may change */
@@ -14,20 +15,32 @@ const KNOWN_MS = 5_000
 
 interface Coordinator {
   readonly now: Now
-  readonly state: Pick<TransactionState, 'isClosed'>
+  readonly state: Pick<TransactionState, 'isClosed' | 'unfinished'>
   /** returns why a target can't be written; undefined unless that is known */
   failureOf(target: StreamId): Error | undefined
 }
 
+/** The calls to a stream's master. */
+interface Masters {
+  readonly check: (target: StreamId) => Promise<TargetFormat>
+  /** returns true if a quota limits the stream's storage */
+  readonly isLimited: (target: StreamId) => boolean
+  readonly charge: (target: StreamId, staged: number, more: number) => Promise<void>
+}
+
 export class CoordinatorTargets {
   readonly #coordinator: Coordinator
-  readonly #ask: (target: StreamId) => Promise<TargetFormat>
+  readonly #masters: Masters
+  /** the frames that are charged, and not staged yet */
+  readonly #coming = new Set<{ readonly target: StreamId, readonly bytes: number }>()
+  /** the targets whose masters count staged bytes, and those to which a report is under way */
+  readonly #charged = new Set<StreamId>()
+  readonly #reporting = new Set<StreamId>()
   readonly #known = lruCache<StreamId, { readonly format: Promise<TargetFormat>, readonly atMs: number }>(KNOWN_MAX)
 
-  /** @param ask - asks a stream's master */
-  constructor (coordinator: Coordinator, ask: (target: StreamId) => Promise<TargetFormat>) {
+  constructor (coordinator: Coordinator, masters: Masters) {
     this.#coordinator = coordinator
-    this.#ask = ask
+    this.#masters = masters
   }
 
   /**
@@ -49,13 +62,60 @@ export class CoordinatorTargets {
     if (known != null && now.ms - known.atMs < KNOWN_MS) {
       return await known.format
     }
-    const format = this.#ask(target)
+    const format = this.#masters.check(target)
     this.#known.set(target, { format, atMs: now.ms })
     format.catch(() => {
       this.#known.delete(target)
     })
 
     return await format
+  }
+
+  /**
+   * Runs `stage` once the quotas of their targets have admitted some frames. They aren't refused after that.
+   *
+   * @throws {QuotaError}
+   */
+  async charging<T> (frames: ReadonlyArray<Omit<FrameToStage, 'count'>>, stage: () => Promise<T>): Promise<T> {
+    const sums = new Map<StreamId, number>()
+    frames.forEach(({ target, bytes }) => sums.set(target, (sums.get(target) ?? 0) + bytes.length))
+    const parts = Array.from(sums, ([target, bytes]) => ({ target, bytes }))
+    try {
+      await Promise.all(parts.flatMap(part => {
+        const charged = this.#charge(part.target, part.bytes)
+        this.#coming.add(part)
+        return charged ?? []
+      }))
+      return await stage()
+    } finally {
+      parts.forEach(part => this.#coming.delete(part))
+    }
+  }
+
+  /** Reports what is staged now. Call it regularly: that may have become less, and masters change. */
+  report (): void {
+    const staged = [...this.#coordinator.state.unfinished.values()].flatMap(({ byTarget }) => [...byTarget.keys()])
+    for (const target of new Set([...staged, ...this.#charged])) {
+      const reporting = this.#reporting.has(target) ? undefined : this.#charge(target, 0)
+      if (reporting != null) {
+        this.#reporting.add(target)
+        reporting.catch(() => {/* the last report expires */}).finally(() => this.#reporting.delete(target))
+      }
+    }
+  }
+
+  #charge (target: StreamId, more: number): Promise<void> | undefined {
+    if (!this.#masters.isLimited(target)) {
+      this.#charged.delete(target)
+      return undefined
+    }
+    const staged = [
+      ...[...this.#coordinator.state.unfinished.values()].flatMap(({ byTarget }) => byTarget.get(target) ?? []),
+      ...[...this.#coming].filter(part => part.target === target)
+    ].reduce((sum, { bytes }) => sum + bytes, 0)
+    this.#charged[staged + more > 0 ? 'add' : 'delete'](target)
+
+    return this.#masters.charge(target, staged, more)
   }
 
   /** Drops what is known of a target whose settings have changed. */

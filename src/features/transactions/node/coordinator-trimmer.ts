@@ -6,7 +6,7 @@ import { trimBefore } from '../../../node/services/stream-changes.js'
 import type { ShardManager } from '../../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../base/clock.js'
-import type { Height } from '../../../chain/index.js'
+import type { Height, StreamId } from '../../../chain/index.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
 
@@ -16,10 +16,12 @@ const TRIM_EVERY_BYTES = 256 * 1024 * 1024
 const CLEAN_EVERY_MS = 3_600_000
 /** cleaning copies all that is staged, and is followed by a pause that keeps it at this rate */
 const COPIED_BYTES_PER_MS = 16 * 1024
+/** how often cleaning checks whether a transaction that it waits for is stuck, in ms */
+const STUCK_CHECK_MS = 500
 
 export type CoordinatorTrimmerOptions = Parameters<typeof trimBefore>[2] & {
   readonly shards: Pick<ShardManager, 'tail'>,
-  readonly catalog: Pick<CatalogActor, 'end'>,
+  readonly catalog: Pick<CatalogActor, 'end' | 'lastDue'>,
   readonly clock: Clock
 }
 
@@ -27,7 +29,7 @@ export class CoordinatorTrimmer {
   readonly #coordinator: TransactionCoordinator
   readonly #options: CoordinatorTrimmerOptions
   readonly #cleaning = new SingleFlight(async () => {
-    if (this.#coordinator.state.self.cleanAsOf < this.#wantedAsOf || this.#isOverdue) {
+    if (this.#coordinator.state.self.cleanAsOf < this.#wantedAsOf || this.#isOverdue || this.isReleased) {
       await this.#clean()
     }
   })
@@ -52,11 +54,21 @@ export class CoordinatorTrimmer {
 
   /**
    * Trims everything that is no longer staged, which includes all data that became due below a height that this node's
-   * catalog has reached. It waits for the decided transactions, because their records may already be in a target.
+   * catalog has reached. It waits for the decided transactions that write to the streams with that data, because their
+   * records may already be there. One that is stuck only holds up the erasures of its own targets.
    */
   async clean (asOf: Height): Promise<void> {
     this.#wantedAsOf = Math.max(this.#wantedAsOf, asOf)
     await this.#cleaning.run()
+  }
+
+  /** true if a stream was left out of the last cleaning, and no stuck transaction has records for it any longer */
+  get isReleased (): boolean {
+    const coordinator = this.#coordinator
+
+    return coordinator.state.self.held.some(target =>
+      !coordinator.decided.some(one => one.byTarget.has(target) && coordinator.isStuck(one))
+    )
   }
 
   get #isOverdue (): boolean {
@@ -76,7 +88,18 @@ export class CoordinatorTrimmer {
       await coordinator.save()
       return
     }
-    await Promise.all(coordinator.decided.map(async ({ key }) => await coordinator.finished(key, Infinity)))
+    const isDue = (target: StreamId): boolean =>
+      (catalog.lastDue.get(target) ?? -1) >= state.self.cleanAsOf || state.self.held.includes(target)
+    const held = await Promise.all(coordinator.decided.map(async transaction => {
+      const due = [...transaction.byTarget.keys()].filter(isDue)
+      while (due.length > 0 && state.unfinished.get(transaction.key) === transaction) {
+        if (coordinator.isStuck(transaction)) {
+          return due
+        }
+        await coordinator.finished(transaction.key, STUCK_CHECK_MS)
+      }
+      return []
+    }))
     const { quietSince } = state
     await coordinator.save()
 
@@ -85,7 +108,8 @@ export class CoordinatorTrimmer {
     await log.moveTo(owner.store.end)
     await this.#trim()
     const hasResidue = quietSince == null || quietSince !== state.quietSince
-    state.cleaned({ cleanAsOf, cleanFrom: owner.descriptor.number + 1, hasResidue }, coordinator.now)
+    const cleanFrom = owner.descriptor.number + 1
+    state.cleaned({ cleanAsOf, cleanFrom, hasResidue, held: [...new Set(held.flat())] }, coordinator.now)
     await coordinator.save()
     this.#pauseUntilMs = clock.nowMs() + log.liveBytes / COPIED_BYTES_PER_MS
   }

@@ -11,7 +11,7 @@ import {
   StreamRemovedError,
   TooLargeError
 } from '../../../base/errors.js'
-import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, kindOf } from '../../../chain/index.js'
+import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, governingName, kindOf } from '../../../chain/index.js'
 import { GROUP_TARGETS_MAX, TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
 import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX, stagedFrameBytesMax } from '../rules/limits.js'
@@ -38,7 +38,7 @@ const LARGE_BLOCK_EXTRA_BYTES = 20
 
 export interface NativeCommitOptions {
   readonly access: Access
-  readonly catalog: Pick<CatalogActor, 'byStream' | 'nameOf' | 'partitionCount'>
+  readonly catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'nameOf' | 'partitionCount'>
   readonly catalogStream: Pick<CatalogStream, 'recheck'>
   /** id of the catalog */
   readonly cluster: StreamId
@@ -92,7 +92,12 @@ export async function commitNative (
     )
   }
 
-  return await Promise.all(request.targets.map(async ({ stream }) => ends.get(stream) ?? await endOf(stream, options)))
+  // a repeat may name any stream
+  return await Promise.all(
+    request.targets.map(async ({ stream }) =>
+      ends.get(stream) ?? (options.access.may(peer, 'find', { stream }) ? await endOf(stream, options) : 0)
+    )
+  )
 }
 
 interface Call {
@@ -104,15 +109,19 @@ interface Call {
 }
 
 async function decide (call: Call, options: NativeCommitOptions): Promise<void> {
-  const { request: { targets, acks, call: number }, peer, key, coordinator, isRepeat } = call
-  const { access, catalog, clock } = options
-  checkSize(targets)
+  const { request: { targets, acks }, key, coordinator } = call
+  checkSize(call.request)
   if (acks != null) {
     await checkGroup(acks, call, options)
   }
   const frames = (await Promise.all(targets.map(async target => await framesOf(target, call, options)))).flat()
   await coordinator.finished(key, WAIT_MS)
+  await coordinator.targets.charging(frames, async () => await commit(frames, call, options))
+}
 
+async function commit (frames: readonly FrameToStage[], call: Call, options: NativeCommitOptions): Promise<void> {
+  const { request: { targets, acks, call: number }, peer, key, coordinator, isRepeat } = call
+  const { access, catalog, clock } = options
   let release = (): void => {}
   try {
     if (acks != null) {
@@ -131,10 +140,17 @@ async function decide (call: Call, options: NativeCommitOptions): Promise<void> 
       await coordinator.pause.over()
     }
     for (const target of targets) {
+      access.demand(peer, 'append', { stream: target.stream })
       checkStillOpen(target, coordinator, options)
     }
+    if (acks != null) {
+      access.demand(peer, 'consume', { stream: acks.group })
+    }
     if (!isRepeat()) {
-      coordinator.complete(coordinator.state.commit({ key, peer, call: number, frames, acks }, coordinator.now))
+      const payer = acks == null
+        ? access.quotaOwnerOf(peer, 'append', frames[0]!.target)
+        : access.quotaOwnerOf(peer, 'consume', catalog.byName(governingName(catalog.nameOf(acks.group) ?? ''))?.stream)
+      coordinator.complete(coordinator.state.commit({ key, peer, payer, call: number, frames, acks }, coordinator.now))
       for (const { target, bytes, count } of frames) {
         access.rates.count(peer, 'append', target, { bytes: bytes.length, blocks: count })
       }
@@ -160,8 +176,11 @@ function checkStillOpen (
   }
 }
 
-function checkSize (targets: readonly TargetRecords[]): void {
+function checkSize ({ targets, acks }: CommitRequest): void {
   const all = targets.flatMap(({ records }) => records)
+  if (all.length + (acks?.blocks.length ?? 0) === 0) {
+    throw new InvalidArgumentError('A transaction must write a record, or acknowledge a block')
+  }
   const bytes = all.reduce((sum, { length }) => sum + length, 0)
   if (bytes > COMMIT_BYTES_MAX) {
     throw new TooLargeError('A transaction', bytes, COMMIT_BYTES_MAX)

@@ -88,7 +88,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
         async (calls, peer, signal) => await calls.cleanCoordinator(peer, { coordinator, asOf }, signal),
         signal
       )
-      : { asOf, from: Infinity }
+      : { asOf, from: Infinity, held: [] }
     await trimmer.removeTrimmed(new Set([coordinator]))
     for (const { name, header } of await storage.quarantined()) {
       if (header?.stream === coordinator && header.descriptor.number < part.from && part.from < Infinity) {
@@ -111,7 +111,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     return streams.flatMap(named => {
       const part = this.#erased.get(named.stream)
       const asOf = part == null || (oldest!.get(named.stream) ?? Infinity) < part.from ? named.height : part.asOf
-      const targets = [...lastDue].flatMap(([target, due]) => due >= asOf ? target : [])
+      const targets = [...lastDue].flatMap(([target, due]) => due >= asOf || part?.held.includes(target) ? target : [])
       return targets.length === 0 ? [] : { named, targets }
     })
   }

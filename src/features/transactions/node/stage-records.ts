@@ -28,7 +28,13 @@ export async function stageRecords (
         coordinator.state.checkProducer({ id, producer })
         await admissions[index]
         results.push(
-          refusals.get(target) ?? { before: await stageBatch(id, batch, coordinator, catalog), message: '' }
+          refusals.get(target) ?? {
+            before: await coordinator.targets.charging(
+              [{ target, bytes: batch.frame }],
+              async () => await stageBatch(id, batch, coordinator, catalog)
+            ),
+            message: ''
+          }
         )
       } catch (err) {
         if (!(err instanceof Refusal || err instanceof CatenaryError)) {

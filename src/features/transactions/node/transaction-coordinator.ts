@@ -13,6 +13,7 @@ import { CommitPause } from './commit-pause.js'
 import { CoordinatorTargets } from './coordinator-targets.js'
 import { ReservedBlocks } from './reserved-blocks.js'
 import { TargetWriter } from './target-writer.js'
+import type { StorageQuota } from '../../../actors/lifecycle/stream-accounts.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Counter } from '../../../base/meter.js'
@@ -39,6 +40,7 @@ export interface TransactionCoordinatorOptions {
   readonly log: KeyedLog
   readonly client: Pick<CoreClient, 'openPartition'>
   readonly catalog: Pick<CatalogActor, 'whyGone' | 'nameOf'>
+  readonly quota: Pick<StorageQuota, 'granted'>
   /** resolves once the log's changes are committed, and a majority has confirmed that no other node has its stream */
   readonly confirm: () => Promise<void>
   /** sends a call to a stream's master, and repeats it for some time */
@@ -103,11 +105,15 @@ export class TransactionCoordinator implements Coordinating {
       newProducerId: () => Number.parseInt(clock.randomHex(PRODUCER_ID_BYTES), 16),
       now: this.now
     })
-    this.targets = new CoordinatorTargets(
-      this,
-      async target =>
-        await this.#call(target, async (calls, peer, signal) => await calls.checkTarget(peer, target, signal))
-    )
+    this.targets = new CoordinatorTargets(this, {
+      check: async target =>
+        await this.#call(target, async (calls, peer, signal) => await calls.checkTarget(peer, target, signal)),
+      isLimited: target => options.quota.granted(target) != null,
+      charge: async (target, staged, more) =>
+        await this.#call(target, async (calls, peer, signal) => {
+          await calls.chargeTarget(peer, { coordinator: stream, target, staged, more }, signal)
+        })
+    })
     const firstOf = ({ key }: Unfinished): number => this.state.get(key)!.firstSequence
     const decided = [...this.state.unfinished.values()].filter(({ key }) => this.state.get(key)!.phase === 'decided')
     for (const transaction of decided.sort((a, b) => firstOf(a) - firstOf(b))) {
@@ -259,6 +265,11 @@ export class TransactionCoordinator implements Coordinating {
     return [...this.#completions.keys()]
   }
 
+  /** Returns true if a decided transaction waits for a stream or a group whose last write has failed. */
+  isStuck (transaction: Unfinished): boolean {
+    return this.#waitOf(transaction)?.failure != null
+  }
+
   /** Returns why a target can't be written; undefined unless that is known. */
   failureOf (target: StreamId): Error | undefined {
     return this.#writers.get(target)?.failure
@@ -279,8 +290,8 @@ export class TransactionCoordinator implements Coordinating {
     const { wallMs } = this.now
 
     return Array.from(this.state.unfinished.values(), transaction => {
-      const { key, peer, bytes } = transaction
-      const { phase, beganMs, targets, producer } = this.state.get(key)!
+      const { key, bytes } = transaction
+      const { peer, phase, beganMs, targets, producer } = this.state.get(key)!
       const { target: waitsFor, failure } = this.#waitOf(transaction) ?? {}
       const report = { id: idOfKey(key), peer, ageMs: Math.max(0, wallMs - beganMs), bytes, targets, producer }
 
@@ -373,6 +384,7 @@ export class TransactionCoordinator implements Coordinating {
       logger('aborted the transaction of %s, because it has timed out', id)
     }
     void this.save()
+    this.targets.report()
     for (const [target, writer] of this.#writers) {
       if (writer.idleMs >= WRITER_IDLE_MS) {
         writer.close()

@@ -3,7 +3,6 @@
  */
 import { setMaxListeners } from 'node:events'
 import { LRUCache } from 'lru-cache'
-import { ALL } from '../../../access/rules.js'
 import { unlessAborted } from '../../../base/abort.js'
 import { withDeadline, withTimeout } from '../../../base/deadline.js'
 import {
@@ -38,6 +37,7 @@ import type { PeerAddresses } from '../../../protocols/directory/service.js'
 import type { TransactionService } from '../protocol/calls.js'
 import type {
   AbortRequest,
+  ChargeRequest,
   CleanPart,
   CleanRequest,
   CloseTargetRequest,
@@ -84,7 +84,8 @@ const FENCE_RETRY_MS_MAX = 2_000
 export type NodeTransactionServiceOptions = NativeCommitOptions & CoordinatorTrimmerOptions & {
   readonly catalog: Pick<CatalogActor, 'byName' | 'whyGone' | 'reached' | 'lastDue'>,
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>,
-  readonly shards: Pick<ShardManager, 'isLocked'>,
+  readonly shards: Pick<ShardManager, 'isLocked' | 'accounts'>,
+  readonly quota: TransactionCoordinatorOptions['quota'],
   readonly services: { readonly group: Pick<NodeGroupService, 'checkUnhandled' | 'acknowledgeBlocks'> },
   /** finds a stream's master on behalf of a peer */
   readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>,
@@ -203,7 +204,6 @@ export class NodeTransactionService implements TransactionService {
   }
 
   async pauseCommits ({ coordinator: stream, ms, since }: PauseRequest, peer: string): Promise<Decisions> {
-    await this.#options.access.check(peer, 'read', { name: ALL })
     const coordinator = await this.coordinator(stream, peer)
 
     return await coordinator.answer(async () => {
@@ -283,14 +283,14 @@ export class NodeTransactionService implements TransactionService {
     const coordinator = await this.coordinator(stream, peer)
     const { state } = coordinator
     await catalog.reached(asOf - 1, PATIENCE_MS)
-    if (state.self.cleanAsOf < asOf && [...catalog.lastDue.values()].some(due => due >= state.self.cleanAsOf)) {
+    const trimmer = this.#trimmers.get(coordinator)!
+    const { cleanAsOf } = state.self
+    if (trimmer.isReleased || (cleanAsOf < asOf && [...catalog.lastDue.values()].some(due => due >= cleanAsOf))) {
       const late = (): Error => new BusyError('The coordinator is still trimming its stream', REPEAT_AFTER_MS)
-      await withDeadline(clock, PATIENCE_MS, { late }, async () => {
-        await this.#trimmers.get(coordinator)!.clean(asOf)
-      })
+      await withDeadline(clock, PATIENCE_MS, { late }, async () => await trimmer.clean(asOf))
     }
 
-    return await coordinator.answer(() => ({ asOf, from: state.self.cleanFrom }))
+    return await coordinator.answer(() => ({ asOf, from: state.self.cleanFrom, held: state.self.held }))
   }
 
   async checkTarget (stream: StreamId, peer: string): Promise<TargetFormat> {
@@ -307,6 +307,15 @@ export class NodeTransactionService implements TransactionService {
     }
 
     return { frameBytesMax: frameBytesMax(owner.descriptor), ...recordRulesOf(owner.descriptor.settings) }
+  }
+
+  async chargeTarget ({ coordinator, target, staged, more }: ChargeRequest, peer: string): Promise<void> {
+    const { shards } = this.#options
+    const owner = shards.tail(target)
+    if (owner?.role !== 'master') {
+      throw shards.isLocked(target) ? new StreamLockedError(target) : await this.#notMaster(target, peer)
+    }
+    await shards.accounts.stage(owner, coordinator, staged, more)
   }
 
   async commitOffsets (request: CommitOffsetsRequest, peer: string): Promise<void> {
@@ -456,6 +465,7 @@ export class NodeTransactionService implements TransactionService {
       log,
       client,
       catalog,
+      quota: this.#options.quota,
       confirm: async () => {
         await this.#coordinators.confirm(stream, log)
       },

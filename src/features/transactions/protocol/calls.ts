@@ -1,4 +1,5 @@
 /** The permissions that the calls of `transaction/1` need. `transaction.proto` describes the calls. */
+import { ALL } from '../../../access/rules.js'
 import { defineCalls } from '../../../protocols/wire/calls.js'
 import { TransactionCall, TransactionResult } from './transaction.pb.js'
 import type { ServiceOf } from '../../../protocols/wire/calls.js'
@@ -12,23 +13,33 @@ export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   request: TransactionCall,
   answer: TransactionResult
 }, {
-  findCoordinator: { right: 'describe' },
-  nextTransaction: { right: 'describe' },
+  findCoordinator: { right: 'transact', does: 'change', charge: 'budget' },
+  nextTransaction: { right: 'transact', does: 'change', charge: 'budget' },
   // the service checks `append` on each target, and `consume` on the group
-  commitTransaction: { right: 'append', need: () => ({ right: 'describe' }) },
-  listTransactions: { right: 'observe' },
-  // the service also checks `read` on all streams
-  pauseCommits: { right: 'observe' },
-  abortTransaction: { right: 'append', need: ({ id }) => ({ right: 'append', name: id }) },
-  stageRecords: { right: 'replicate' },
-  inquireTransaction: { right: 'replicate' },
-  closeTarget: { right: 'replicate' },
-  forgetTarget: { right: 'replicate' },
-  cleanCoordinator: { right: 'replicate' },
-  checkTarget: { right: 'replicate' },
-  commitOffsets: { right: 'replicate' },
-  checkUnhandled: { right: 'replicate' },
-  acknowledgeBlocks: { right: 'replicate' }
+  commitTransaction: { right: 'transact', does: 'store', charge: 'records' },
+  listTransactions: { right: 'observe', does: 'report', charge: 'budget' },
+  pauseCommits: {
+    right: 'read',
+    does: 'change',
+    charge: 'share',
+    need: () => [{ right: 'observe' }, { right: 'read', name: ALL }]
+  },
+  abortTransaction: {
+    right: 'transact',
+    does: 'change',
+    charge: 'budget',
+    need: ({ id }) => ({ right: 'transact', name: id })
+  },
+  stageRecords: { right: 'replicate', does: 'store', charge: 'cluster' },
+  inquireTransaction: { right: 'replicate', does: 'change', charge: 'cluster' },
+  closeTarget: { right: 'replicate', does: 'change', charge: 'cluster' },
+  forgetTarget: { right: 'replicate', does: 'change', charge: 'cluster' },
+  cleanCoordinator: { right: 'replicate', does: 'change', charge: 'cluster' },
+  checkTarget: { right: 'replicate', does: 'report', charge: 'cluster' },
+  chargeTarget: { right: 'replicate', does: 'change', charge: 'cluster' },
+  commitOffsets: { right: 'replicate', does: 'change', charge: 'cluster' },
+  checkUnhandled: { right: 'replicate', does: 'report', charge: 'cluster' },
+  acknowledgeBlocks: { right: 'replicate', does: 'change', charge: 'cluster' }
 })
 
 export type TransactionService = ServiceOf<typeof TRANSACTION>

@@ -52,6 +52,8 @@ export interface ProducerRequest {
 export interface InitRequest {
   readonly id: string
   readonly peer: string
+  /** the owner of the quota that the peer uses @default the peer */
+  readonly payer?: string
   readonly timeoutMs: number
   /** what the client has had until now; undefined for a new client, which fences the old one */
   readonly producer?: ProducerEpoch | undefined
@@ -67,6 +69,8 @@ export interface FrameToStage {
 export interface NativeTransaction {
   readonly key: string
   readonly peer: string
+  /** as in {@link InitRequest} */
+  readonly payer?: string
   readonly call: number
   readonly frames: readonly FrameToStage[]
   readonly acks?: GroupAcks | undefined
@@ -122,7 +126,7 @@ export class TransactionState {
 
   constructor ({ entries, batches, producer, newProducerId, now }: TransactionStateOptions) {
     this.#newProducerId = newProducerId
-    const clean = { hasResidue: true, cleanAsOf: 0, cleanFrom: 0, cleanedMs: now.wallMs }
+    const clean = { hasResidue: true, cleanAsOf: 0, cleanFrom: 0, cleanedMs: now.wallMs, held: [] }
     this.#self = { producer, counter: 1, forgotten: 0, ...clean }
     const ids: Array<readonly [string, StoredId]> = []
     for (const [key, value] of entries) {
@@ -141,7 +145,7 @@ export class TransactionState {
       const ageMsMax = (key.startsWith(KAFKA) ? KAFKA_ID_KEPT_MS : ID_KEPT_MS_MIN) - LOADED_KEPT_MS
       this.#idsLike(key).set(key, stored)
       this.#usedMs.set(key, now.ms - Math.min(Math.max(0, now.wallMs - stored.usedMs), ageMsMax))
-      this.#idShares.add(stored.peer, 1)
+      this.#idShares.add(payerOf(stored), 1)
       if (stored.phase !== 'idle') {
         byNumber.set(stored.number, this.#begin(key, stored, now))
       }
@@ -153,7 +157,7 @@ export class TransactionState {
         this.#changes.push([key, undefined])
       } else {
         invariant(transaction.add(target, count, bytes).key === key, () => `a batch before ${key} is missing`)
-        this.#byteShares.add(transaction.peer, chargedBytes(bytes))
+        this.#byteShares.add(transaction.payer, chargedBytes(bytes))
       }
     }
   }
@@ -198,13 +202,13 @@ export class TransactionState {
   }
 
   /** Aborts the id's open transaction, and returns its next epoch. */
-  init ({ id, peer, timeoutMs, producer }: InitRequest, now: Now): ProducerEpoch {
+  init ({ id, peer, payer = peer, timeoutMs, producer }: InitRequest, now: Now): ProducerEpoch {
     const key = kafkaKey(id)
     const stored = this.get(key)
     if (stored == null) {
       const first = { id: this.#newProducerId(), epoch: 0 }
-      this.#admitId(peer, now)
-      this.#put(key, { ...UNUSED, peer, timeoutMs, producer: first, previous: producer }, now)
+      this.#admitId(payer, now)
+      this.#put(key, { ...UNUSED, ...userOf(peer, payer), timeoutMs, producer: first, previous: producer }, now)
       return first
     }
     if (producer != null && isSame(producer, stored.previous)) {
@@ -214,7 +218,7 @@ export class TransactionState {
       throw new Refusal('fenced', `Another producer has taken over the transactional id ${id}`)
     }
     checkNotDecided(id, stored)
-    this.#raise(key, { ...stored, peer, timeoutMs }, producer, now)
+    this.#raise(key, { ...stored, ...userOf(peer, payer), timeoutMs }, producer, now)
 
     return this.get(key)!.producer!
   }
@@ -295,7 +299,7 @@ export class TransactionState {
     if (transaction.chargedBytes + chargedBytes(bytes.length) > TRANSACTION_BYTES_MAX) {
       throw new Refusal('overLimit', `A transaction can have at most ${TRANSACTION_BYTES_MAX} bytes`)
     }
-    this.#admitBytes(transaction.peer, chargedBytes(bytes.length))
+    this.#admitBytes(transaction.payer, chargedBytes(bytes.length))
     if (isFree) {
       const sequences = [...stored.sequences.filter(next => next !== known), { target, sequence }]
       this.#put(transaction.key, { ...stored, sequences }, now)
@@ -352,7 +356,7 @@ export class TransactionState {
   }
 
   /** Stages a native transaction, and decides its commit. */
-  commit ({ key, peer, call, frames, acks }: NativeTransaction, now: Now): Unfinished {
+  commit ({ key, peer, payer = peer, call, frames, acks }: NativeTransaction, now: Now): Unfinished {
     const stored = this.get(key)
     invariant(call > (stored?.call ?? 0), () => `call ${call} of ${key} is decided twice`)
     checkNotDecided(idOfKey(key), stored)
@@ -360,17 +364,21 @@ export class TransactionState {
     targets.forEach(target => {
       this.#checkNotClosed(target)
     })
-    this.#admitBytes(peer, frames.reduce((sum, { bytes }) => sum + chargedBytes(bytes.length), 0))
+    this.#admitBytes(payer, frames.reduce((sum, { bytes }) => sum + chargedBytes(bytes.length), 0))
     if (stored == null) {
-      this.#admitId(peer, now)
+      this.#admitId(payer, now)
     }
     const number = this.#count(frames.reduce((sum, { count }) => sum + count, 1))
-    const transaction = this.#begin(key, { number, peer }, now)
+    const transaction = this.#begin(key, { number, peer, payer }, now)
     for (const frame of frames) {
       this.#stage(transaction, frame)
     }
     const decision = { phase: 'decided', outcome: 'commit', firstSequence: number + 1 } as const
-    this.#put(key, { ...UNUSED, ...decision, peer, number, beganMs: now.wallMs, targets, call, acks }, now)
+    this.#put(
+      key,
+      { ...UNUSED, ...decision, ...userOf(peer, payer), number, beganMs: now.wallMs, targets, call, acks },
+      now
+    )
 
     return transaction
   }
@@ -441,7 +449,7 @@ export class TransactionState {
   }
 
   /** Records that the stream was trimmed of everything that wasn't staged any longer. */
-  cleaned (clean: Pick<StoredCoordinator, 'cleanAsOf' | 'cleanFrom' | 'hasResidue'>, now: Now): void {
+  cleaned (clean: Pick<StoredCoordinator, 'cleanAsOf' | 'cleanFrom' | 'hasResidue' | 'held'>, now: Now): void {
     this.#putSelf({ ...this.#self, ...clean, cleanedMs: now.wallMs })
   }
 
@@ -471,7 +479,7 @@ export class TransactionState {
 
   /** Deletes the id that is idle for the longest time, if it was last used before a time. */
   #dropOldest (ids: Map<string, StoredId>, beforeMs: number): boolean {
-    for (const [key, { peer, phase, number }] of ids) {
+    for (const [key, { peer, payer = peer, phase, number }] of ids) {
       if (this.#usedMs.get(key)! >= beforeMs) {
         break
       }
@@ -481,7 +489,7 @@ export class TransactionState {
         }
         ids.delete(key)
         this.#usedMs.delete(key)
-        this.#idShares.add(peer, -1)
+        this.#idShares.add(payer, -1)
         this.#changes.push([key, undefined])
         return true
       }
@@ -498,8 +506,8 @@ export class TransactionState {
     return first
   }
 
-  #begin (key: string, { number, peer }: Pick<StoredId, 'number' | 'peer'>, now: Now): Unfinished {
-    const transaction = new Unfinished(key, number, peer, now.ms)
+  #begin (key: string, stored: Pick<StoredId, 'number' | 'peer' | 'payer'>, now: Now): Unfinished {
+    const transaction = new Unfinished(key, stored.number, payerOf(stored), now.ms)
     this.#unfinished.set(key, transaction)
 
     return transaction
@@ -510,7 +518,7 @@ export class TransactionState {
       this.#putSelf({ ...this.#self, hasResidue: true })
     }
     this.#stagings++
-    this.#byteShares.add(transaction.peer, chargedBytes(bytes.length))
+    this.#byteShares.add(transaction.payer, chargedBytes(bytes.length))
     this.#changes.push([transaction.add(target, count, bytes.length).key, bytes])
   }
 
@@ -527,7 +535,7 @@ export class TransactionState {
     const transaction = this.#unfinished.get(key)
     if (transaction != null) {
       this.#unfinished.delete(key)
-      this.#byteShares.add(transaction.peer, -transaction.chargedBytes)
+      this.#byteShares.add(transaction.payer, -transaction.chargedBytes)
       for (const batch of transaction.batches) {
         this.#changes.push([batch.key, undefined])
       }
@@ -540,11 +548,11 @@ export class TransactionState {
     const stored = { ...changed, usedMs: now.wallMs }
     if (before != null) {
       ids.delete(key)
-      this.#idShares.add(before.peer, -1)
+      this.#idShares.add(payerOf(before), -1)
     }
     ids.set(key, stored)
     this.#usedMs.set(key, now.ms)
-    this.#idShares.add(stored.peer, 1)
+    this.#idShares.add(payerOf(stored), 1)
     this.#changes.push([key, StoredId.encode(stored)])
   }
 
@@ -552,6 +560,14 @@ export class TransactionState {
     this.#self = self
     this.#changes.push([SELF, StoredCoordinator.encode(self)])
   }
+}
+
+function userOf (peer: string, payer: string): Pick<StoredId, 'peer' | 'payer'> {
+  return { peer, payer: payer === peer ? undefined : payer }
+}
+
+function payerOf ({ peer, payer = peer }: Pick<StoredId, 'peer' | 'payer'>): string {
+  return payer
 }
 
 function isSame (a: ProducerEpoch, b: ProducerEpoch | undefined): boolean {

@@ -33,14 +33,17 @@ export function chargedBytes (bytes: number): number {
 }
 
 export class Unfinished {
-  readonly byTarget = new Map<StreamId, { readonly batches: StagedBatch[], count: number }>()
+  readonly byTarget = new Map<StreamId, { readonly batches: StagedBatch[], count: number, bytes: number }>()
   /** number of records */
   count = 0
   bytes = 0
   chargedBytes = 0
 
-  /** @param sinceMs - when this coordinator has begun or loaded it, by a monotonic clock */
-  constructor (readonly key: string, readonly number: number, readonly peer: string, readonly sinceMs: number) {}
+  /**
+   * @param payer - the peer for whose shares it counts
+   * @param sinceMs - when this coordinator has begun or loaded it, by a monotonic clock
+   */
+  constructor (readonly key: string, readonly number: number, readonly payer: string, readonly sinceMs: number) {}
 
   get batches (): StagedBatch[] {
     return [...this.byTarget.values()].flatMap(({ batches }) => batches)
@@ -50,10 +53,11 @@ export class Unfinished {
   add (target: StreamId, count: number, bytes: number): StagedBatch {
     const { number, count: position } = this
     const batch = { key: `${BATCH}${number} ${position} ${count} ${target}`, number, position, count, target, bytes }
-    const staged = this.byTarget.get(target) ?? { batches: [], count: 0 }
+    const staged = this.byTarget.get(target) ?? { batches: [], count: 0, bytes: 0 }
     this.byTarget.set(target, staged)
     staged.batches.push(batch)
     staged.count += count
+    staged.bytes += bytes
     this.count += count
     this.bytes += bytes
     this.chargedBytes += chargedBytes(bytes)

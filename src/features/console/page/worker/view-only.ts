@@ -3,7 +3,7 @@ import { ADMIN } from '../../../../protocols/admin/calls.js'
 import { DIRECTORY } from '../../../../protocols/directory/calls.js'
 import { OBSERVE } from '../../../../protocols/observe/calls.js'
 import { RECOVER } from '../../../../protocols/recover/calls.js'
-import type { Right } from '../../../../access/rights.js'
+import type { Right, Use } from '../../../../access/rights.js'
 import type { NodeConnector } from '../../../../client/ports.js'
 
 const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read', 'audit']
@@ -21,8 +21,8 @@ export function viewOnly (connector: NodeConnector): NodeConnector {
 }
 
 function changingCallsOf ({ calls }: { readonly calls: object }): string[] {
-  return Object.entries(calls as Record<string, { readonly right: Right }>)
-    .flatMap(([name, { right }]) => VIEWING.includes(right) && name !== 'findCoordinator' ? [] : [name])
+  return Object.entries(calls as Record<string, Use>)
+    .flatMap(([name, { right, does }]) => VIEWING.includes(right) && ['report', 'read'].includes(does) ? [] : [name])
 }
 
 function rejecting (calls: readonly string[]): object {

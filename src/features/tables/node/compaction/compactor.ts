@@ -116,8 +116,16 @@ export class Compactor extends Job {
     }
   }
 
-  /** Compacts a stream now. Returns undefined if that takes long: the same nonce then asks for the result. */
-  async compact (owner: SegmentOwner, nonce: string): Promise<CompactionResult | undefined> {
+  /**
+   * Compacts a stream now. Returns undefined if that takes long: the same nonce then asks for the result.
+   *
+   * @param charge - called with the stream's name for each new request; what it throws refuses it
+   */
+  async compact (
+    owner: SegmentOwner,
+    nonce: string,
+    charge: (name: string) => void
+  ): Promise<CompactionResult | undefined> {
     const { settings } = owner.descriptor
     const { name, compact, erasable } = settings
     if (compact == null) {
@@ -129,6 +137,7 @@ export class Compactor extends Job {
       if (waiting.length >= REQUESTS_MAX) {
         throw new BusyError(`${REQUESTS_MAX} requests are waiting for a compaction of ${name}`)
       }
+      charge(name)
       waiting.push(Promise.withResolvers())
       results.set(nonce, waiting.at(-1)!.promise)
       ;[...results.keys()].slice(0, -2 * REQUESTS_MAX).forEach(old => results.delete(old))

@@ -1,0 +1,190 @@
+/**
+ * Keeps the streams that this node masters within their storage quotas. Every seal updates a stream's account, whatever
+ * its reason. If the quota doesn't cover the new segment, the stream only takes what it was granted before, and then
+ * only tombstones and the records of committed transactions.
+ */
+import { BusyError, QuotaError } from '../../base/errors.js'
+import { lruCache } from '../../base/lru-cache.js'
+import { SingleFlight } from '../../base/single-flight.js'
+import { isCoordinatorProducer, isTombstone, toHex } from '../../chain/index.js'
+import type { Clock } from '../../base/clock.js'
+import type { Settings, StreamId } from '../../chain/index.js'
+import type { AppendRequest } from '../../protocols/append/service.js'
+import type { SegmentOwner } from '../shard/segment-owner.js'
+import type { StreamBytes } from './stream-bytes.js'
+
+const ACCOUNTS_MAX = 65_536
+/** how long staged bytes count unless their coordinator reports them again, in ms */
+const STAGED_MS = 30_000
+const REPEAT_AFTER_MS = 10
+
+/** Checks the growth of streams against quotas. All sizes are those of all copies together, in bytes. */
+export interface StorageQuota {
+  /** Returns the storage that a stream has been granted; undefined if no quota limits it. */
+  granted(stream: StreamId): number | undefined
+  /** Resolves if the stream may use this much; rejects if that exceeds a quota. */
+  reserve(stream: StreamId, bytes: number): Promise<void>
+  /** Reports the size of a trimmed stream, as the master of its newest segment knows it. */
+  release(stream: StreamId, bytes: number): Promise<void>
+}
+
+export interface StreamAccountsOptions {
+  /** returns undefined on a node without quotas */
+  readonly quota: () => StorageQuota | undefined
+  readonly bytes: Pick<StreamBytes, 'ofCopies' | 'withNext'>
+  readonly tail: (stream: StreamId) => SegmentOwner | undefined
+  readonly clock: Pick<Clock, 'nowMs'>
+}
+
+interface Account {
+  /** by coordinator: the bytes of one copy that its transactions haven't written yet */
+  readonly staged: Map<StreamId, { readonly bytes: number, readonly untilMs: number }>
+  readonly updating: SingleFlight
+  /** set while the quota refuses more storage. The ends count all bytes of frames that the stream has ever had */
+  limit?: { readonly over: QuotaError, end: number, readonly tombstonesEnd: number } | undefined
+}
+
+export class StreamAccounts {
+  readonly #options: StreamAccountsOptions
+  readonly #accounts = lruCache<StreamId, Account>(ACCOUNTS_MAX)
+
+  constructor (options: StreamAccountsOptions) {
+    this.#options = options
+  }
+
+  /** Charges a stream for its open segment, or returns what a trim has freed. */
+  async update (stream: StreamId): Promise<void> {
+    await this.#accountOf(stream)?.updating.run()
+  }
+
+  /** Returns undefined if the master may place a frame now. Otherwise asks the quota again, and returns the error. */
+  refusal (owner: SegmentOwner, request: AppendRequest): Promise<Error> | undefined {
+    const account = this.#accounts.size === 0 ? undefined : this.#accounts.get(owner.stream)
+    const end = endOf(owner) + (request.batchBytes ?? request.frame.length)
+    if (account?.limit == null || end <= account.limit.end || isExempt(owner, request, account)) {
+      return undefined
+    }
+    account.limit.end = 0 // a smaller frame must not overtake this one
+    const { over } = account.limit
+
+    return account.updating.run().then(() =>
+      end > (account.limit?.end ?? Infinity) ? over : new BusyError('The stream has storage again', REPEAT_AFTER_MS)
+    )
+  }
+
+  /**
+   * Reserves the next segment, as `StreamBytes.withNext` counts it. Returns true if that exceeds the quota, but an
+   * append that can't be refused waits for it.
+   *
+   * @throws {QuotaError}
+   */
+  async grow (owner: SegmentOwner, keptFrom: number | undefined, settings: Settings | undefined): Promise<boolean> {
+    const account = this.#accountOf(owner.stream)
+    const over = account &&
+      await this.#reserve(owner, account, await this.#options.bytes.withNext(owner, keptFrom, settings))
+    if (account == null || over == null) {
+      return false
+    }
+    const isAwaited = (): boolean => owner.sealing.parked.some(({ request }) => isExempt(owner, request, account))
+    if (settings == null && isAwaited()) {
+      await this.#limit(owner, account, over) // it applies to the other appends that wait, and to tombstones
+      if (isAwaited()) {
+        return true
+      }
+    }
+    throw over
+  }
+
+  /**
+   * Counts the bytes that a coordinator has staged for a stream, and reserves storage for `more`.
+   *
+   * @throws {QuotaError}
+   */
+  async stage (owner: SegmentOwner, coordinator: StreamId, staged: number, more: number): Promise<void> {
+    const { bytes, clock } = this.#options
+    const account = this.#accountOf(owner.stream)
+    if (account == null) {
+      return
+    }
+    const untilMs = clock.nowMs() + STAGED_MS
+    account.staged.set(coordinator, { bytes: staged + more, untilMs })
+    const over = await this.#reserve(owner, account, await bytes.ofCopies(owner, owner.store.usedBytes))
+    if (over != null && more > 0) {
+      account.staged.set(coordinator, { bytes: staged, untilMs })
+      throw over
+    }
+  }
+
+  /** Returns undefined if no quota limits the stream. */
+  #accountOf (stream: StreamId): Account | undefined {
+    if (this.#options.quota()?.granted(stream) == null) {
+      this.#accounts.delete(stream)
+    } else if (!this.#accounts.has(stream)) {
+      const updating = new SingleFlight(async () => await this.#update(stream, account))
+      const account: Account = { staged: new Map(), updating }
+      this.#accounts.set(stream, account)
+    }
+
+    return this.#accounts.get(stream)
+  }
+
+  async #update (stream: StreamId, account: Account): Promise<void> {
+    const { quota, bytes, tail } = this.#options
+    const owner = tail(stream)
+    if (owner == null) {
+      return
+    }
+    const needed = await bytes.ofCopies(owner)
+    const over = await this.#reserve(owner, account, needed)
+    if (over != null) {
+      await this.#limit(owner, account, over)
+      return
+    }
+    account.limit = undefined
+    if (owner.descriptor.firstKept != null) {
+      await quota()!.release(stream, needed + this.#stagedBytes(owner, account))
+    }
+  }
+
+  /** Reserves this much storage besides what is staged. Returns the error if the quota refuses it. */
+  async #reserve (owner: SegmentOwner, account: Account, bytes: number): Promise<QuotaError | undefined> {
+    try {
+      await this.#options.quota()!.reserve(owner.stream, bytes + this.#stagedBytes(owner, account))
+      return undefined
+    } catch (err) {
+      if (err instanceof QuotaError) {
+        return err
+      }
+      throw err
+    }
+  }
+
+  /** A tombstone is no larger than its record, so twice the granted storage is enough to delete every key. */
+  async #limit (owner: SegmentOwner, account: Account, over: QuotaError): Promise<void> {
+    const { quota, bytes } = this.#options
+    const { replication } = owner.descriptor.settings
+    const from = endOf(owner)
+    const used = await bytes.ofCopies(owner, owner.store.usedBytes) + this.#stagedBytes(owner, account)
+    const granted = quota()!.granted(owner.stream) ?? Infinity
+    const end = from + (granted - used) / replication
+    account.limit = { over, end, tombstonesEnd: end + granted / replication }
+  }
+
+  #stagedBytes ({ descriptor }: SegmentOwner, { staged }: Account): number {
+    const nowMs = this.#options.clock.nowMs()
+
+    return descriptor.settings.replication *
+      [...staged.values()].reduce((sum, { bytes, untilMs }) => untilMs > nowMs ? sum + bytes : sum, 0)
+  }
+}
+
+function endOf ({ descriptor: { baseBytes = 0 }, store }: SegmentOwner): number {
+  return baseBytes + store.usedBytes
+}
+
+/** The append service has verified the producer of a frame with a sequence, and the format of its records. */
+function isExempt (owner: SegmentOwner, { frame }: AppendRequest, { limit }: Account): boolean {
+  return (frame.sequence !== 0 && isCoordinatorProducer(toHex(frame.producer))) ||
+    (owner.descriptor.settings.compact != null && endOf(owner) + frame.length <= (limit?.tombstonesEnd ?? Infinity) &&
+      [...frame.data()].every(isTombstone))
+}

@@ -18,6 +18,8 @@ const LEAP_PER_SECOND = 2 ** 18
  * how far the time of another node may be ahead of this one's: a node whose clock is as wrong can't connect to others
  */
 export const AHEAD_MAX_MS = 7 * 24 * 3_600_000
+/** the same for the blocks of the catalog, whose time ends permissions, grace periods and the delays of erasures */
+export const CATALOG_AHEAD_MAX_MS = 60_000
 
 export interface Leap {
   /** what is known from now on: at least what was known before */
@@ -40,6 +42,6 @@ export function leap (known: number, reported: number, restedMs: number, nowMs: 
 }
 
 /** True if another node's time may be right, by this node's clock. Both in microseconds since 1970. */
-export function isPlausible (micros: number, nowMicros: number): boolean {
-  return micros <= nowMicros + AHEAD_MAX_MS * 1000
+export function isPlausible (micros: number, nowMicros: number, aheadMaxMs = AHEAD_MAX_MS): boolean {
+  return micros <= nowMicros + aheadMaxMs * 1000
 }

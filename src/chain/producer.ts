@@ -53,6 +53,11 @@ export function isCoordinatorProducer (id: string): boolean {
   return id.startsWith(TRANSACTIONS_HEX)
 }
 
+/** Returns the number of the coordinator that writes as this producer. */
+export function coordinatorNumberOf (producer: Uint8Array): number {
+  return producer[TRANSACTIONS.length]!
+}
+
 /** Returns the name under which a node appends as a coordinator's producer. */
 export function coordinatorProducerName (id: string): string {
   return `${TRANSACTIONS}\0${id}`

@@ -20,6 +20,8 @@ export interface NodeFeature {
    * An erasure waits for those of its stream. This is required, so that each author decides whether there are any.
    */
   readonly copies: 'none' | { left(): Promise<readonly string[]> }
+  /** returns a sentence with the remedy for each condition under which one malicious node can do more harm */
+  readonly caveats?: () => Promise<readonly string[]>
   /** provides the sealed segments of which this node has no file */
   readonly coldStorage?: ColdStorage | undefined
 }
@@ -30,6 +32,10 @@ export class FeatureList {
 
   add (feature: NodeFeature): void {
     this.#features.push(feature)
+  }
+
+  async caveats (): Promise<string[]> {
+    return (await Promise.all(this.#features.map(async feature => await feature.caveats?.() ?? []))).flat()
   }
 
   get services (): Service[] {

@@ -58,6 +58,8 @@ export interface NodeParts {
   readonly recentLines?: RecentLines
   /** the last hour of the metrics, for observers. It must also be the `meter` @default none */
   readonly metricHistory?: MetricHistory
+  /** returns the path of an operator's key in the data directory, if there is one */
+  readonly operatorKeyFile?: () => Promise<string | undefined>
   /** @default no metrics */
   readonly meter?: Meter
   /** @default no traces */

@@ -1,4 +1,5 @@
 /** A node on this machine: the core with a data directory and libp2p. */
+import { join } from 'node:path'
 import { systemClock } from '../base/clock.js'
 import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
@@ -14,7 +15,8 @@ import { MetricHistory } from '../observe/metric-history.js'
 import { RecentLines } from '../observe/recent-lines.js'
 import { Libp2pNetwork } from '../protocols/wire/network.js'
 import { announcedAddresses, listenAddresses } from './cluster-file.js'
-import { signerOf } from '../transport/keys.js'
+import { exists } from '../storage/disk/fresh-file.js'
+import { OPERATOR_KEY_FILE, signerOf } from '../transport/keys.js'
 import { verifySignature } from '../transport/signatures.js'
 import { searchForPeers } from './first-peers.js'
 import { createHost } from './host.js'
@@ -132,6 +134,10 @@ export async function startNode<C> (
         nodeOptions,
         logger,
         recentLines,
+        async operatorKeyFile () {
+          const path = join(data, OPERATOR_KEY_FILE)
+          return await exists(path) ? path : undefined
+        },
         beside: runtime => [
           disk,
           new IdleMemory(runtime),

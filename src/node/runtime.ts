@@ -61,6 +61,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly tracer: Tracer | undefined
   /** each `HOST:PORT` at which features serve clients that don't speak libp2p */
   readonly listeners: readonly string[]
+  readonly operatorKeyFile: NodeParts['operatorKeyFile']
   readonly recentLines: NodeParts['recentLines']
   readonly metricHistory: NodeParts['metricHistory']
   /** of this process */
@@ -106,6 +107,7 @@ export class NodeRuntime extends ShardRuntime {
     this.logger = parts.logger
     this.tracer = parts.tracer
     this.listeners = listeners
+    this.operatorKeyFile = parts.operatorKeyFile
     this.recentLines = parts.recentLines
     this.metricHistory = parts.metricHistory
     this.startId = this.clock.randomHex(16)

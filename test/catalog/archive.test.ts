@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { decodeGenesis, encodeCertificate, firstSegment, idToHash } from '../../src/chain/index.js'
 import { archive, CLAIMS_MAX, detachArchive } from '../../src/cluster/state/archive.js'
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
+import { members } from '../../src/cluster/state/members.js'
 import { streams } from '../../src/cluster/state/streams.js'
 import { sealByRecovery } from '../../src/replication/recovery.js'
 import { keyOf } from '../chain/signed-stream.js'
@@ -129,17 +130,39 @@ describe("the catalog's state of the archive", () => {
     expect([below(), partOf(state, archive).enabled]).to.deep.equal([[undefined, 0], false])
   })
 
+  it('takes the highest number that two nodes have verified, or that of an operator', () => {
+    const { members: all } = partOf(state, members)
+    all.set(BOB, { ...all.get(NODE)!, peerId: BOB, name: 'second', number: 2 })
+    const after = (author: string, number: number): unknown => {
+      apply(state, archived(author, [a, number]))
+      state = decodeState(encodeState(state))
+      return below()[0]
+    }
+
+    expect([after(NODE, 5), after(NODE, 1e9), after(BOB, 3), after(NODE, 2e9), after(BOB, 4), after(OPERATOR, 7)])
+      .to.deep.equal([0, 0, 3, 3, 4, 7])
+    expect([after(BOB, 3e9), after(BOB, 4e9)]).to.deep.equal([2e9, 2e9])
+  })
+
   it("lets a stream's admins change its options one at a time", () => {
     const set = (author: string, change: Partial<CatalogChange['streamArchiving']>): CatalogCommand =>
       signed(author, { streamArchiving: { streamId: a, resetsKeepLocal: false, ...change } })
 
     expect(outcomes(
+      set(NODE, { isOff: false }),
       set(BOB, { isOff: true }),
       set(ALICE, { streamId: unknown }),
       set(OPERATOR, { streamId: state.cluster }),
       set(ALICE, { keepLocalMs: 0 }),
       set(ALICE, { isOff: true })
-    )).to.deep.equal(['NotAllowedError', 'StreamNotFoundError', 'InvalidArgumentError', undefined, undefined])
+    )).to.deep.equal([
+      'NotAllowedError',
+      'NotAllowedError',
+      'StreamNotFoundError',
+      'InvalidArgumentError',
+      undefined,
+      undefined
+    ])
     state = decodeState(encodeState(state))
     expect(archiving(a)).to.deep.equal({ archivedBelow: 0, isOff: true, keepLocalMs: 0 })
     apply(state, set(ALICE, { resetsKeepLocal: true }))

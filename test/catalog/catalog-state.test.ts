@@ -322,13 +322,20 @@ describe("the catalog's state", () => {
     expect(apply(state, grant(ALICE, STRANGER, 'read', 'a'), grant(BOB, STRANGER, 'read', 'a')).map(err => err?.name))
       .to.deep.equal(['BusyError', undefined])
 
+    // a node has the same limit, and what it sends beyond that takes no place
+    const draining = (): CatalogCommand => signed(NODE, { nodeDraining: { peerId: STRANGER } })
+    fill(NODE, AUTHORS_JUDGED_MAX)
+    const { size } = state.judged
+    expect([apply(state, draining())[0]?.name, state.judged.size]).to.deep.equal(['BusyError', size])
+    ;[...state.judged.keys()].filter(key => key.startsWith(NODE)).forEach(key => state.judged.delete(key))
+
     fill('others', OTHERS_JUDGED_MAX)
     expect(
       apply(
         state,
         grant(BOB, STRANGER, 'append', 'a'),
         revoke(OPERATOR, ALICE, 'a*'),
-        signed(NODE, { nodeDraining: { peerId: STRANGER } })
+        draining()
       ).map(err => err?.name)
     )
       .to.deep.equal(['BusyError', undefined, 'NotAllowedError'])

@@ -122,6 +122,7 @@ describe('a node without a shard of the segment that contains a repeated append'
       }
     }
     const service = new NodeAppendService({
+      client: undefined as never,
       members: new Set(),
       ...partsOf(shards),
       access: openAccess(),
@@ -185,6 +186,7 @@ describe('the master of a stream of records', () => {
       })
     }
     const service = new NodeAppendService({
+      client: undefined as never,
       members: new Set(),
       ...partsOf(shards),
       access: openAccess(),
@@ -228,6 +230,7 @@ describe('the quota of a client that appends', () => {
       })
     }
     const service = new NodeAppendService({
+      client: undefined as never,
       members: new Set(),
       ...partsOf(shards),
       access,
@@ -261,6 +264,7 @@ describe('the quota of a client that appends', () => {
 describe('a node whose segment is damaged', () => {
   it('makes the producer of a repeated append retry elsewhere, where its blocks can be found', async () => {
     const service = new NodeAppendService({
+      client: undefined as never,
       members: new Set(),
       ...partsOf(damaged([])),
       access: openAccess(),
@@ -404,6 +408,7 @@ describe('the group service', () => {
 describe('an append with erased data', () => {
   it('is rejected', async () => {
     const service = new NodeAppendService({
+      client: undefined as never,
       members: new Set(),
       ...partsOf(damaged([])),
       access: openAccess(),

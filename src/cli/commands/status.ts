@@ -108,8 +108,17 @@ export function describeStatus (
     nodes.toString(),
     ...rows.length > 0 ? [shardsTable(rows, isTerminal)] : [],
     ...remarks.length > 0 ? [remarks.map(remark => wrapped(remark)).join('\n')] : [],
+    ...caveatsList(reports, output),
     ...forksTable(reports, output)
   ].join('\n\n')
+}
+
+/** Lists what voids the promise about one malicious node, according to any node. */
+function caveatsList (reports: readonly NodeReport[], { nameOf }: Pick<Output, 'nameOf'>): string[] {
+  const caveats = [...new Set(reports.flatMap(({ status }) => status?.caveats ?? []))]
+  const lines = caveats.map(caveat => wrapped(`- ${withNodeNames(caveat, nameOf)}`))
+
+  return lines.length === 0 ? [] : [['This cluster is not safe from one malicious node:', ...lines].join('\n')]
 }
 
 /** On a terminal names get the width that the other columns leave. */

@@ -7,12 +7,13 @@ import { ArchivePart as PbArchivePart } from '../../chain/pb/catalog.pb.js'
 import { kindOf } from '../../chain/index.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
+import { members } from './members.js'
 import { recoveries } from './recoveries.js'
 import { checkAdmin, checkWhole } from './stream-checks.js'
 import { lowerArchivedBelow, setArchiving, streams } from './streams.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Timestamp } from '../../chain/index.js'
-import type { ArchivedStream } from '../../chain/pb/catalog.pb.js'
+import type { ArchivedStream, ArchivingRecord } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
@@ -54,9 +55,7 @@ export const archive: CatalogModule<Archive> = {
         return new StreamNotFoundError('to configure')
       }
 
-      // a node acts for a Kafka client, whose permission it has checked
-      return (context.isNode(context.author) ? undefined : checkAdmin(named, 'configure', context)) ??
-        checkWhole(part, named, 'configure') ??
+      return checkAdmin(named, 'configure', context) ?? checkWhole(part, named, 'configure') ??
         checkArchivable(named) ?? (() => {
           setArchiving(part, streamId, {
             ...isOff == null ? {} : { isOff },
@@ -79,7 +78,7 @@ export const archive: CatalogModule<Archive> = {
         for (const entry of valid) {
           // a stream may be named twice
           if (isProgress(entry, context)) {
-            setArchiving(context.part(streams), entry.streamId, { archivedBelow: entry.archivedBelow })
+            setArchiving(context.part(streams), entry.streamId, progressOf(entry, context))
           }
         }
       }
@@ -107,6 +106,23 @@ function isProgress ({ streamId, archivedBelow, recovery }: ArchivedStream, { pa
 
   return named != null && checkArchivable(named) == null && archivedBelow > (named.archiving?.archivedBelow ?? 0) &&
     recovery === part(recoveries).get(streamId)?.last.recovery.id
+}
+
+/** Takes the highest number that two nodes have verified. That of an operator, or of the only node, counts alone. */
+function progressOf (
+  { streamId, archivedBelow: below }: ArchivedStream,
+  context: ApplyContext
+): Partial<ArchivingRecord> {
+  const { author, part } = context
+  const { archivedBelow: before = 0, proposed: earlier } = part(streams).byId.get(streamId)!.archiving ?? {}
+  const archivedBelow = !context.isNode(author) || part(members).members.size === 1
+    ? below
+    : earlier == null || earlier.by === author
+    ? before
+    : Math.min(below, earlier.below)
+  const highest = earlier == null || below > earlier.below ? { by: author, below } : earlier
+
+  return { archivedBelow, proposed: highest.below > archivedBelow ? highest : undefined }
 }
 
 function checkArchivable ({ name }: NamedStream): CatenaryError | undefined {

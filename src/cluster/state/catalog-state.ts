@@ -4,6 +4,7 @@
  * accepted it; an invalid one has no effect, and returns the reason.
  */
 import { BusyError, CatenaryError, InvalidArgumentError, InvalidDescriptorError } from '../../base/errors.js'
+import { CATALOG_AHEAD_MAX_MS } from '../../base/peer-claims.js'
 import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
@@ -49,7 +50,7 @@ const MODULES: ReadonlyArray<CatalogModule<any>> = [
 export const ISSUED_WITHIN_MICROS = 10 * 60 * 1_000_000
 /**
  * Maximum number of nonces that are kept. Peers that are neither nodes nor operators share one part of them, and each
- * of them has a limit: otherwise a peer with permission to grant something could block all others.
+ * peer but an operator has a limit: otherwise a node, or a peer that may grant something, could block all others.
  */
 export const JUDGED_MAX = 16_384
 export const OTHERS_JUDGED_MAX = JUDGED_MAX / 2
@@ -59,7 +60,7 @@ export const AUTHORS_JUDGED_MAX = 2_048
  * Maximum time by which the clock of the node that accepted a command may be ahead of its block's time, µs. The block's
  * time is that of the catalog's master, or later: a time further ahead would end permissions that are still valid.
  */
-const TAKEN_AHEAD_MICROS = ISSUED_WITHIN_MICROS
+const TAKEN_AHEAD_MICROS = CATALOG_AHEAD_MAX_MS * 1000
 
 /** A block of the catalog with its command from `readCommand`; undefined if it has none. */
 export interface CatalogBlock {
@@ -244,10 +245,10 @@ function checkShare (state: CatalogState, author: string): CatenaryError | undef
   if (judged.size < AUTHORS_JUDGED_MAX) {
     return undefined
   }
-  const recent = [...judged].filter(([, issuedAt]) => isRecent(issuedAt, timestamp)).map(([key]) => key)
+  const recent = [...judged.values()].filter(issuedAt => isRecent(issuedAt, timestamp))
   const isOther = !isPrivileged(state, author)
   const minutes = `within ${ISSUED_WITHIN_MICROS / 60_000_000} minutes`
-  if (isOther && recent.filter(key => key.startsWith(`${author} `)).length >= AUTHORS_JUDGED_MAX) {
+  if (hasUsedShare(state, author)) {
     return new BusyError(`${author} gave over ${AUTHORS_JUDGED_MAX} commands ${minutes}`)
   }
   const most = isOther ? OTHERS_JUDGED_MAX : JUDGED_MAX
@@ -255,6 +256,14 @@ function checkShare (state: CatalogState, author: string): CatenaryError | undef
   return recent.length < most
     ? undefined
     : new BusyError(`Over ${most} commands were given to cluster ${cluster} ${minutes}`)
+}
+
+function hasUsedShare (state: CatalogState, author: string): boolean {
+  const { judged, timestamp } = state
+
+  return judged.size >= AUTHORS_JUDGED_MAX && !isOperator(partOf(state, access), author, timestamp) &&
+    [...judged].filter(([key, issuedAt]) => key.startsWith(`${author} `) && isRecent(issuedAt, timestamp)).length >=
+      AUTHORS_JUDGED_MAX
 }
 
 function isRecent (issuedAt: Timestamp, at: Timestamp): boolean {
@@ -274,7 +283,7 @@ function remember (state: CatalogState, signed: Signed): void {
     }
   }
   const hasPlace = judged.size < OTHERS_JUDGED_MAX || (judged.size < JUDGED_MAX && isPrivileged(state, signed.author))
-  if (isRecent(signed.issuedAt, timestamp) && hasPlace) {
+  if (isRecent(signed.issuedAt, timestamp) && hasPlace && !hasUsedShare(state, signed.author)) {
     judged.set(onceKey(signed), signed.issuedAt)
   }
 }

@@ -486,8 +486,9 @@ export function setArchiving (part: Streams, stream: StreamId, change: Partial<A
 
 /** Lets the segments of a stream from this number on no longer count as archived. */
 export function lowerArchivedBelow (part: Streams, stream: StreamId, number: number): void {
-  if ((part.byId.get(stream)?.archiving?.archivedBelow ?? 0) > number) {
-    setArchiving(part, stream, { archivedBelow: number })
+  const { archivedBelow = 0, proposed } = part.byId.get(stream)?.archiving ?? {}
+  if (archivedBelow > number || proposed != null) {
+    setArchiving(part, stream, { archivedBelow: Math.min(archivedBelow, number), proposed: undefined })
   }
 }
 

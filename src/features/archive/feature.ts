@@ -39,6 +39,7 @@ export function archive (store: ObjectStore | undefined): Feature {
           }
         },
         copies: archiving,
+        caveats: async () => await archiving.caveats(),
         coldStorage
       }
     }

@@ -30,6 +30,11 @@ export function checkArchiveConfigs (
   }
 }
 
+/** Returns the names of the configs that a new topic's stream needs a command for. */
+export function nonDefaultArchiveConfigs (configs: Configs): string[] {
+  return ARCHIVE_CONFIGS.filter(name => !['true', `${DEFAULT}`].includes(configs.get(name)?.toLowerCase() ?? 'true'))
+}
+
 /** Sets the options of a topic's stream whose configs are among `names`. A config that isn't set means the default. */
 export async function setArchiveConfigs (
   { catalogStream }: Pick<GatewayRuntime, 'catalogStream'>,

@@ -157,12 +157,19 @@ export function demandAdmin (
   whole: NamedStream,
   code: number
 ): void {
-  const { access, self } = runtime
-  const { stream, name: topic } = whole
   if (!isAdminOf(runtime, peer, whole)) {
-    throw new NotAllowedError(peer, 'administer', topic, 'admin')
+    throw new NotAllowedError(peer, 'administer', whole.name, 'admin')
   }
-  if (!access.may(self, 'trim', { stream })) {
+  demandNodeAdmin(runtime, whole, code)
+}
+
+/** @throws {KafkaError} with the given code unless this node may administer a topic, which may not exist yet */
+export function demandNodeAdmin (
+  { access, self }: Pick<GatewayRuntime, 'access' | 'self'>,
+  { stream, name: topic }: { readonly name: string, readonly stream?: StreamId },
+  code: number
+): void {
+  if (!access.may(self, 'trim', stream == null ? { name: topic } : { stream })) {
     throw new KafkaError(
       code,
       `The nodes may not administer ${topic} for Kafka clients. An admin allows it with: catenary grant ${NODES} admin ${topic}`

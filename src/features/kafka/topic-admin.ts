@@ -5,10 +5,10 @@ import { BusyError, StreamUnavailableError } from '../../base/errors.js'
 import { SHARDS_MAX, whyNotPartitions } from '../../chain/index.js'
 import { resolveSettings } from '../../client/options.js'
 import { ANONYMOUS } from './anonymous.js'
-import { checkArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
+import { checkArchiveConfigs, nonDefaultArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
-import { awaitTopic, demandAdmin } from './topic-access.js'
+import { awaitTopic, demandAdmin, demandNodeAdmin } from './topic-access.js'
 import { checkConfigs, describeTopic, REPLICATION_DEFAULT, settingsFor, storedConfigs } from './topic-configs.js'
 import { isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
 import type { Settings, StreamId } from '../../chain/index.js'
@@ -105,10 +105,12 @@ export class TopicAdmin {
     const configs = checkConfigs(topic.configs)
     checkArchiveConfigs(catalog, configs)
     const settings = settingsOf(name, configs, replication, peer)
+    const archiving = nonDefaultArchiveConfigs(configs)
+    if (archiving.length > 0) {
+      demandNodeAdmin(this.#runtime, { name }, KAFKA.invalidConfig)
+    }
     if (!validateOnly) {
-      await setArchiveConfigs(this.#runtime, await this.#create(settings, count, configs, peer), configs, [
-        ...configs.keys()
-      ])
+      await setArchiveConfigs(this.#runtime, await this.#create(settings, count, configs, peer), configs, archiving)
     }
 
     return {

@@ -1,5 +1,6 @@
 /** Reads the status of a node, as far as a caller may see it. */
 import { partOf } from '../../cluster/state/catalog-state.js'
+import { caveatsOf } from '../../cluster/state/caveats.js'
 import { members as membersFamily, validTickets } from '../../cluster/state/members.js'
 import { nextTurn } from '../../base/clock.js'
 import type { Access } from '../../access/access.js'
@@ -15,6 +16,7 @@ import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { MemberRecord } from '../../cluster/state/members.js'
 import type { NodeStatus, ShardStatus, TicketSeen } from '../../protocols/admin/service.js'
 import type { Storage } from '../../storage/segment-store.js'
+import type { FeatureList } from '../feature-list.js'
 import type { NodePeers } from '../node-peers.js'
 
 /** number of streams, shards or rules that are checked without a pause, which takes some tenths of a millisecond */
@@ -39,6 +41,9 @@ export interface NodeStatusOptions {
   readonly clock: Clock
   /** the gateway for Kafka clients, if the node has one */
   readonly listeners: readonly string[]
+  readonly features: Pick<FeatureList, 'caveats'>
+  /** returns the path of an operator's key in the data directory, if there is one */
+  readonly operatorKeyFile?: (() => Promise<string | undefined>) | undefined
 }
 
 export class NodeStatusReader {
@@ -54,7 +59,20 @@ export class NodeStatusReader {
   async read (caller: string): Promise<NodeStatus> {
     const shards = await judged(this.#options.clock, [...this.shards()], shard => this.mayFind(caller, shard))
 
-    return { ...this.readWithoutShards(caller), shards }
+    const caveats = this.#options.access.may(caller, 'maintain') ? await this.#caveats() : []
+
+    return { ...this.readWithoutShards(caller), shards, ...caveats.length === 0 ? {} : { caveats } }
+  }
+
+  async #caveats (): Promise<string[]> {
+    const { catalog, clock, features, operatorKeyFile, self } = this.#options
+    const path = await operatorKeyFile?.()
+
+    return [
+      ...caveatsOf(catalog.state, clock.nowMicros()),
+      ...path == null ? [] : [`${self} has an operator's key. Move ${path} to a machine that runs no node`],
+      ...await features.caveats()
+    ]
   }
 
   readWithoutShards (caller: string): NodeStatus {

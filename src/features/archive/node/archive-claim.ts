@@ -5,6 +5,7 @@
 import { checkMarker, createMarker, readMarker } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
 import { unlessAborted } from '../../../base/abort.js'
+import { withTimeout } from '../../../base/deadline.js'
 import { ArchiveUnavailableError, InvalidArgumentError } from '../../../base/errors.js'
 import type { ObjectStore } from '../store/object-store.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -17,6 +18,8 @@ const LISTED_FOR_MS = 10_000
 const RULES_FOR_MS = 10 * 60_000
 /** A cluster leaves one or two claims, so more than this are someone else's files. */
 const LISTED_MAX = 256
+/** `status` waits for the store at most this long, in ms */
+const VERSIONS_TIMEOUT_MS = 1_000
 
 /** What a node has found under `claims/`. */
 export interface ClaimCheck {
@@ -96,6 +99,21 @@ export class ArchiveClaim {
   }
 
   /**
+   * Returns false if the store has no earlier version of a claim, although nodes have tried to delete some: then they
+   * can destroy objects. A store that doesn't answer promptly gets the benefit of the doubt.
+   */
+  async keepsVersions (signal: AbortSignal): Promise<boolean> {
+    return await withTimeout(this.#runtime.clock, VERSIONS_TIMEOUT_MS, signal, async signal => {
+      for await (const { version } of this.#store.list(CLAIMS, { versions: true, signal })) {
+        if (version != null) {
+          return true
+        }
+      }
+      return false
+    }).catch(() => true)
+  }
+
+  /**
    * Prepares the location, and claims it. Returns the claim's id.
    *
    * @param takeOver - replace unknown claims, and accept a location that lacks the archive
@@ -117,6 +135,10 @@ export class ArchiveClaim {
     if (ids.length > 0 && problem != null && !takeOver) {
       throw new InvalidArgumentError(`The archive ${location} can't be enabled: ${problem}`)
     }
+    // until the first renewal, `keepsVersions` has no other deleted object to look for
+    const probe = `${CLAIMS}probe.${clock.randomHex(6)}.tmp`
+    await this.#store.put(probe, new Uint8Array(0), { signal })
+    await this.#store.remove(probe, { signal })
 
     return await this.#replace(ids, clock.randomHex(16), signal)
   }

@@ -25,10 +25,10 @@ const SHORT_RETRY_MAX_MS = 2_000
 const SHORT_TAKEOVER_MS = 10_000
 /** Records are rare, because the catalog keeps them forever. They don't wait if the node is short of room. */
 const RECORDS = { perSecond: 1 / 60, most: 16 }
-/** pause between two records for each member, in ms: all nodes together stay below the catalog's limit of commands */
-const RECORD_PAUSE_MS = 100
+/** pause between two records, in ms, and for each member: a node, and all of them, stay below the limits of commands */
+const RECORD_PAUSE_MS = { least: 700, perMember: 200 }
 /** number of streams in a record, which then fits a command */
-const RECORD_STREAMS_MAX = 1_024
+export const RECORD_STREAMS_MAX = 1_024
 /** how long a node hurries after an operator has asked for its progress, in ms */
 const HURRY_MS = 30_000
 
@@ -106,10 +106,12 @@ export class Archiver extends KeyedJob<StreamId> {
   }
 
   #recordIfDue (isUrgent: boolean): void {
-    const { segments, clock } = this.#runtime
-    const verified = [...this.#progress].filter(([stream, { verifiedBelow }]) =>
-      verifiedBelow > segments.firstNeeded(stream) && this.#recordRetries.isDue(stream)
-    )
+    const { catalog, segments, self, clock } = this.#runtime
+    const verified = [...this.#progress].filter(([stream, { verifiedBelow }]) => {
+      const { proposed } = catalog.byStream(stream)?.archiving ?? {}
+      return verifiedBelow > Math.max(segments.firstNeeded(stream), proposed?.by === self ? proposed.below : 0) &&
+        this.#recordRetries.isDue(stream)
+    })
     if (verified.length > 0 && clock.nowMs() >= this.#recordAtMs && (isUrgent || this.#records.backInMs('') === 0)) {
       this.#records.use('', isUrgent ? 0 : 1)
       this.#recordAtMs = Infinity
@@ -239,6 +241,7 @@ export class Archiver extends KeyedJob<StreamId> {
         log('could not record archived segments: %e', err)
       }
     }
-    this.#recordAtMs = clock.nowMs() + RECORD_PAUSE_MS * peers.members().length
+    this.#recordAtMs = clock.nowMs() +
+      Math.max(RECORD_PAUSE_MS.least, RECORD_PAUSE_MS.perMember * peers.members().length)
   }
 }

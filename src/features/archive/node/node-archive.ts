@@ -9,6 +9,7 @@ import { ArchiveEraser } from './archive-eraser.js'
 import { ArchiveRoller } from './archive-roller.js'
 import { policyOf, sealedBelow } from './archive-runtime.js'
 import { ArchiveSweeper } from './archive-sweeper.js'
+import { ArchiveWitness } from './archive-witness.js'
 import { Archiver } from './archiver.js'
 import { CutOffObjects } from './cut-off-objects.js'
 import { LocalCopyRemover } from './local-copy-remover.js'
@@ -83,7 +84,8 @@ export class NodeArchive {
     const eraser = new ArchiveEraser(runtime, store, claim, objects, sweeper, cutOff)
     const archiver = new Archiver(runtime, objects)
     this.#parts = { claim, objects, archiver, sweeper, eraser, cutOff }
-    this.#jobs.push(archiver, new LocalCopyRemover(runtime, claim, objects), sweeper, eraser)
+    this.#jobs.push(archiver, new ArchiveWitness(runtime, objects))
+    this.#jobs.push(new LocalCopyRemover(runtime, claim, objects), sweeper, eraser)
   }
 
   start (): void {
@@ -102,6 +104,16 @@ export class NodeArchive {
   /** Names the objects that may have data whose erasure is due, each after the id of its stream. */
   async left (): Promise<readonly string[]> {
     return await this.#parts?.eraser.left() ?? this.#unreachable()
+  }
+
+  /** Returns the caveat of an archive whose objects one node can destroy. */
+  async caveats (): Promise<string[]> {
+    const isSafe = this.#parts == null || !this.#runtime.catalog.archive.enabled ||
+      await this.#parts.claim.keepsVersions(this.#stop.signal)
+
+    return isSafe ? [] : [
+      'Any node can delete the archived history. Use a bucket that keeps versions, without the permission s3:DeleteObjectVersion'
+    ]
   }
 
   get figures (): ArchiveFigures {

@@ -35,6 +35,8 @@ export interface TargetWriterOptions {
   readonly clock: Clock
   /** returns a staged frame */
   readonly read: (key: string) => Promise<Uint8Array | undefined>
+  /** resolves if the coordinator has issued this sequence, and rejects if it is sure that none has */
+  readonly checkIssued: (sequence: Sequence) => Promise<void>
   /** returns the error of a target that was removed */
   readonly whyGone: () => Error | undefined
   /** called with the first error of a series of attempts */
@@ -147,6 +149,8 @@ export class TargetWriter {
       { producerName: coordinatorProducerName(producer), producer: fromHex(producer), deadlineMs: DEADLINE_MS },
       signal
     )
+    // otherwise all later records would count as written
+    await this.#options.checkIssued(writer.last)
     signal.throwIfAborted()
 
     return writer

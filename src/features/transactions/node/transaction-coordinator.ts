@@ -6,7 +6,7 @@ import { setMaxListeners } from 'node:events'
 import { unlessAborted } from '../../../base/abort.js'
 import { retry } from '../../../base/retry.js'
 import { TimeLimit } from '../../../base/deadline.js'
-import { MasterReplacedError } from '../../../base/errors.js'
+import { MasterReplacedError, ProtocolError } from '../../../base/errors.js'
 import { coordinatorProducer } from '../../../chain/index.js'
 import { idOfKey, TransactionState } from '../rules/transaction-state.js'
 import { CommitPause } from './commit-pause.js'
@@ -361,12 +361,25 @@ export class TransactionCoordinator implements Coordinating {
 
   #writer (target: StreamId): TargetWriter {
     const { client, catalog, clock, logger } = this.#options
-    const writer = this.#writers.get(target) ?? new TargetWriter({
+    const writer: TargetWriter = this.#writers.get(target) ?? new TargetWriter({
       target,
       producer: this.state.self.producer,
       client,
       clock,
       read: async key => await this.log.get(key),
+      checkIssued: async sequence => {
+        if (sequence > this.state.self.counter) {
+          await this.#options.confirm() // a later coordinator may have issued it
+          const name = catalog.nameOf(target) ?? target
+          const err = new ProtocolError(
+            `${name} has a record with sequence ${sequence} of the coordinator, which never issued it, so a node has forged it. Remove that node, and pipe ${name} into a new stream`
+          )
+          if (writer.failure?.message !== err.message) {
+            logger.error('stopped writing transactions: %e', err)
+          }
+          throw err
+        }
+      },
       whyGone: () => catalog.whyGone(target),
       onFailure: err => {
         logger('could not write committed transactions to %s, will retry: %e', catalog.nameOf(target) ?? target, err)

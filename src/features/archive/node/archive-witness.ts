@@ -1,0 +1,106 @@
+/**
+ * Verifies the objects that another node has recorded as archived. The catalog needs the word of two nodes, because all
+ * others then stop repairing these segments, and delete their copies. It needs no shard of the stream.
+ */
+import { Job } from '../../../actors/runtime/job.js'
+import { unlessAborted } from '../../../base/abort.js'
+import { Backoffs } from '../../../base/backoff.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { firstKeptBy } from '../../../chain/index.js'
+import { policyOf, takeoverMsOf } from './archive-runtime.js'
+import { RECORD_STREAMS_MAX } from './archiver.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { ArchivedStream } from '../../../chain/pb/catalog.pb.js'
+import type { ArchiveRuntime } from './archive-runtime.js'
+import type { SegmentObjects } from './segment-objects.js'
+
+const LOOK_EVERY_MS = 1_000
+const STREAMS_MAX = 4
+const RETRY = { firstMs: 1_000, maxMs: 60_000 }
+/** most segments of a stream in one run, so that a long history doesn't delay the other streams */
+const SEGMENTS_MAX = 16
+
+export class ArchiveWitness extends Job {
+  readonly #runtime: ArchiveRuntime
+  readonly #objects: SegmentObjects
+  readonly #retries: Backoffs<StreamId>
+  /** since when each stream has been waiting at its present number */
+  #waiting = new Map<StreamId, { readonly archivedBelow: number, readonly sinceMs: number }>()
+
+  constructor (runtime: ArchiveRuntime, objects: SegmentObjects) {
+    super('verification of archived segments', LOOK_EVERY_MS, runtime)
+    this.#runtime = runtime
+    this.#objects = objects
+    this.#retries = new Backoffs(runtime.clock, RETRY)
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const verified = await inParallel(this.#due(), STREAMS_MAX, async stream => await this.#verify(stream, signal))
+    const streams = verified.flat()
+    if (streams.length > 0) {
+      await unlessAborted(this.#runtime.catalogStream.submit({ segmentsArchived: { streams } }), signal)
+        .catch((err: unknown) => this.#failed(streams.map(({ streamId }) => streamId), err))
+    }
+  }
+
+  /** The node whose peer id follows the proposer's starts immediately, and each other one after a time without progress. */
+  #due (): StreamId[] {
+    const { catalog, peers, self, clock } = this.#runtime
+    const up = peers.members().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))
+      .sort()
+    const [before, nowMs] = [this.#waiting, clock.nowMs()]
+    this.#waiting = new Map()
+    const due: StreamId[] = []
+    for (const { stream, archiving } of catalog.archive.enabled ? catalog.allStreams.byId.values() : []) {
+      const { archivedBelow = 0, proposed } = archiving ?? {}
+      if (proposed != null && proposed.by !== self && this.#isOn(stream)) {
+        const last = before.get(stream)
+        const waiting = last?.archivedBelow === archivedBelow ? last : { archivedBelow, sinceMs: nowMs }
+        this.#waiting.set(stream, waiting)
+        const rank = [...up.filter(peer => peer > proposed.by), ...up.filter(peer => peer < proposed.by)].indexOf(self)
+        if (nowMs - waiting.sinceMs >= rank * takeoverMsOf(this.#runtime) && this.#retries.isDue(stream)) {
+          due.push(stream)
+        }
+      }
+    }
+
+    return due.slice(0, RECORD_STREAMS_MAX)
+  }
+
+  /** Verifying a segment uploads it if it has no object, so a false record must not start that. */
+  #isOn (stream: StreamId): boolean {
+    return this.#runtime.catalog.whyGone(stream) == null && policyOf(this.#runtime, stream).mode === 'on'
+  }
+
+  /** Returns how far the objects are valid, if that is a progress. */
+  async #verify (stream: StreamId, signal: AbortSignal): Promise<ArchivedStream[]> {
+    const { catalog, client } = this.#runtime
+    const { archivedBelow, proposed } = catalog.byStream(stream)?.archiving ?? { archivedBelow: 0 }
+    const recovery = catalog.lastRecoveryOf(stream)?.recovery.id
+    let number = archivedBelow
+    try {
+      const partition = await client.openPartition(stream, { signal })
+      const newest = await partition.provenSegment(signal)
+      // as in `Archiver`, the newest sealed segment doesn't count
+      const below = Math.min(proposed?.below ?? 0, newest.descriptor.number - (await partition.refresh(signal) ? 0 : 1))
+      number = Math.max(number, Math.min(below, firstKeptBy(newest.descriptor, newest.segment)?.number ?? 0))
+      const seals = await partition.seals(number, Math.min(below, number + SEGMENTS_MAX), signal)
+      for (const { certificate } of seals) {
+        await this.#objects.settle({ ...await partition.provenSegment(signal, number), number, certificate })
+        number++
+      }
+      this.#retries[number > archivedBelow ? 'reset' : 'fail'](stream)
+    } catch (err) {
+      this.#failed([stream], err)
+    }
+
+    return number > archivedBelow ? [{ streamId: stream, archivedBelow: number, recovery }] : []
+  }
+
+  #failed (streams: readonly StreamId[], err: unknown): void {
+    streams.forEach(stream => this.#retries.fail(stream))
+    if (!this.signal.aborted) {
+      this.#runtime.log('could not confirm the archived segments of %s, will retry: %e', streams.join(', '), err)
+    }
+  }
+}

@@ -701,8 +701,9 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /** Checks a node's answer. A segment's id is the hash of the genesis, or of a seal, which names the stream. */
-  async #isSegmentOf (segment: SegmentId, { stream, segments }: LookupAnswer, signal: AbortSignal): Promise<boolean> {
-    const number = segments.find(info => info.segment === segment)?.number ?? 0
+  async #isSegmentOf (segment: SegmentId, answer: LookupAnswer, signal: AbortSignal): Promise<boolean> {
+    const { stream, segments, trimmedNumber } = answer
+    const number = segments.find(info => info.segment === segment)?.number ?? trimmedNumber ?? 0
 
     return number === 0
       ? segment === stream

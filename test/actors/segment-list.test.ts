@@ -37,9 +37,7 @@ describe('the list of segments', () => {
       expect([...each.all()]).to.have.length(2)
       expect(each.firstKept(ids[0])).to.deep.equal(firstKept)
       expect([0, 1, 2, 3].map(number => each.isTrimmed(ids[0], number))).to.deep.equal([true, true, false, false])
-      expect(() => {
-        each.checkKept(ids[0])
-      }).to.throw(TrimmedError, 'height 20')
+      expect(each.trimmed(ids[0])).to.be.instanceOf(TrimmedError).with.property('height', 20)
       expect(await each.descriptorOf(ids[1])).to.have.property('number', 1) // what the first one that is kept begins with is signed by its shards
     }
     await list.forgetTrimmed(ids[0])

@@ -98,6 +98,11 @@ describe('trimming', () => {
     expect(proof.seals).to.have.length(Math.min(2, segments[0]!.number))
     expect(await failureOf(stream.prove({ height: 0 }))).to.be.instanceOf(TrimmedError)
     expect(await failureOf(stream.fetch(blocks[0]!.token))).to.be.instanceOf(TrimmedError)
+    // a client that only has the token must find its stream first
+    const other = await cluster.connect()
+    for (const { token } of [blocks[0]!, blocks.findLast(({ height }) => height < segments[0]!.baseHeight)!]) {
+      expect(await failureOf(other.fetch(token))).to.be.instanceOf(TrimmedError)
+    }
   })
 
   it('is not undone by a restart of nodes', async () => {

@@ -111,7 +111,7 @@ describe('a node that has copied only the first segment of a stream from removed
     it(`lists that segment as sealed and on members, if the stream ${what}`, async () => {
       const service = new NodeDirectoryService({
         access: { check: async () => {} },
-        shards: { isLocked: () => false, owner: () => undefined },
+        shards: { findTrimmed: async () => undefined, isLocked: () => false, owner: () => undefined },
         segments: {
           has: () => true,
           of: () => [first],

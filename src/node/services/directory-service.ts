@@ -47,7 +47,7 @@ const NEW_MICROS = 60_000_000
 export interface NodeDirectoryServiceOptions {
   readonly cluster: StreamId
   readonly access: Pick<Access, 'check'>
-  readonly shards: Pick<ShardManager, 'isLocked' | 'owner' | 'readable'>
+  readonly shards: Pick<ShardManager, 'findTrimmed' | 'isLocked' | 'owner' | 'readable'>
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
   readonly catalog: Pick<
@@ -300,7 +300,9 @@ export class NodeDirectoryService implements DirectoryService {
       return named.stream
     }
 
-    return 'stream' in key ? key.stream : (await this.#segment(key.segment))?.stream
+    return 'stream' in key
+      ? key.stream
+      : (await this.#segment(key.segment) ?? await this.#options.shards.findTrimmed(key.segment))?.stream
   }
 
   /** Returns a segment that is listed or archived. */
@@ -341,7 +343,8 @@ export class NodeDirectoryService implements DirectoryService {
       throw new StreamUnavailableError(stream, []) // it was purged meanwhile
     }
     const locked = shards.isLocked(stream)
-    const chosen = page ?? [asked == null || segments.isTrimmed(stream, asked.number) ? last : asked]
+    const trimmedNumber = 'segment' in key ? (await shards.findTrimmed(key.segment))?.number : undefined
+    const chosen = page ?? [asked == null || trimmedNumber != null ? last : asked]
     const owner = shards.owner(last.segment)
     const descriptorBytes = owner?.store.header.descriptorBytes ?? await segments.descriptorBytesOf(last.segment)
     const named = catalog.byStream(stream)
@@ -382,6 +385,7 @@ export class NodeDirectoryService implements DirectoryService {
           locked: newer.locked
         },
       membersAsOf,
+      trimmedNumber,
       peers: [...peers.values()]
     }
   }

@@ -168,7 +168,7 @@ export class Archiver extends KeyedJob<StreamId> {
   }
 
   protected async work (stream: StreamId): Promise<WorkOutcome> {
-    const { catalog, shards } = this.#runtime
+    const { catalog, segments, shards } = this.#runtime
     const progress = this.#progress.get(stream)
     if (progress == null) {
       return 'done'
@@ -188,6 +188,9 @@ export class Archiver extends KeyedJob<StreamId> {
         if (isRecovered) {
           // until a page has this seal, older pages lead readers into the history that was cut off
           await this.#objects.writeSeals(stream, number + 1)
+        } else if (number === segments.firstKept(stream)?.number) {
+          // no object leads readers here from the genesis
+          await this.#objects.writeSeals(stream, number)
         }
         done.add(number)
       })

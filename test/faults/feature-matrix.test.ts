@@ -10,13 +10,12 @@ import { InvalidArgumentError } from '../../src/base/errors.js'
 import { parseHeights } from '../../src/client/partitions/position.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
-import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { dataFiles } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import { RawClient, recordsOf } from '../features/kafka/raw-client.js'
+import { readPartition } from '../features/kafka/read-partition.js'
 import { patienceMs } from '../patience.js'
 import type { Client, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
 
@@ -239,43 +238,10 @@ describe('the matrix of features', () => {
   }
 
   async function readByKafka ({ name, partitions }: Stream, partition: number): Promise<Entry[]> {
-    // as any consumer does, it starts again if the leader has changed or isn't ready
-    return await eventually('the leader serves the partition', async () => {
-      const { master } = await partitions[partition]!.info()
-      const kafka = await RawClient.connect(ports[cluster.indexOf(master!.peerId)]!)
-      try {
-        const offsets = []
-        for (const timestamp of [-2, -1]) {
-          const topics = [{ name, partitions: [{ partitionIndex: partition, timestamp }] }]
-          const [listed] = (await kafka.ask('ListOffsets', 1, { replicaId: -1, topics })).topics![0]!.partitions!
-          if (listed!.errorCode === KAFKA.notLeader) {
-            return undefined
-          }
-          expect(listed!.errorCode).to.equal(KAFKA.none)
-          offsets.push(Number(listed!.offset))
-        }
-        const entries: Entry[] = []
-        const [start, end] = offsets as [number, number]
-        for (let fetchOffset = start; fetchOffset < end;) {
-          const topics = [{ topic: name, partitions: [{ partition, fetchOffset, partitionMaxBytes: 20_000 }] }]
-          const request = { maxWaitMs: patienceMs(10_000), minBytes: 1, maxBytes: 20_000, topics }
-          const [fetched] = (await kafka.ask('Fetch', 4, request)).responses![0]!.partitions!
-          if (fetched!.errorCode === KAFKA.notLeader) {
-            return undefined
-          }
-          expect(fetched!.errorCode).to.equal(KAFKA.none)
-          const { records, next } = recordsOf(fetched!.records)
-          expect(next, 'the next offset').to.be.greaterThan(fetchOffset)
-          for (const { key, value } of records.filter(({ offset }) => offset >= fetchOffset)) {
-            entries.push({ key: key!, value: value.trimEnd() })
-          }
-          fetchOffset = next
-        }
-        return entries
-      } finally {
-        kafka.close()
-      }
-    })
+    const leaderPort = async (): Promise<number | undefined> =>
+      ports[cluster.indexOf((await partitions[partition]!.info()).master!.peerId)]
+
+    return (await readPartition(name, partition, leaderPort)).map(({ key, value }) => ({ key, value }))
   }
 
   /** Restores all streams into a new cluster, and returns a client of that. */

@@ -1,0 +1,60 @@
+/** Reads a whole partition as a Kafka consumer does. */
+import { expect } from 'chai'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { eventually } from '../../cluster/eventually.js'
+import { patienceMs } from '../../patience.js'
+import { RawClient, recordsOf } from './raw-client.js'
+
+export interface KafkaRecord {
+  readonly offset: number
+  readonly key: string
+  /** without trailing white space; empty for a tombstone */
+  readonly value: string
+}
+
+/** @param leaderPort - is asked again if the leader has changed or isn't ready */
+export async function readPartition (
+  name: string,
+  partition: number,
+  leaderPort: () => Promise<number | undefined>
+): Promise<KafkaRecord[]> {
+  return await eventually('the leader serves the partition', async () => {
+    const port = await leaderPort()
+    if (port == null) {
+      return undefined
+    }
+    const kafka = await RawClient.connect(port)
+    try {
+      const offsets = []
+      for (const timestamp of [-2, -1]) {
+        const topics = [{ name, partitions: [{ partitionIndex: partition, timestamp }] }]
+        const [listed] = (await kafka.ask('ListOffsets', 1, { replicaId: -1, topics })).topics![0]!.partitions!
+        if (listed!.errorCode === KAFKA.notLeader) {
+          return undefined
+        }
+        expect(listed!.errorCode).to.equal(KAFKA.none)
+        offsets.push(Number(listed!.offset))
+      }
+      const read: KafkaRecord[] = []
+      const [start, end] = offsets as [number, number]
+      for (let fetchOffset = start; fetchOffset < end;) {
+        const topics = [{ topic: name, partitions: [{ partition, fetchOffset, partitionMaxBytes: 20_000 }] }]
+        const request = { maxWaitMs: patienceMs(10_000), minBytes: 1, maxBytes: 20_000, topics }
+        const [fetched] = (await kafka.ask('Fetch', 4, request)).responses![0]!.partitions!
+        if (fetched!.errorCode === KAFKA.notLeader) {
+          return undefined
+        }
+        expect(fetched!.errorCode).to.equal(KAFKA.none)
+        const { records, next } = recordsOf(fetched!.records)
+        expect(next, 'the next offset').to.be.greaterThan(fetchOffset)
+        for (const { offset, key, value } of records.filter(({ offset }) => offset >= fetchOffset)) {
+          read.push({ offset, key: key!, value: value.trimEnd() })
+        }
+        fetchOffset = next
+      }
+      return read
+    } finally {
+      kafka.close()
+    }
+  })
+}

@@ -1,0 +1,25 @@
+/** Sequences that have found a fault, shrunk, by the title of their test. */
+import type { Sequence } from './operations.js'
+
+export const KEPT: Readonly<Record<string, Sequence>> = {
+  'report a trimmed token of a stream with partitions as trimmed': {
+    nodes: 1,
+    partitions: [2],
+    operations: [{ op: 'append', key: 0, count: 60 }, { op: 'trim', share: 1 }]
+  },
+  'serve a locked topic to Kafka consumers that have seen it empty': {
+    nodes: 1,
+    partitions: [1],
+    operations: [{ op: 'grow' }, { op: 'append', key: 0, count: 8 }, { op: 'lock' }]
+  },
+  'find the only archived segment of a stream that was trimmed before': {
+    nodes: 1,
+    partitions: [1],
+    operations: [{ op: 'trim', share: 1 }, { op: 'append', key: 0, count: 4 }, { op: 'archive' }]
+  },
+  'read a locked table by key after a restore': {
+    nodes: 1,
+    partitions: [1],
+    operations: [{ op: 'put', key: 0 }, { op: 'lock' }, { op: 'restore', archive: false }]
+  }
+}

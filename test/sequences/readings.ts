@@ -1,0 +1,158 @@
+/** Every way of reading a stream, compared with its model. */
+import { expect } from 'chai'
+import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
+import { partitionOfKey } from '../../src/chain/partitioner.js'
+import { openArchive } from '../../src/features/backup/offline/index.js'
+import { verifySignature } from '../../src/transport/signatures.js'
+import { failureOf } from '../cluster/eventually.js'
+import { collect } from '../cluster/keyed-records.js'
+import { readPartition } from '../features/kafka/read-partition.js'
+import { valuesByKey } from './model.js'
+import { KEYS } from './operations.js'
+import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { Seen, StreamModel, Written } from './model.js'
+
+/** the errors of `fetch` for a record that is gone. A recovery can't tell the token of a segment that nobody has */
+const FETCH_ERRORS: Readonly<Record<NonNullable<Written['gone']>, readonly string[]>> = {
+  trimmed: ['TrimmedError', 'CompactedError'],
+  compacted: ['CompactedError', 'TrimmedError'],
+  erased: ['ErasedError', 'TrimmedError', 'CompactedError'],
+  lost: ['LostBlocksError', 'BlockNotFoundError', 'TrimmedError', 'CompactedError']
+}
+const RESUME_EVERY = 9
+
+export function seenOf (block: StreamBlock): Seen {
+  const { key, value } = block.record()
+  const { partition, height, token } = block
+
+  return { key: Buffer.from(key!).toString(), value: Buffer.from(value ?? []).toString().trimEnd(), partition, height, token }
+}
+
+export async function readAll (stream: Stream): Promise<Seen[]> {
+  return (await collect(stream.stream({ fresh: true }))).map(block => {
+    const seen = seenOf(block)
+    expect(seen.partition, `the partition of ${seen.key} at ${seen.height}, by the count of its segment`)
+      .to.equal(partitionOfKey(block.record().key!, block.partitions))
+    return seen
+  })
+}
+
+function inPartition (model: StreamModel, index: number): Seen[] {
+  return model.live.filter(({ partition }) => partition === index).sort((a, b) => a.height - b.height)
+}
+
+/** A stream, and what is needed to read it. */
+export interface Reading {
+  readonly model: StreamModel
+  readonly client: Client
+  readonly stream: Stream
+  /** the files of all proofs that were made so far, by token */
+  readonly proofs: Map<string, Uint8Array>
+  readonly kafkaPortOf: (peerId: string) => number | undefined
+}
+
+export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<void>>> = {
+  async 'its settings' ({ model: { shape }, stream }) {
+    const { partitions } = await stream.info()
+    expect(partitions.map(({ locked, settings }) => [locked, settings.keyIndex === true, settings.compact != null]))
+      .to.deep.equal(Array.from({ length: shape.partitions }, () => [shape.isLocked, shape.isIndexed, shape.isCompacted]))
+  },
+
+  async 'a read of each partition' ({ model, stream }) {
+    for (const [index, partition] of stream.partitions.entries()) {
+      expect(await readAll(partition)).to.deep.equal(inPartition(model, index))
+    }
+  },
+
+  async 'a read that is resumed' ({ model, stream }) {
+    const read: Seen[] = []
+    const limit = Math.max(RESUME_EVERY, Math.ceil(model.live.length / 4))
+    let from = await stream.positionOf('start')
+    for (let count = -1; count < read.length && read.length <= model.records.length;) {
+      count = read.length
+      const part = stream.stream({ from, limit, fresh: true })
+      read.push(...(await collect(part)).map(seenOf))
+      from = part.position!
+    }
+    expect(valuesByKey(read)).to.deep.equal(valuesByKey(model.live))
+  },
+
+  async 'a Kafka consumer' ({ model, stream, kafkaPortOf }) {
+    for (const [index, partition] of stream.partitions.entries()) {
+      const leaderPort = async (): Promise<number | undefined> => {
+        const { master, segments } = await partition.info()
+        return kafkaPortOf((master ?? segments.at(-1)!.shards[Date.now() % segments.at(-1)!.shards.length]!).peerId)
+      }
+      expect(await readPartition(stream.name, index, leaderPort))
+        .to.deep.equal(inPartition(model, index).map(({ height, key, value }) => ({ offset: height, key, value })))
+    }
+  },
+
+  async 'a fetch by token' ({ model, stream }) {
+    for (const gone of [undefined, 'trimmed', 'compacted', 'erased', 'lost'] as const) {
+      const records = model.records.filter(record => record.gone === gone && record.seen != null)
+      for (const { seen } of new Set([...records.slice(0, 1), ...records.slice(-1)])) {
+        if (gone == null) {
+          expect(seenOf(await stream.fetch(seen!.token))).to.deep.equal(seen)
+        } else {
+          const { name, message } = await failureOf(stream.fetch(seen!.token))
+          expect(name, `a record that is ${gone}: ${message}`).to.be.oneOf(FETCH_ERRORS[gone])
+        }
+      }
+    }
+  },
+
+  async 'its table' ({ model, stream }) {
+    if (!model.shape.isIndexed) {
+      return
+    }
+    const [table, expected] = [stream.table(), model.table]
+    const keys = Array.from({ length: KEYS }, (_, key) => `key-${key}`)
+    expect((await table.getMany(keys)).map(block => block && seenOf(block))).to.deep.equal(keys.map(key => expected.get(key)))
+    expect(await table.keys()).to.deep.equal([...expected.keys()].sort())
+    const view = await table.view()
+    const viewed = new Map([...view].map(([key, block]) => [key, seenOf(block)]))
+    await view.close()
+    expect(viewed).to.deep.equal(expected)
+    expect((await collect(stream.stream({ key: keys[0]!, fresh: true }))).map(seenOf))
+      .to.deep.equal(model.live.filter(({ key }) => key === keys[0]))
+  },
+
+  async 'a verification' ({ stream }) {
+    await stream.verify()
+  },
+
+  /** The auditor knows the stream's id, and one value for its recoveries. */
+  async 'its proofs' ({ model: { live, records }, client, stream, proofs }) {
+    for (const { token } of [...live.slice(0, 1), ...live.slice(-1)]) {
+      proofs.set(token, encodeProof(await stream.prove(token)))
+    }
+    const recoveries = (await client.recoveriesOf(stream.name)).map(({ id }) => id)
+    for (const [token, file] of proofs) {
+      const { height, key } = records.find(({ seen }) => seen?.token === token)!.seen!
+      const { blocks, isStreamConfirmed } = await verifyProofFile(file, verifySignature, {
+        stream: stream.id,
+        recoveries
+      })
+      expect([isStreamConfirmed, blocks.map(block => block.height)], key).to.deep.equal([true, [height]])
+    }
+  }
+}
+
+/**
+ * Reads an archive or a backup without a cluster. It has no record that the model lacks, and the first `count` of those
+ * that the model has.
+ */
+export async function readOffline (location: string, model: StreamModel, stream: Stream, count: number): Promise<void> {
+  // only an archive has the statements of erasures
+  await using archive = await openArchive(location, { acceptErased: location.endsWith('backup') })
+  const needed = new Set(model.records.slice(0, count).map(({ seen }) => seen))
+  for (const [index, { id }] of stream.partitions.entries()) {
+    const expected = inPartition(model, index)
+    const least = expected.findLastIndex(seen => needed.has(seen)) + 1
+    if (least > 0) {
+      const read = (await collect((await archive.openStream(id)).stream())).map(seenOf)
+      expect(read, `partition ${index} in ${location}`).to.deep.equal(expected.slice(0, Math.max(least, read.length)))
+    }
+  }
+}

@@ -1,0 +1,53 @@
+/** The reasons for which one feature may refuse another. Any other error fails a sequence. */
+import type { Shape } from './model.js'
+import type { Operation } from './operations.js'
+
+export interface Refusal {
+  /** its label in docs/reference/feature-pairs.md */
+  readonly label: string
+  readonly of: ReadonlyArray<Operation['op']>
+  readonly when: (shape: Shape) => boolean
+  /** matches the error's name and message, including the remedy */
+  readonly error: RegExp
+}
+
+const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact'] as const
+
+export const REFUSALS: readonly Refusal[] = [
+  {
+    label: 'locked',
+    of: ['append', 'transaction', 'grow', 'trim', ...TABLE_OPERATIONS],
+    when: ({ isLocked }) => isLocked,
+    error: /^StreamLockedError/
+  },
+  {
+    label: 'keys',
+    of: ['grow'],
+    when: ({ isIndexed }) => isIndexed,
+    error: /can't get more partitions, because it has a key index.*catenary pipe/
+  },
+  {
+    label: 'keys',
+    of: TABLE_OPERATIONS,
+    when: ({ isGrown }) => isGrown,
+    error: /can't have a key index, because partitions were added.*catenary pipe/
+  },
+  {
+    label: 'shards',
+    of: ['archive'],
+    when: ({ isIndexed }) => isIndexed,
+    error: /can't be archived with a key index.*catenary pipe/
+  },
+  {
+    label: 'shards',
+    of: TABLE_OPERATIONS,
+    when: ({ isArchived }) => isArchived,
+    error: /can't have a key index or be compacted, because it has archived segments.*catenary pipe/
+  },
+  {
+    label: 'conditions',
+    of: ['transfer'],
+    when: ({ partitions }) => partitions > 1,
+    error: /^InvalidArgumentError.*one partition/
+  }
+]

@@ -35,6 +35,9 @@ type ProvedRange = Pick<
   'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
 >
 
+/** how long a search for the newest segment serves the first attempt of `receipt`, in ms */
+const RECENT_MS = 1_000
+
 interface FoundSegment extends BoundedSegment {
   /** set if a recovery has ended it */
   readonly recovered: ProvenRecovery | undefined
@@ -107,10 +110,14 @@ export class Prover {
 
   /** Returns a verified receipt that covers a block, without reading any. @throws as {@link prove} */
   async receipt (height: Height, signal: AbortSignal): Promise<Proof['receipt']> {
-    return await this.#context.router.repeat(
-      signal,
-      async signal => this.#certified(await this.#segmentAt(height, signal), height, signal, async one => one.receipt)
-    )
+    // a backup has just looked for the newest segment, and commits wait for it
+    let maxAgeMs = RECENT_MS
+
+    return await this.#context.router.repeat(signal, async signal => {
+      const finding = this.#segmentAt(height, signal, height, maxAgeMs)
+      maxAgeMs = 0
+      return await this.#certified(await finding, height, signal, async one => one.receipt)
+    })
   }
 
   /**
@@ -209,9 +216,9 @@ export class Prover {
    * @throws {BlockNotFoundError} if it is in the gap of a recovery
    * @throws {StreamUnavailableError} if no node proves it
    */
-  async #segmentAt (height: Height, signal: AbortSignal, block = height): Promise<FoundSegment> {
+  async #segmentAt (height: Height, signal: AbortSignal, block = height, maxAgeMs = 0): Promise<FoundSegment> {
     const { proven, stream } = this.#context
-    const newest = await proven.newest(this.#context, signal)
+    const newest = await proven.newest(this.#context, signal, maxAgeMs)
     const kept = firstKeptBy(newest.descriptor, newest.segment)
     if (kept != null && height < kept.height) {
       throw new TrimmedError(stream, kept.height, kept.id)

@@ -122,7 +122,6 @@ describe('a node without a shard of the segment that contains a repeated append'
       }
     }
     const service = new NodeAppendService({
-      client: undefined as never,
       members: new Set(),
       ...partsOf(shards),
       access: openAccess(),
@@ -186,7 +185,6 @@ describe('the master of a stream of records', () => {
       })
     }
     const service = new NodeAppendService({
-      client: undefined as never,
       members: new Set(),
       ...partsOf(shards),
       access: openAccess(),
@@ -230,7 +228,6 @@ describe('the quota of a client that appends', () => {
       })
     }
     const service = new NodeAppendService({
-      client: undefined as never,
       members: new Set(),
       ...partsOf(shards),
       access,
@@ -264,7 +261,6 @@ describe('the quota of a client that appends', () => {
 describe('a node whose segment is damaged', () => {
   it('makes the producer of a repeated append retry elsewhere, where its blocks can be found', async () => {
     const service = new NodeAppendService({
-      client: undefined as never,
       members: new Set(),
       ...partsOf(damaged([])),
       access: openAccess(),
@@ -408,7 +404,6 @@ describe('the group service', () => {
 describe('an append with erased data', () => {
   it('is rejected', async () => {
     const service = new NodeAppendService({
-      client: undefined as never,
       members: new Set(),
       ...partsOf(damaged([])),
       access: openAccess(),

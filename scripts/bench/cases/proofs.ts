@@ -31,7 +31,11 @@ export const proofs: BenchCase = {
     const rounds = { runs, seconds, warmUpSeconds: LATENCY_WARM_UP_SECONDS }
     const latencies = await inRounds([false, true], rounds, async (proof, seconds) => latencyOf(stream, proof, seconds))
     add('ms, p50', '3 copies, 1 in flight, 100 B', 2, latencies)
-    const costs = await inRounds([false, true], rounds, async (proof, seconds) => costOf(stream, processes, proof, seconds))
+    const costs = await inRounds(
+      [false, true],
+      rounds,
+      async (proof, seconds) => costOf(stream, processes, proof, seconds)
+    )
     add("the nodes' CPU seconds per million", `3 copies, frames of ${RECORDS_PER_RECEIPT} records of 100 B`, 1.2, costs)
     await stream.remove({ graceMs: 0 })
   }

@@ -121,9 +121,12 @@ export function checkCompanion (
   added: readonly NamedStream[],
   { isNode }: ApplyContext
 ): CatenaryError | undefined {
-  const { name, genesis: { creator, companionOf } } = added[0]!
+  const { name, genesis: { creator, companionOf, descriptor } } = added[0]!
   if (!isNode(creator)) {
     return new NotAllowedError(creator, 'make', name)
+  }
+  if (descriptor.settings.retention != null) {
+    return new InvalidArgumentError(`${name} can't have a retention, which would let its master trim survivors`)
   }
 
   return added.length > 1 || companionOf == null || byName.get(governingName(name))?.stream !== companionOf

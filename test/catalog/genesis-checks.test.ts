@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { BusyError } from '../../src/base/errors.js'
+import { BusyError, InvalidArgumentError } from '../../src/base/errors.js'
 import { decodeGenesis, encodeGenesis, fromHex } from '../../src/chain/index.js'
 import { shards } from '../chain/examples.js'
-import { apply, closedCatalog, OPERATOR, signed, streamGenesis } from './commands.js'
+import { apply, closedCatalog, hashOf, NODE, OPERATOR, signed, streamGenesis, streamNamed } from './commands.js'
 import type { Shard } from '../../src/chain/index.js'
 
 describe('the shards of a new stream', () => {
@@ -26,5 +26,22 @@ describe('the shards of a new stream', () => {
     expect(nameOn(first, shards[1]!)).to.be.instanceOf(BusyError)
     expect(nameOn(first, { ...third, incarnation: first.incarnation })).to.be.instanceOf(BusyError)
     expect(nameOn(first, third)).to.equal(undefined)
+  })
+})
+
+describe('a new companion', () => {
+  it("can't have a retention", () => {
+    const state = closedCatalog()
+    const source = streamGenesis(OPERATOR, 'orders')
+    apply(state, streamNamed(OPERATOR, 'orders'))
+    const { descriptor, ...genesis } = { ...decodeGenesis(source), creator: NODE, companionOf: hashOf(source).id }
+    const outcomes = [{ bytes: 1, ageMs: 0, segments: 0 }, undefined].flatMap(retention => {
+      const settings = { ...descriptor.settings, name: 'orders/compacted', retention }
+      const geneses = [encodeGenesis({ ...genesis, descriptor: { ...descriptor, settings } })]
+      return apply(state, { change: { streamsNamed: { geneses } } })
+    })
+
+    expect(outcomes[0]).to.be.instanceOf(InvalidArgumentError)
+    expect(outcomes[1]).to.equal(undefined)
   })
 })

@@ -94,7 +94,10 @@ describe('open shards that are lost', () => {
     await begin(3)
     Object.assign(nodes[0].runtime.sealVoter, { collect: async () => [] })
     const locking = failureOf(nodes[0].tail(stream)!.seal(SealReason.locked))
-    await eventually('another master', () => world.nodes.slice(1).some(node => node.tail(stream)?.role === 'master'))
+    await eventually('another master', () => {
+      nodes[0].beat() // its node stays alive
+      return world.nodes.slice(1).some(node => node.tail(stream)?.role === 'master')
+    })
     expect(await locking).to.be.instanceOf(NotMasterError)
     await world.append(stream, 'block 5')
 

@@ -63,6 +63,7 @@ export interface SealOutcome {
   readonly counts: Record<string, number>
 }
 
+const SEEDS_UNTIL_NOTICED = 2_000
 const SEGMENTS = 5
 const SEALS_A_SEGMENT = 8
 const HOUR_MICROS = 3_600_000_000
@@ -474,9 +475,9 @@ function unlessRefusal (err: unknown): undefined {
 /** Returns the first seed that finds a fault, with what it has found. */
 export async function findSealFault (
   fault: SealFault,
-  seeds = 2_000
+  from = 0
 ): Promise<{ seed: number, violation: string } | undefined> {
-  for (let seed = 0; seed < seeds; seed++) {
+  for (let seed = from; seed < from + SEEDS_UNTIL_NOTICED; seed++) {
     const { violation } = await simulateSeals(seed, fault)
     if (violation != null) {
       return { seed, violation }

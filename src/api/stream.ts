@@ -1,3 +1,4 @@
+import { partitionCountOf } from '../chain/index.js'
 import { CoreStream } from '../client/core-stream.js'
 import { CALL_OPTIONS, signalOf } from '../client/options.js'
 import { partsOf } from '../client/partitions/partitions.js'
@@ -58,19 +59,22 @@ export class Stream extends CoreStream {
     }
     const { signal } = CALL_OPTIONS.alter.of(options)
     await this.checkAlter(settings, signal)
-    // the lists come last, because the caller may give up the permissions that the check needs
-    const { writers, readers, admins, ...own } = settings
-    try {
-      await super.alter({ ...own, placedKeys: true }, options)
-      await this.#placement.check(signal) // masters accepted any key until now
-    } catch (err) {
-      await super.alter({ placedKeys: false }).catch(() => {/* the first error names the cause */})
-      throw err
+    if (partitionCountOf(this.settings) > 1) {
+      await this.parts.eachCurrent(signal, async (stream, signal) => await stream.refresh(signal))
+      const all = this.parts.all.map(({ settings }) => settings)
+      const keyIndex = all.some(one => one.keyIndex === true)
+      const placedKeys = all.every(one => one.placedKeys === true)
+      // masters accept any key until they have the setting, so all other changes wait for a second check
+      try {
+        await super.alter({ keyIndex: true, placedKeys: true }, options)
+        await this.#placement.check(signal)
+      } catch (err) {
+        await super.alter({ keyIndex, placedKeys }).catch(() => {/* the first error names the cause */})
+        throw err
+      }
     }
 
-    return (writers ?? readers ?? admins) == null
-      ? this.settings
-      : await super.alter({ writers, readers, admins }, options)
+    return await super.alter({ ...settings, placedKeys: true }, options)
   }
 
   /** @internal */

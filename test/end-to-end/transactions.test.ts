@@ -367,6 +367,22 @@ describe('transactions', () => {
       expect((await copy.table().get('ada'))?.text()).to.equal('here')
     })
 
+    it('keep all settings as they were if a misplaced key arrives after the first check of an alter', async () => {
+      const stream = await create('overtaken', { partitions: 2 })
+      const settingsOf = async () => (await stream.info()).partitions.map(({ settings }) => settings)
+      const before = await settingsOf()
+      const misplaced = stream.parts.at(elsewhere.partition)
+      misplaced.alter = async (...parameters) => {
+        Reflect.deleteProperty(misplaced, 'alter')
+        await stream.append(record, elsewhere)
+        return await misplaced.alter(...parameters)
+      }
+
+      const { message } = await failureOf(stream.alter({ compact: true, durability: 'interval' }))
+      expect(message).to.contain("overtaken can't be read by key")
+      expect(await settingsOf()).to.deep.equal(before)
+    })
+
     it('leave no copy in views or survivors after a derived erasure, which names copies without a source', async () => {
       const source = await create('people', { compact: true })
       const [table, history] = [await create('by-city', { compact: true, partitions: 2 }), await create('history')]

@@ -12,7 +12,8 @@ import {
   kindOf,
   parseToken,
   partitionCountOf,
-  streamIdOf
+  streamIdOf,
+  wholeNameOf
 } from '../chain/index.js'
 import {
   BlockNotFoundError,
@@ -446,7 +447,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    */
   async recoveriesOf (nameOrId: string, options: OpenStreamOptions = {}): Promise<Recovery[]> {
     const { signal } = CALL_OPTIONS.openStream.of(options)
-    const lists = await (await this.openStream(nameOrId, options)).parts.eachCurrent(signal, async partition => {
+    const named = await this.openStream(nameOrId, options)
+    // the proofs of one partition also rest on the recoveries of partition 0
+    const whole = named.parts.isFixed ? await this.openStream(wholeNameOf(named.settings), options) : named
+    const lists = await whole.parts.eachCurrent(signal, async partition => {
       const companion = await this.openPartition(companionName(partition.name), options).catch((err: unknown) => {
         if (!(err instanceof StreamNotFoundError)) {
           throw err

@@ -275,6 +275,8 @@ describe('a cluster with transactions, which changes after its backup', () => {
     const brisk = await client.createStream('brisk')
     await client.cluster.archive.configureStream(brisk.id, { archive: false })
     await brisk.append('trimmed')
+    const former = await client.createStream('former', { keyIndex: true })
+    await former.table().put('key', 'of a table')
     // it is trimmed between its cut and its copy
     const { first } = brisk.parts
     first.receipt = async (...parameters) => {
@@ -297,6 +299,8 @@ describe('a cluster with transactions, which changes after its backup', () => {
     await client.cluster.archive.flush({ stream: mixed.id })
     await mixed.append('after a transaction')
     await mixed.erase([token], { delayMs: 0 })
+    await client.transaction(tx => tx.append(former, { key: 'key', value: 'of a transaction' }))
+    await former.alter({ keyIndex: false, partitions: 2 })
     await grown.alter({ partitions: 4 })
     await Promise.all(keys.map(async key => await grown.append({ key, value: key })))
     await (await client.createStream('later')).append('unknown')
@@ -351,6 +355,18 @@ describe('a cluster with transactions, which changes after its backup', () => {
 
     await Promise.all(keys.filter(key => !isKept(key)).map(async key => await grown.append({ key, value: key })))
     expect(await textsOf('grown')).to.have.members(keys)
+  })
+
+  it('restores a table without its key index if it got partitions after the backup', async () => {
+    const { partitions, settings } = await client.openStream('former')
+    expect([partitions.length, settings.keyIndex]).to.deep.equal([2, undefined])
+    expect(await textsOf('former')).to.deep.equal(['of a table'])
+  })
+
+  it('returns the recoveries of all partitions for the name of one', async () => {
+    const all = await client.recoveriesOf('grown')
+    expect(all).to.have.length(4)
+    expect(await client.recoveriesOf('grown/1')).to.deep.equal(all)
   })
 
   it('begins a stream after a trim that overtook its copy', async () => {

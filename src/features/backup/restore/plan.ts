@@ -257,7 +257,7 @@ async function stepOf (
   )
   const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
   // the recovery's seal is then a fence. A stream that has grown can't have kept its key index
-  const { keyIndex: _, compact: __, ...plain } = own
+  const { keyIndex: _, placedKeys: __, compact: ___, ...plain } = own
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
   const action = isPurged ? 'return' : added != null ? 'add' : plan.needs === 'nothing' ? 'complete' : 'recover'

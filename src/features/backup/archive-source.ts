@@ -1,5 +1,5 @@
 /** What an archive has of a stream. A reader and a restore both use it, so that they choose the same history. */
-import { ArchivedSegment } from '../archive/store/archived-segment.js'
+import { ArchivedSegment, unlessDamaged } from '../archive/store/archived-segment.js'
 import { listSegment, listStream, sealNameOf } from '../archive/store/layout.js'
 import { prevails, readSealPages } from '../archive/store/seal-pages.js'
 import { ArchiveDamagedError, CatenaryError } from '../../base/errors.js'
@@ -178,7 +178,7 @@ export class ArchiveSource implements RecoverySource {
   async #endsOpen (seal: CertifiedSeal): Promise<boolean> {
     const open = this.#open
 
-    return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, unlessInvalid)
+    return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, unlessInvalid) === true
   }
 
   /** Adds the backup's seals and the verified ones after them. Returns the number of the former. */
@@ -368,28 +368,15 @@ export class ArchiveSource implements RecoverySource {
   }
 }
 
-/** Returns undefined if an object is damaged, and adds that error to `errors`. */
-export async function unlessDamaged<T> (reading: Promise<T>, errors?: ArchiveDamagedError[]): Promise<T | undefined> {
-  try {
-    return await reading
-  } catch (err) {
-    if (!(err instanceof ArchiveDamagedError)) {
-      throw err
-    }
-    errors?.push(err)
-    return undefined
-  }
-}
-
 async function* framesOf (segment: ArchivedSegment, from: Height, signal?: AbortSignal): AsyncGenerator<Frame> {
   for await (const { frames } of segment.verifiedChunks({ from, signal })) {
     yield* frames.filter(({ end }) => end > from).map(frame => frame.height < from ? restOfFrame(frame, from) : frame)
   }
 }
 
-function unlessInvalid (err: unknown): false {
+/** Handles the failure of a check: returns undefined if the input is invalid, and throws any other error. */
+export function unlessInvalid (err: unknown): undefined {
   if (!(err instanceof CatenaryError)) {
     throw err
   }
-  return false
 }

@@ -2,11 +2,10 @@
  * Finds the objects of histories that a recovery or a restore has ended. No erasure can name their records, and they
  * may be the last copy of these, so only an operator deletes them.
  */
-import { ArchivedSegment } from '../store/archived-segment.js'
+import { ArchivedSegment, unlessDamaged } from '../store/archived-segment.js'
 import { listSealPages, listStream, parseSegmentObject, sealNameOf, timeOfObjectId } from '../store/layout.js'
 import { readSealPage } from '../store/seal-pages.js'
 import { inParallel } from '../../../base/in-parallel.js'
-import { ArchiveDamagedError } from '../../../base/errors.js'
 import { decodeGenesis } from '../../../chain/index.js'
 import { sealedBelow } from './archive-runtime.js'
 import type { SegmentObject } from '../store/layout.js'
@@ -82,7 +81,7 @@ export class CutOffObjects {
     if (recovery == null || object.number <= recovery.number) {
       return object.number === recovery?.number && object.seal !== sealNameOf(seal!.certificate.hash)
     }
-    const place = await ArchivedSegment.placeIn(this.#store, object, { signal }).catch(unlessDamaged)
+    const place = await unlessDamaged(ArchivedSegment.placeIn(this.#store, object, { signal }))
 
     return place == null ? timeOfObjectId(object.id) < recovery.timestamp : place.height < recovery.resumeAt
   }
@@ -97,8 +96,10 @@ export class CutOffObjects {
       for await (const listed of this.#store.list('streams/', { signal })) {
         const object = parseSegmentObject(listed)
         if (object != null && !catalog.isNamed(object.stream) && !unnamed.has(object.stream)) {
-          await ArchivedSegment.genesisIn(this.#store, object, { signal })
-            .then(bytes => unnamed.set(object.stream, decodeGenesis(bytes).partitionOf), unlessDamaged)
+          const bytes = await unlessDamaged(ArchivedSegment.genesisIn(this.#store, object, { signal }))
+          if (bytes != null) {
+            unnamed.set(object.stream, decodeGenesis(bytes).partitionOf)
+          }
         }
       }
       await catalogStream.catchUp() // it may have listed a partition that was just added
@@ -106,11 +107,5 @@ export class CutOffObjects {
     }
 
     return [...this.#unnamed].flatMap(([id, whole]) => whole === stream && !catalog.isNamed(id) ? id : [])
-  }
-}
-
-function unlessDamaged (err: unknown): undefined {
-  if (!(err instanceof ArchiveDamagedError)) {
-    throw err
   }
 }

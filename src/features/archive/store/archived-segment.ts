@@ -531,3 +531,16 @@ async function blaming<T> (
     throw new ArchiveDamagedError(key, reason, heights?.from, heights?.to, { cause: err })
   }
 }
+
+/** Returns undefined if an object is damaged, and adds that error to `errors`. */
+export async function unlessDamaged<T> (reading: Promise<T>, errors?: ArchiveDamagedError[]): Promise<T | undefined> {
+  try {
+    return await reading
+  } catch (err) {
+    if (!(err instanceof ArchiveDamagedError)) {
+      throw err
+    }
+    errors?.push(err)
+    return undefined
+  }
+}

@@ -4,7 +4,6 @@ import {
   ArchiveDamagedError,
   BlockNotFoundError,
   BrokenChainError,
-  CatenaryError,
   ErasedError,
   InvalidArgumentError,
   StreamUnavailableError,
@@ -39,6 +38,7 @@ import { countSurvivors } from '../../../client/read/verify.js'
 import { height, pastTime, place, token } from '../../../client/validators.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
 import { openSegment, sealedSegment } from './stored-segment.js'
+import { unlessInvalid } from '../archive-source.js'
 import type { ArchiveCache } from '../../archive/store/archive-cache.js'
 import type { EvidenceKind } from '../../archive/store/layout.js'
 import type { Clock } from '../../../base/clock.js'
@@ -281,14 +281,14 @@ export class ArchivedStream {
       return undefined
     }
     for await (const file of evidence('links')) {
-      const link = await unlessInvalid(async () => await ifValid(decodePartitionLink(file)))
+      const link = await Promise.resolve(file).then(decodePartitionLink).then(ifValid).catch(unlessInvalid)
       if (link != null) {
         return link
       }
     }
     const whole = await genesisOf(partitionOf)
 
-    return whole && await unlessInvalid(async () => await ifValid({ genesisBytes: whole, seals: [], signatures: [] }))
+    return whole && await ifValid({ genesisBytes: whole, seals: [], signatures: [] }).catch(unlessInvalid)
   }
 
   /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
@@ -473,9 +473,7 @@ export class ArchivedStream {
     const { evidence, verify } = this.#parts
     const signed = new Map<string, HeightRange[]>()
     for await (const file of evidence('erasures')) {
-      for (
-        const { erasures, statements } of await unlessInvalid(async () => await readErasureFile(file, verify)) ?? []
-      ) {
+      for (const { erasures, statements } of await readErasureFile(file, verify).catch(unlessInvalid) ?? []) {
         for (const { peerId } of statements.filter(({ stream }) => stream === this.id)) {
           signed.set(
             peerId,
@@ -624,16 +622,6 @@ export class ArchivedStream {
   #notFound (what: string): Error {
     return this.#parts.source.damage ?? new BlockNotFoundError(what)
   }
-}
-
-/** Returns undefined if the work finds its input invalid. */
-async function unlessInvalid<T> (work: () => Promise<T>): Promise<T | undefined> {
-  return await work().catch((err: unknown) => {
-    if (!(err instanceof CatenaryError)) {
-      throw err
-    }
-    return undefined
-  })
 }
 
 interface Tally extends Record<keyof typeof BlockKind | 'frames' | 'bytes' | 'erased', number> {

@@ -7,7 +7,10 @@ import { concat } from './bytes.js'
 import { eraseBlock, withErasedFlag } from './erased-form.js'
 import { BlockCursor } from './frame.js'
 import { HASH_BYTES } from './sha256.js'
+import { joined } from './heights.js'
+import type { HeightRange } from './erased-form.js'
 import type { Frame } from './frame.js'
+import type { Height } from './numbers.js'
 
 /** Salts of consecutive blocks. */
 export interface StoredSalts {
@@ -57,7 +60,7 @@ export function withStoredSalts (frame: Frame, { salts, erased }: StoredSalts): 
   let hasErased = false
 
   for (const cursor = new BlockCursor(frame); cursor.next();) {
-    const isErased = ((erased[cursor.index >> 3] ?? 0) & (1 << cursor.index % 8)) !== 0
+    const isErased = hasBit(erased, cursor.index)
     const { salt } = cursor
     const length = isErased ? HASH_BYTES : salt.length
     const part = salts.subarray(at, at += length)
@@ -76,4 +79,15 @@ export function withStoredSalts (frame: Frame, { salts, erased }: StoredSalts): 
   }
 
   return hasErased ? withErasedFlag(frame) : frame
+}
+
+/** Returns the heights of the erased ones among `count` blocks that begin at `height`, ascending. */
+export function erasedRangesIn ({ erased }: StoredSalts, height: Height, count: number): HeightRange[] {
+  const indexes = Array.from({ length: count }, (_, index) => index).filter(index => hasBit(erased, index))
+
+  return joined(indexes.map(index => ({ from: height + index, to: height + index + 1 })))
+}
+
+function hasBit (bits: Uint8Array, index: number): boolean {
+  return ((bits[index >> 3] ?? 0) & (1 << index % 8)) !== 0
 }

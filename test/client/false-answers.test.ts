@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import {
   AckTimeoutError,
+  BrokenChainError,
   DeadlineError,
   InvalidCertificateError,
   StreamUnavailableError
@@ -55,6 +56,19 @@ describe('a client whose master gives false answers', () => {
       expect(all.log.data.map(text).filter(data => data === 'mine')).to.have.length(1)
     })
   }
+
+  it("reports a true receipt of a block that is called erased but isn't, and so could have any data", async () => {
+    await start({ erasable: true })
+    const master = all.cluster.node(0)
+    master.ackAs = ack => {
+      const cursor = master.requests[0]!.frame.cursor()
+      cursor.next()
+      return { ...ack, stored: { salts: cursor.dataHash, erased: Uint8Array.of(1) } }
+    }
+    await all.stream.append('mine', { proof: true })
+
+    expect(reported).to.deep.equal([[master.peerId, BrokenChainError]])
+  })
 
   it('verifies the signatures again if only they differ from the last receipt', async () => {
     await start()

@@ -40,7 +40,7 @@ export class ErasureCheck {
     let bytes = 0
     for (const { length, erased } of erasedByFrame(frames, this.#isCompanion)) {
       const unconfirmed = without(erased, this.#confirmed)
-      const error = unconfirmed.length === 0 ? undefined : await this.#confirm(unconfirmed, signal)
+      const error = unconfirmed.length === 0 ? undefined : await this.confirm(unconfirmed, signal)
       if (error != null) {
         return { bytes, error }
       }
@@ -51,7 +51,7 @@ export class ErasureCheck {
   }
 
   /** Returns the error unless enough nodes confirm the erasures. */
-  async #confirm (erased: readonly HeightRange[], signal: AbortSignal): Promise<CatenaryError | undefined> {
+  async confirm (erased: readonly HeightRange[], signal: AbortSignal): Promise<CatenaryError | undefined> {
     const { from } = erased[0]!
     const heights = { from, to: Math.max(erased.at(-1)!.to, from + ASKED_HEIGHTS) }
     const confirms = (list: readonly Erasure[]): boolean => without(erased, dueHeightsIn(list)).length === 0

@@ -1,23 +1,21 @@
 /** Verifies who has acknowledged an append, and its receipt, against the segments that seals prove. */
-import { bytesEqual, encodeCertificate, verifyAnchor, verifyCertificate } from '../../chain/index.js'
+import { bytesEqual, encodeCertificate, erasedRangesIn, verifyAnchor, verifyCertificate } from '../../chain/index.js'
 import { InvalidCertificateError, InvalidProofError } from '../../base/errors.js'
+import { ErasureCheck } from '../read/erasure-check.js'
 import type { DescribedSegment } from '../../chain/index.js'
 import type { AppendAck } from '../../protocols/append/service.js'
-import type { ClientContext } from '../client-context.js'
-import type { StreamOf } from '../read/proven-segments.js'
+import type { ReaderContext } from '../read/read-plan.js'
 
 const NO_ANCHOR = { blocksBytes: new Uint8Array(0), path: [] }
 
-export type AckContext = StreamOf & Pick<ClientContext, 'connector' | 'proven' | 'options'>
-
 export class AckVerifier {
-  readonly #context: AckContext
+  readonly #context: ReaderContext
   /** the segment of the last acknowledgement, and the shard that has sent it */
   #last: { readonly segment: DescribedSegment, readonly node: string } | undefined
   /** the last receipt whose signatures were verified, encoded: consecutive frames often share one */
   #receiptBytes: Uint8Array = new Uint8Array(0)
 
-  constructor (context: AckContext) {
+  constructor (context: ReaderContext) {
     this.#context = context
   }
 
@@ -59,7 +57,7 @@ export class AckVerifier {
    * Verifies the sender, the receipt's signatures, and that the first `count` acknowledged blocks lead to the receipt.
    * Returns the peer ids of the shards that haven't signed. The caller checks that `lastHash` is that of its blocks.
    *
-   * @throws as {@link verifySender}
+   * @throws as {@link verifySender}; {@link BrokenChainError} if it calls blocks erased that aren't
    */
   async verifyReceipt (ack: AppendAck, count: number, node: string, signal: AbortSignal): Promise<string[]> {
     const { proven, stream } = this.#context
@@ -82,6 +80,12 @@ export class AckVerifier {
       verifyAnchor({ from: end, to: end, prevHash: lastHash }, anchor, receipt, descriptor.baseHeight)
     } catch (err) {
       throw err instanceof InvalidProofError ? invalid(`with a receipt of other blocks: ${err.reason}`) : err
+    }
+    // an erased block is compared by a hash that the node supplies, which could be that of any other data
+    const erased = ack.stored == null ? [] : erasedRangesIn(ack.stored, height, count)
+    const unconfirmed = erased.length === 0 ? undefined : await new ErasureCheck(this.#context).confirm(erased, signal)
+    if (unconfirmed != null) {
+      throw unconfirmed
     }
 
     return descriptor.shards.map(({ peerId }) => peerId).filter(id => !receipt.signatures.some(it => it.peerId === id))

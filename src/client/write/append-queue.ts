@@ -42,7 +42,7 @@ import type { AppendAck, AppendRequest, AppendSession } from '../../protocols/ap
 import type { Ack } from '../../replication/types.js'
 import type { MetadataCache, Master } from '../routing/metadata-cache.js'
 import type { Router } from '../routing/router.js'
-import type { AckContext } from './ack-verifier.js'
+import type { ReaderContext } from '../read/read-plan.js'
 import type { Sessions } from './sessions.js'
 
 export interface AppendQueueOptions {
@@ -72,7 +72,7 @@ export interface AppendQueueOptions {
 }
 
 /** What a queue needs from its client. */
-export interface AppendContext extends AckContext {
+export interface AppendContext extends ReaderContext {
   readonly metadata: MetadataCache
   readonly router: Router
   readonly sessions: Sessions

@@ -3,7 +3,7 @@ import { BusyError, InvalidArgumentError } from '../../src/base/errors.js'
 import { decodeGenesis, encodeGenesis, fromHex } from '../../src/chain/index.js'
 import { shards } from '../chain/examples.js'
 import { apply, closedCatalog, hashOf, NODE, OPERATOR, signed, streamGenesis, streamNamed } from './commands.js'
-import type { Shard } from '../../src/chain/index.js'
+import type { Settings, Shard } from '../../src/chain/index.js'
 
 describe('the shards of a new stream', () => {
   it('must be as many active members as it should have, with their incarnations', () => {
@@ -30,18 +30,25 @@ describe('the shards of a new stream', () => {
 })
 
 describe('a new companion', () => {
-  it("can't have a retention", () => {
+  /** Names a companion with these settings for a stream with three shards, and returns the reason for a refusal. */
+  function refusalOf (changed: Partial<Settings>): Error | undefined {
     const state = closedCatalog()
     const source = streamGenesis(OPERATOR, 'orders')
     apply(state, streamNamed(OPERATOR, 'orders'))
     const { descriptor, ...genesis } = { ...decodeGenesis(source), creator: NODE, companionOf: hashOf(source).id }
-    const outcomes = [{ bytes: 1, ageMs: 0, segments: 0 }, undefined].flatMap(retention => {
-      const settings = { ...descriptor.settings, name: 'orders/compacted', retention }
-      const geneses = [encodeGenesis({ ...genesis, descriptor: { ...descriptor, settings } })]
-      return apply(state, { change: { streamsNamed: { geneses } } })
-    })
+    const settings = { ...descriptor.settings, name: 'orders/compacted', ...changed }
+    const geneses = [encodeGenesis({ ...genesis, descriptor: { ...descriptor, settings } })]
 
-    expect(outcomes[0]).to.be.instanceOf(InvalidArgumentError)
-    expect(outcomes[1]).to.equal(undefined)
+    return apply(state, { change: { streamsNamed: { geneses } } })[0]
+  }
+
+  it("can't have a retention", () => {
+    expect(refusalOf({ retention: { bytes: 1, ageMs: 0, segments: 0 } })).to.be.instanceOf(InvalidArgumentError)
+    expect(refusalOf({})).to.equal(undefined)
+  })
+
+  it("can't begin with one shard, if its stream began with several", () => {
+    expect(refusalOf({ replication: 1 })).to.be.instanceOf(InvalidArgumentError)
+    expect(refusalOf({ replication: 2 })).to.equal(undefined)
   })
 })

@@ -64,6 +64,17 @@ describe('partitions in the catalog', () => {
     }))
   }
 
+  it('have the settings of partition 0, if they are created with it', () => {
+    const [first, second] = entry(2, [0, 1]).change.streamsNamed!.geneses
+    const { descriptor, ...genesis } = decodeGenesis(second!)
+    const settings = { ...descriptor.settings, replication: 1 }
+    const alone = encodeGenesis({ ...genesis, descriptor: { ...descriptor, settings } })
+    const refusal = 'a/1 must be created with the settings of a'
+
+    expect(results(named(first!, alone), named(first!), named(alone), named(second!)))
+      .to.deep.equal([refusal, 'ok', refusal, 'ok'])
+  })
+
   it('return in their order for an operator, although they were never named', () => {
     apply(state, entry(2, [0, 1]))
     const returned = (author: string, partition: number): CatalogCommand =>

@@ -1,6 +1,7 @@
 /** The partitions of the catalog's streams: which exist, and which may be added. */
 import { InvalidArgumentError, StreamNotFoundError } from '../../base/errors.js'
 import {
+  areSameSettings,
   partitionCountOf,
   partitionName,
   splitPartitionName,
@@ -124,9 +125,22 @@ export function checkNextPartitions (part: Streams, added: readonly NamedStream[
   if (misfit != null) {
     return new InvalidArgumentError(`${misfit.name} is not the next partition of ${whole.name}`)
   }
+  // the creator has only checked partition 0, and a malicious node could keep the others to itself
+  const unlike = count === intendedCount(whole) ? added.find(named => !hasSettingsOf(whole, named)) : undefined
+  if (unlike != null) {
+    return new InvalidArgumentError(`${unlike.name} must be created with the settings of ${whole.name}`)
+  }
 
   return checkNamesFree(part, whole.name, from, count) ??
     (whole === first || unfinished != null ? undefined : checkMayGrow(part, whole))
+}
+
+/** Returns true if the genesis of a partition has the settings of partition 0, besides its place and its lists. */
+function hasSettingsOf (whole: NamedStream, { genesis }: NamedStream): boolean {
+  const { settings } = whole.genesis.descriptor
+  const { name, partition, writers, readers, admins } = settings
+
+  return areSameSettings(settings, { ...genesis.descriptor.settings, name, partition, writers, readers, admins })
 }
 
 /** A pipeline recognizes what it has already copied by its sequences in each partition, so its keys must not move. */

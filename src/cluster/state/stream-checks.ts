@@ -128,10 +128,19 @@ export function checkCompanion (
   if (descriptor.settings.retention != null) {
     return new InvalidArgumentError(`${name} can't have a retention, which would let its master trim survivors`)
   }
+  const source = byName.get(governingName(name))
+  if (added.length > 1 || source == null || source.stream !== companionOf) {
+    return new StreamNotFoundError(governingName(name))
+  }
 
-  return added.length > 1 || companionOf == null || byName.get(governingName(name))?.stream !== companionOf
-    ? new StreamNotFoundError(governingName(name))
+  return descriptor.settings.replication < companionShardsMin(source)
+    ? new InvalidArgumentError(`${name} can't begin with one shard, because ${source.name} began with several`)
     : undefined
+}
+
+/** Returns the least replication of a new companion. An only shard could name any successors, without others' votes. */
+export function companionShardsMin ({ genesis }: NamedStream): number {
+  return Math.min(2, genesis.descriptor.settings.replication)
 }
 
 function groupCountOf ({ byName }: Streams, source: NamedStream): number {

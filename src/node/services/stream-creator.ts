@@ -33,6 +33,7 @@ import {
 import { rejectionReason } from '../../cluster/state/catalog-state.js'
 import { KAFKA_CONFIGS_BYTES_MAX } from '../../cluster/state/kafka-configs.js'
 import { firstPartitionOf, namedPartitionsOf, unfinishedCount } from '../../cluster/state/partitions.js'
+import { companionShardsMin } from '../../cluster/state/stream-checks.js'
 import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
 import { activeMembers } from '../../placement/holders.js'
 import type { Access } from '../../access/access.js'
@@ -198,8 +199,10 @@ export class StreamCreator {
   }
 
   /** Creates the companion of a stream unless it exists, and returns its id. */
-  async createCompanion (companionOf: StreamId, settings: Settings): Promise<StreamId> {
+  async createCompanion (companionOf: StreamId, wanted: Settings): Promise<StreamId> {
     const { self: creator, catalog, clock } = this.#options
+    const source = catalog.byStream(companionOf)
+    const settings = { ...wanted, replication: Math.max(wanted.replication, source ? companionShardsMin(source) : 1) }
     if (catalog.byName(settings.name) == null) {
       await this.#nameReserved({ settings, creator, nonce: clock.randomHex(NONCE_BYTES), companionOf })
       await this.#open([catalog.byName(settings.name) ?? []].flat())

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { NoRoomError, StreamLockedError, StreamUnavailableError } from '../../src/base/errors.js'
 import { Events } from '../../src/base/events.js'
+import { decodeGenesis } from '../../src/chain/index.js'
 import { resolveSettings } from '../../src/client/options.js'
 import { CatalogActor } from '../../src/cluster/catalog.js'
 import { StreamCreator } from '../../src/node/services/stream-creator.js'
@@ -39,7 +40,8 @@ describe('a node that creates partitions', () => {
       clock: systemClock,
       logger: memoryLog
     })
-    const members = [{ peerId: NODE, zone: '', incarnation: storage.incarnation }]
+    const { incarnation } = decodeGenesis(catalogGenesis()).descriptor.shards[0]!
+    const members = [{ peerId: NODE, zone: '', incarnation }]
     const limit = new AbortController()
     creator = new StreamCreator({
       self: NODE,
@@ -55,13 +57,14 @@ describe('a node that creates partitions', () => {
         catchUp: async () => {},
         recheck: async () => {}
       },
+      features: { checkGrowth: async () => {} },
       changeQuota: { count: () => {} },
       members: { all: () => members },
       placement: new Placement({
         self: NODE,
         shards: { masterships: 0 },
         storage: {
-          incarnation: storage.incarnation,
+          incarnation,
           get roomBytes () {
             return roomBytes
           }

@@ -59,6 +59,8 @@ export interface RecoveryRequest extends RemainingLog {
   readonly successor: Omit<SuccessorPlan, 'firstKept'>
   /** only in a catalog: peer id of the new join secret's key */
   readonly joinKey?: string | undefined
+  /** the stream's last recovery, which the remaining log may precede @default none */
+  readonly earlier?: Pick<Recovery, 'resumeAt' | 'timestamp'> | undefined
   /** heights to add to the gap @default 0 */
   readonly skip?: number | undefined
   readonly now: Timestamp
@@ -236,7 +238,8 @@ export function checkSigner (
  * Returns the successor's first height, which is above the stream's age in microseconds. So it is above every lost
  * block, and above any earlier recovery from another backup, if fewer than a million blocks were written per second.
  */
-function heightAfterGap ({ segment: { stream }, createdAt, now, skip = 0 }: RecoveryRequest, log: LogTable): Height {
+function heightAfterGap (request: RecoveryRequest, log: LogTable): Height {
+  const { segment: { stream }, createdAt, earlier, now, skip = 0 } = request
   const { end, lastTimestamp } = log
   if (now < lastTimestamp) {
     throw new InvalidArgumentError(
@@ -245,7 +248,9 @@ function heightAfterGap ({ segment: { stream }, createdAt, now, skip = 0 }: Reco
       }, which is in the future. Correct this machine's clock`
     )
   }
-  const height = Math.max(end, lastTimestamp - createdAt) + (now - lastTimestamp) + GAP_MIN + skip
+  // the gaps of several recoveries add up, and an older backup doesn't show them
+  const used = earlier == null ? 0 : earlier.resumeAt + (now - earlier.timestamp)
+  const height = Math.max(Math.max(end, lastTimestamp - createdAt) + (now - lastTimestamp) + GAP_MIN, used) + skip
   if (!Number.isSafeInteger(skip) || skip < 0 || height > BASE_HEIGHT_MAX) {
     throw new InvalidArgumentError(
       `Stream ${stream} can't continue at height ${height}: the limit is ${BASE_HEIGHT_MAX}. Check this machine's clock, and the number of heights to skip (${skip})`

@@ -171,6 +171,13 @@ describe('a recovery', () => {
       expect(frames[0]!.length).to.be.at.most(sealBytes(stream.segment.descriptorBytes.length, 3, 0, 512))
     })
 
+    it('above the heights that were used since a recovery that its log lacks', async () => {
+      const earlier = { resumeAt: 2e9, timestamp: genesis.createdAt + 1_000_000 }
+      const { recovery } = await stream.recover({ earlier, now: genesis.createdAt + 5_000_000 })
+
+      expect(recovery.resumeAt).to.equal(2e9 + 4_000_000)
+    })
+
     it('only from valid input', async () => {
       const other = new SignedStream(undefined, [KEY])
       other.append(Array.from({ length: 40 }, () => 'other'))

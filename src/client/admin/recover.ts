@@ -345,7 +345,7 @@ export class Recoverer {
    */
   async sign (plan: RecoveryPlan, options: SigningOptions, signal: AbortSignal): Promise<SignedRecovery> {
     const { connector, router, options: { clock } } = this.#context
-    const { stream, name, genesisBytes, members, cut } = plan
+    const { stream, name, genesisBytes, members, listed, cut } = plan
     const { skip, settings = cut.segment.descriptor.settings } = options
     this.checkKey(plan, options)
     checkDecided(plan)
@@ -381,6 +381,7 @@ export class Recoverer {
       receipt: cut.receipt,
       epoch: Math.max(0, ...[...cut.copies.values()].map(copy => copy?.shard?.epoch ?? 0)),
       successor: { shards, master, capacity, settings, recoveryKeys },
+      earlier: listed && recoveryOf(listed),
       skip,
       now,
       ...this.#signing(options)

@@ -636,6 +636,7 @@ export class CoreStream {
 
   async #grow (partitions: number, signal: AbortSignal | undefined): Promise<void> {
     const { calls, options } = this.parts.context
+    await (partitions > this.parts.count ? this.parts.first.allowPartitions(partitions, signal) : undefined)
     await this.#addPartitions({ partitions }, signal)
     await calls.run(signal, async signal => {
       await this.parts.refresh(signal, partitions)

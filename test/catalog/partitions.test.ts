@@ -64,6 +64,30 @@ describe('partitions in the catalog', () => {
     }))
   }
 
+  /** Returns the command that allows this count for `a`, with the settings of its genesis. */
+  function allow (partitions: number, author = ALICE): CatalogCommand {
+    const { settings } = decodeGenesis(streamGenesis(ALICE, 'a', { partitions })).descriptor
+
+    return signed(author, { partitionsAllowed: { streamId: idOf('a'), settings } })
+  }
+
+  it('are only added up to the count and with the settings that an admin has signed', () => {
+    apply(state, entry(1, [0]))
+    const { descriptor, ...genesis } = decodeGenesis(entry(2, [1]).change.streamsNamed!.geneses[0]!)
+    const forged = (change: object): CatalogCommand =>
+      named(
+        encodeGenesis({ ...genesis, descriptor: { ...descriptor, settings: { ...descriptor.settings, ...change } } })
+      )
+    const refusal = (count: number): string =>
+      `No admin of a has signed for ${count} partitions with these settings. Add them with: catenary stream alter a --partitions ${count}`
+
+    expect(apply(state, allow(2, NODE))[0]).to.have.property('name', 'NotAllowedError')
+    expect(results(entry(2, [1]), allow(3), allow(2))).to.deep.equal([refusal(2), 'ok', 'ok'])
+    state = decodeState(encodeState(state))
+    expect(results(forged({ replication: 1 }), entry(4, [1]), entry(2, [1]), entry(3, [2]), entry(4, [3])))
+      .to.deep.equal([refusal(2), refusal(4), 'ok', 'ok', refusal(4)])
+  })
+
   it('have the settings of partition 0, if they are created with it', () => {
     const [first, second] = entry(2, [0, 1]).change.streamsNamed!.geneses
     const { descriptor, ...genesis } = decodeGenesis(second!)
@@ -90,6 +114,7 @@ describe('partitions in the catalog', () => {
   it('count once all of them exist, also after a snapshot', () => {
     const counts = [[3, [0, 1]], [3, [2]], [6, [3, 4]], [6, [5]]].map(([partitions, indexes]) => {
       expect(results(entry(partitions as number, indexes as number[]))).to.deep.equal(['ok'])
+      apply(state, allow(6))
       state = decodeState(encodeState(state))
       return count()
     })
@@ -108,6 +133,7 @@ describe('partitions in the catalog', () => {
 
   it('are added by only one of two concurrent entries, and not while others are unfinished', () => {
     apply(state, entry(1, [0]))
+    apply(state, allow(6))
 
     expect(results(entry(2, [1]), entry(3, [1, 2]), entry(5, [2, 3]), entry(6, [4, 5]), entry(5, [4]))).to.deep.equal([
       'ok',
@@ -136,6 +162,7 @@ describe('partitions in the catalog', () => {
       admins(BOB),
       entry(2, [1]),
       admins(),
+      allow(3),
       entry(2, [1]),
       revoke(OPERATOR, ALICE, '*'),
       entry(3, [2])
@@ -144,6 +171,7 @@ describe('partitions in the catalog', () => {
     expect(errors.map(err => err?.name)).to.deep.equal([
       undefined,
       'NotAllowedError',
+      undefined,
       undefined,
       undefined,
       undefined,
@@ -256,7 +284,7 @@ describe('partitions in the catalog', () => {
     expect(results(entry(5, [0]))[0]).to.match(/at most 4 .*\. 5 partitions need 5, and 4 are left$/)
     apply(state, entry(3, [0, 1, 2]), grant(OPERATOR, BOB, 'admin', 'a'))
     expect(results(entry(5, [3, 4], BOB))[0]).to.match(/2 partitions need 2, and 1 are left$/)
-    expect(results(entry(4, [3], BOB))).to.deep.equal(['ok'])
+    expect(results(allow(4, BOB), entry(4, [3], BOB))).to.deep.equal(['ok', 'ok'])
   })
 
   it("have a default number for Kafka's topics, which only an operator changes", () => {

@@ -19,7 +19,7 @@ import {
   PRODUCERS_MAX,
   SealReason,
   SHARDS_MAX,
-  ZONE_BYTES_MAX
+  NODE_ZONE_BYTES_MAX
 } from '../../src/chain/index.js'
 import { InvalidDescriptorError } from '../../src/base/errors.js'
 import { uncheckedMessage } from '../unchecked-message.js'
@@ -74,7 +74,7 @@ describe('descriptors', () => {
     ],
     ['a zone that is too long', {
       ...laterDescriptor,
-      shards: [first, second, { ...third, zone: 'z'.repeat(ZONE_BYTES_MAX + 1) }]
+      shards: [first, second, { ...third, zone: 'z'.repeat(NODE_ZONE_BYTES_MAX + 1) }]
     }, /zone/],
     ['a master that is no shard', { ...laterDescriptor, master: 3 }, /master 3/],
     ['a capacity that is too small', { ...laterDescriptor, capacity: 65_535 }, /capacity/],

@@ -66,6 +66,13 @@ describe('partitions on nodes', () => {
     return await calls.confirmName(node, { name, stream }, giveUpSignal())
   }
 
+  async function grow (name: string, partitions: number): Promise<StreamId[]> {
+    const stream = await client.openStream(name)
+    await stream.alter({ partitions })
+
+    return stream.partitions.map(({ id }) => id)
+  }
+
   /** Returns the number of entries with new streams that the catalog gets during the work. */
   async function entriesOf (work: () => Promise<unknown>): Promise<number> {
     const catalog = await client.openStream(cluster.file.cluster)
@@ -122,7 +129,7 @@ describe('partitions on nodes', () => {
       .to.equal(1)
     await (await client.openStream(ids[1]!)).append('after the group')
     await (await client.openStream('billed')).group('billing').pause('for a deployment')
-    const [, , added] = await calls.addPartitions(node, { stream: ids[0]!, partitions: 3 }, giveUpSignal())
+    const [, , added] = await grow('billed', 3)
     await (await client.openStream(added!)).append('before its group')
 
     const reports = await Promise.all(
@@ -152,7 +159,7 @@ describe('partitions on nodes', () => {
     expect(await append(1, 2)).to.equal('written')
     expect(await append(2, 3)).to.equal('A frame for fenced/1 was routed by 3 partitions, but there are 2')
 
-    await calls.addPartitions(node, { stream: first!, partitions: 3 }, giveUpSignal())
+    await grow('fenced', 3)
     for (const id of [first!, second!]) {
       await eventually(
         'it is sealed',
@@ -176,7 +183,7 @@ describe('partitions on nodes', () => {
       maxDeliveries: 0
     }, giveUpSignal())
     await (await open(second!)).append({ key: 'ada', value: 'old' })
-    const [, , added] = await calls.addPartitions(node, { stream: first!, partitions: 3 }, giveUpSignal())
+    const [, , added] = await grow('ordered', 3)
     await eventually('it is sealed', async () => (await (await open(first!)).info()).settings.partitions === 3)
     await (await open(first!)).append({ key: 'ada', value: 'new' })
     await (await open(added!)).append({ key: 'bob', value: 'new' })

@@ -5,10 +5,11 @@ import { Events } from '../../src/base/events.js'
 import { decodeGenesis } from '../../src/chain/index.js'
 import { resolveSettings } from '../../src/client/options.js'
 import { CatalogActor } from '../../src/cluster/catalog.js'
+import { applyBlock } from '../../src/cluster/state/catalog-state.js'
 import { StreamCreator } from '../../src/node/services/stream-creator.js'
 import { Placement } from '../../src/placement/placement.js'
 import { memoryLog } from '../actors/fixtures.js'
-import { ALICE, catalogGenesis, NODE } from '../catalog/commands.js'
+import { ALICE, catalogGenesis, NODE, signed } from '../catalog/commands.js'
 import { verifySignature } from '../chain/examples.js'
 import { failureOf } from '../cluster/eventually.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
@@ -30,7 +31,6 @@ describe('a node that creates partitions', () => {
   beforeEach(async () => {
     ;[entriesLeft, roomBytes, trouble] = [Infinity, Infinity, undefined]
     const storage = await MemoryStorage.make()
-    let height = 0
     catalog = new CatalogActor({
       clusterFile: { genesisBytes: catalogGenesis() },
       catalogStream: { async *follow () {}, snapshot: async () => undefined },
@@ -51,8 +51,9 @@ describe('a node that creates partitions', () => {
           if (entriesLeft-- <= 0) {
             throw new Error('the node has failed')
           }
+          const height = catalog.state.end
           catalog.tell({ type: 'block', block: { height, timestamp: systemClock.nowMicros(), data } })
-          return height++
+          return height
         },
         catchUp: async () => {},
         recheck: async () => {}
@@ -84,7 +85,7 @@ describe('a node that creates partitions', () => {
                 limit.signal.throwIfAborted()
               }
             },
-            info: async () => ({ settings: { ...settings, replication: 2 }, locked: own === 'locked' })
+            info: async () => ({ settings, locked: own === 'locked' })
           }
         }
       },
@@ -97,8 +98,15 @@ describe('a node that creates partitions', () => {
 
   const create = async (partitions: number, nonce = '11'.repeat(16)): Promise<StreamId> =>
     (await creator.create({ settings: resolveSettings('orders', { partitions }, ALICE), nonce }, ALICE)).stream
-  const grow = async (partitions: number): Promise<StreamId[]> =>
-    await creator.addPartitions({ stream: catalog.byName('orders')!.stream, partitions }, ALICE)
+  const grow = async (partitions: number): Promise<StreamId[]> => {
+    const { stream, genesis } = catalog.byName('orders')!
+    const settings = { ...genesis.descriptor.settings, replication: 2, partitions }
+    const timestamp = systemClock.nowMicros()
+    const command = signed(ALICE, { partitionsAllowed: { streamId: stream, settings } }, timestamp)
+    applyBlock(catalog.state, { height: catalog.state.end, timestamp, command })
+
+    return await creator.addPartitions({ stream, partitions }, ALICE)
+  }
   const count = (): number => catalog.partitionCount(catalog.byName('orders')!.stream)
 
   it('finishes an interrupted creation when it is requested again', async () => {
@@ -123,7 +131,7 @@ describe('a node that creates partitions', () => {
     expect(await grow(500)).to.have.length(500)
   })
 
-  it("gives new partitions the stream's current settings, accepts the same count again, and no lower one", async () => {
+  it('gives new partitions the signed settings, accepts the same count again, and no lower one', async () => {
     await create(2)
     const ids = await grow(3)
 
@@ -131,6 +139,17 @@ describe('a node that creates partitions', () => {
     expect(await grow(3)).to.deep.equal(ids)
     expect((await failureOf(grow(2))).message)
       .to.equal("orders can't have 2 partitions: it has 3, and partitions can't be removed")
+  })
+
+  it('adds none that no admin has signed for, which a dry run does not need', async () => {
+    const request = { stream: await create(2), partitions: 3 }
+    await creator.checkAddPartitions(request, ALICE)
+
+    expect(await failureOf(creator.addPartitions(request, ALICE))).to.include({
+      name: 'InvalidArgumentError',
+      message:
+        'No admin of orders has signed for 3 partitions with these settings. Add them with: catenary stream alter orders --partitions 3'
+    })
   })
 
   it('adds none while a partition is locked or has no master', async () => {

@@ -1,4 +1,4 @@
-import type { Genesis, Height, StreamId, Timestamp } from '../../chain/index.js'
+import type { Genesis, Height, Settings, StreamId, Timestamp } from '../../chain/index.js'
 import type { ArchivingRecord, KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 
 /** A stream that the catalog has named. */
@@ -28,6 +28,8 @@ export interface NamedStream {
   readonly kafkaStart?: Height
   /** which of its segments are archived; for partition 0, also the options of all partitions */
   readonly archiving?: ArchivingRecord
+  /** the settings that an admin has signed for added partitions, with the highest count that one has asked for */
+  readonly allowedGrowth?: Settings
 }
 
 export interface Streams {

@@ -9,7 +9,7 @@ import {
   wholeNameOf
 } from '../../chain/index.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Settings, StreamId } from '../../chain/index.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
 /** Returns partition 0 of the stream that a partition belongs to; any other stream is its own partition 0. */
@@ -126,7 +126,9 @@ export function checkNextPartitions (part: Streams, added: readonly NamedStream[
     return new InvalidArgumentError(`${misfit.name} is not the next partition of ${whole.name}`)
   }
   // the creator has only checked partition 0, and a malicious node could keep the others to itself
-  const unlike = count === intendedCount(whole) ? added.find(named => !hasSettingsOf(whole, named)) : undefined
+  const unlike = count === intendedCount(whole)
+    ? added.find(named => !hasSettings(named, whole.genesis.descriptor.settings))
+    : undefined
   if (unlike != null) {
     return new InvalidArgumentError(`${unlike.name} must be created with the settings of ${whole.name}`)
   }
@@ -135,9 +137,35 @@ export function checkNextPartitions (part: Streams, added: readonly NamedStream[
     (whole === first || unfinished != null ? undefined : checkMayGrow(part, whole))
 }
 
-/** Returns true if the genesis of a partition has the settings of partition 0, besides its place and its lists. */
-function hasSettingsOf (whole: NamedStream, { genesis }: NamedStream): boolean {
-  const { settings } = whole.genesis.descriptor
+/** No admin has signed for added partitions. A dry run ignores this, because it comes before the signature. */
+export class UnsignedGrowthError extends InvalidArgumentError {
+  constructor (name: string, count: number) {
+    super(
+      `No admin of ${name} has signed for ${count} partitions with these settings. Add them with: catenary stream alter ${name} --partitions ${count}`
+    )
+  }
+}
+
+/** Returns the settings for partitions that lead to `count`: those of the creation, or those that an admin signed. */
+export function allowedSettings (whole: NamedStream, count: number): Settings | undefined {
+  const settings = count === intendedCount(whole) ? whole.genesis.descriptor.settings : whole.allowedGrowth
+
+  return settings != null && count <= partitionCountOf(settings) ? { ...settings, partitions: count } : undefined
+}
+
+/** Checks that an admin has asked for added partitions. Their entry is unsigned, so any node could have written it. */
+export function checkGrowthAllowed (part: Streams, added: readonly NamedStream[]): CatenaryError | undefined {
+  const first = added[0]!
+  const [whole, count] = [firstPartitionOf(part, first), intendedCount(first)]
+  const settings = allowedSettings(whole, count)
+
+  return whole === first || (settings != null && added.every(named => hasSettings(named, settings)))
+    ? undefined
+    : new UnsignedGrowthError(whole.name, count)
+}
+
+/** Returns true if the genesis of a partition has these settings, besides its place and its lists. */
+function hasSettings ({ genesis }: NamedStream, settings: Settings): boolean {
   const { name, partition, writers, readers, admins } = settings
 
   return areSameSettings(settings, { ...genesis.descriptor.settings, name, partition, writers, readers, admins })

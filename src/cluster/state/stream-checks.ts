@@ -57,22 +57,13 @@ export function checkShards (added: readonly NamedStream[], { part }: ApplyConte
 export function checkMayCreate (
   part: Streams,
   named: NamedStream,
-  { part: partOf, timestamp: at }: ApplyContext
+  standing: ApplyContext
 ): CatenaryError | undefined {
   const { name, genesis: { creator } } = named
-  const rules = partOf(access)
+  const [rules, at] = [standing.part(access), standing.timestamp]
   const whole = firstPartitionOf(part, named)
   if (whole !== named) {
-    // a topic of an anonymous Kafka client has no admins
-    const isOwn = whole.genesis.creator === creator &&
-      (partitionCount(part, whole) === 0 || rules.lists.get(whole.stream)!.admins.length === 0)
-    const object = { pattern: whole.name, stream: whole.stream }
-
-    return (isOwn ? ['create', 'admin'] as const : ['admin'] as const).some(right =>
-        findGrant(rules, creator, right, object, { at }) != null
-      )
-      ? undefined
-      : new NotAllowedError(creator, 'add partitions to', whole.name, 'admin')
+    return checkMayAddPartitions(part, whole, creator, standing)
   }
   const target = parentOf(name)
   const into = target == null ? undefined : part.byName.get(target)
@@ -88,6 +79,26 @@ export function checkMayCreate (
   return findGrant(rules, creator, 'create', { pattern: name }, { at }) == null
     ? new NotAllowedError(creator, 'make', grantedPipelineName(rules, name), 'create')
     : undefined
+}
+
+/** Checks a peer's permission to add partitions to a stream. */
+export function checkMayAddPartitions (
+  part: Streams,
+  whole: NamedStream,
+  peer: string,
+  { part: partOf, timestamp: at }: ApplyContext
+): CatenaryError | undefined {
+  const rules = partOf(access)
+  // a topic of an anonymous Kafka client has no admins
+  const isOwn = whole.genesis.creator === peer &&
+    (partitionCount(part, whole) === 0 || rules.lists.get(whole.stream)!.admins.length === 0)
+  const object = { pattern: whole.name, stream: whole.stream }
+
+  return (isOwn ? ['create', 'admin'] as const : ['admin'] as const).some(right =>
+      findGrant(rules, peer, right, object, { at }) != null
+    )
+    ? undefined
+    : new NotAllowedError(peer, 'add partitions to', whole.name, 'admin')
 }
 
 /** Checks the streams of a new group: a node or an operator creates one for each of a stream's partitions. */

@@ -18,6 +18,7 @@ import {
   isHashId,
   kindOf,
   parentOf,
+  partitionCountOf,
   partitionName,
   streamIdOf
 } from '../../chain/index.js'
@@ -28,6 +29,7 @@ import { sorted } from './catalog-module.js'
 import { erasures } from './erasures.js'
 import { changedConfigs, checkConfigsSize } from './kafka-configs.js'
 import {
+  checkGrowthAllowed,
   checkNamesFree,
   checkNextPartitions,
   checkNotReserved,
@@ -41,6 +43,7 @@ import {
   checkAdmin,
   checkCompanion,
   checkGroups,
+  checkMayAddPartitions,
   checkMayCreate,
   checkPeers,
   checkShards,
@@ -118,7 +121,8 @@ export const streams: CatalogModule<Streams> = {
       }
       const roomQuota = quotaOf(part, rules, paid, 'roomBytes', standing)
 
-      return () => {
+      // last, so that a dry run finds every other reason
+      return checkGrowthAllowed(part, added) ?? (() => {
         for (const named of added) {
           const { stream, name, genesis: { partitionOf, descriptor: { settings } } } = named
           const { writers, readers, admins } = settings
@@ -135,7 +139,26 @@ export const streams: CatalogModule<Streams> = {
               : { name, writers: [], readers: [], admins: [], partitionOf }
           )
         }
+      })
+    },
+
+    /** The latest settings apply. The highest count stays allowed, so that concurrent requests don't conflict. */
+    partitionsAllowed: (part, { streamId, settings }, standing) => {
+      const named = part.byId.get(streamId)
+      if (named == null || named.purgeAt != null || named.stream === standing.cluster) {
+        return new StreamNotFoundError('to add partitions to')
       }
+      const { name, allowedGrowth: before = settings } = named
+      const partitions = Math.max(partitionCountOf(settings), partitionCountOf(before))
+      const allowedGrowth = { ...settings, name, partitions, writers: [], readers: [], admins: [] }
+      const wrong = checkMayAddPartitions(part, named, standing.author, standing)
+      if (wrong != null) {
+        return mayFind(named, standing) ? wrong : new NotAllowedError(standing.author, 'alter', streamId, 'admin')
+      }
+
+      return checkWhole(part, named, 'add partitions to') ?? (() => {
+        replace(part, { ...named, allowedGrowth })
+      })
     },
 
     streamRemoved: (part, { streamId, graceMs = 0 }, standing) => {
@@ -402,7 +425,8 @@ export const streams: CatalogModule<Streams> = {
         hasReturned = false,
         kafkaConfigs,
         kafkaStart,
-        archiving
+        archiving,
+        allowedGrowth
       }
     ) => ({
       payer,
@@ -414,7 +438,8 @@ export const streams: CatalogModule<Streams> = {
       quotaBytes,
       kafkaConfigs,
       kafkaStart,
-      archiving
+      archiving,
+      allowedGrowth
     })),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
@@ -427,7 +452,7 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (const { genesis, height, ...record } of streams) {
+    for (const { genesis, height, allowedGrowth, ...record } of streams) {
       const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
@@ -443,7 +468,8 @@ export const streams: CatalogModule<Streams> = {
         ...(hasReturned ? { hasReturned } : {}),
         ...(kafkaConfigs == null ? {} : { kafkaConfigs }),
         ...(kafkaStart == null ? {} : { kafkaStart }),
-        ...(archiving == null ? {} : { archiving })
+        ...(archiving == null ? {} : { archiving }),
+        ...(allowedGrowth == null ? {} : { allowedGrowth })
       })
     }
 

@@ -217,13 +217,14 @@ export class TopicAdmin {
     validateOnly: boolean,
     { peer }: Session
   ): Promise<void> {
-    const { catalog, creator, members, shards } = this.#runtime
+    const { catalog, client, creator, members, shards } = this.#runtime
     const { stream, genesis } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
     const added = count - catalog.partitionCount(stream)
     if (added === 0) {
       throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
     }
     await creator.checkAddPartitions({ stream, partitions: count }, peer)
+    demandNodeAdmin(this.#runtime, { name, stream }, KAFKA.policyViolation)
     if (assignments != null) {
       if (assignments.length !== added) {
         throw new KafkaError(
@@ -235,6 +236,7 @@ export class TopicAdmin {
       this.#checkAssignments(assignments, Math.min(replication, members.all().length))
     }
     if (!validateOnly) {
+      await this.#retrying(async () => await (await client.openPartition(stream)).allowPartitions(count))
       await this.#retrying(async () => await creator.addPartitions({ stream, partitions: count }, peer))
     }
   }

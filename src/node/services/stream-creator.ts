@@ -32,7 +32,13 @@ import {
 } from '../../chain/index.js'
 import { rejectionReason } from '../../cluster/state/catalog-state.js'
 import { KAFKA_CONFIGS_BYTES_MAX } from '../../cluster/state/kafka-configs.js'
-import { firstPartitionOf, namedPartitionsOf, unfinishedCount } from '../../cluster/state/partitions.js'
+import {
+  allowedSettings,
+  firstPartitionOf,
+  namedPartitionsOf,
+  unfinishedCount,
+  UnsignedGrowthError
+} from '../../cluster/state/partitions.js'
 import { companionShardsMin } from '../../cluster/state/stream-checks.js'
 import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
 import { activeMembers } from '../../placement/holders.js'
@@ -136,10 +142,10 @@ export class StreamCreator {
   }
 
   /**
-   * Raises the number of a stream's partitions, and returns the ids of all. The new ones get the current settings of
-   * partition 0.
+   * Raises the number of a stream's partitions, and returns the ids of all. The new ones get the settings that an
+   * admin has signed for them in the catalog.
    *
-   * @throws {InvalidArgumentError} for an invalid or lower count, or a stream that can't grow
+   * @throws {InvalidArgumentError} for an invalid, lower or unsigned count, or a stream that can't grow
    * @throws {StreamUnavailableError} {@link StreamLockedError} if a partition couldn't be sealed with the new count
    */
   async addPartitions (request: AddPartitionsRequest, creator: string): Promise<StreamId[]> {
@@ -148,14 +154,15 @@ export class StreamCreator {
     const whole = this.#checkGrowth(request)
     const before = catalog.partitionsOf(whole.stream)
     if (before.length < request.partitions) {
-      const { settings: first } = whole.genesis.descriptor
-      const draft = { creator, nonce: clock.randomHex(NONCE_BYTES), partitionOf: whole.stream }
+      const settings = allowedSettings(whole, request.partitions)
+      if (settings == null) {
+        throw new UnsignedGrowthError(whole.name, request.partitions)
+      }
+      const draft = { settings, creator, nonce: clock.randomHex(NONCE_BYTES), partitionOf: whole.stream }
       const from = namedPartitionsOf(catalog.allStreams, whole).length
-      await this.#admit(
-        draftsOf({ ...draft, settings: { ...first, partitions: request.partitions } }, from, from + 1)[0]!
-      )
-      const [current = first] = await this.#settingsBeforeGrowth(before)
-      await this.#extend(whole, { ...draft, settings: { ...current, partitions: request.partitions } })
+      await this.#admit(draftsOf(draft, from, from + 1)[0]!)
+      await this.#checkPartitions(before)
+      await this.#extend(whole, draft)
       this.#checkGrowth(request) // another admin may have asked for more
     }
     const all = catalog.partitionsOf(whole.stream)
@@ -176,7 +183,7 @@ export class StreamCreator {
       request.partitions
     )
     if (drafts.length > 0) {
-      await this.#settingsBeforeGrowth(catalog.partitionsOf(whole.stream), request.keyIndex)
+      await this.#checkPartitions(catalog.partitionsOf(whole.stream), request.keyIndex)
       await this.#check(() => drafts.map(draft => this.#anywhere(draft)))
     }
   }
@@ -261,12 +268,12 @@ export class StreamCreator {
   }
 
   /**
-   * Returns the current settings of all partitions.
+   * Checks that the present partitions can be sealed with a new count.
    *
    * @param willIndex - replaces their `keyIndex`, which is about to be changed
    * @throws {InvalidArgumentError} if keys must not move
    */
-  async #settingsBeforeGrowth (partitions: readonly NamedStream[], willIndex?: boolean): Promise<Settings[]> {
+  async #checkPartitions (partitions: readonly NamedStream[], willIndex?: boolean): Promise<void> {
     const all = await inParallel(partitions, CONCURRENCY, async named => await this.#settingsAtMaster(named))
     if (willIndex ?? all.some(({ keyIndex }) => keyIndex === true)) {
       const { name, compact } = all[0]!
@@ -277,8 +284,6 @@ export class StreamCreator {
       )
     }
     await this.#options.features.checkGrowth(partitions[0]!.stream)
-
-    return all
   }
 
   /** Returns a partition's current settings, once a majority has confirmed its master. */
@@ -397,7 +402,7 @@ export class StreamCreator {
     }
   }
 
-  /** Throws the reason why the catalog would reject an entry now, except that its name is taken. */
+  /** Throws the reason why the catalog would reject an entry now, except a taken name or a missing signature. */
   async #check (geneses: () => readonly Uint8Array[]): Promise<void> {
     const { catalog, clock, catalogStream } = this.#options
     const wrong = (): CatenaryError | undefined =>
@@ -406,7 +411,7 @@ export class StreamCreator {
       await catalogStream.recheck()
     }
     const refusal = wrong()
-    if (refusal != null && !(refusal instanceof StreamExistsError)) {
+    if (refusal != null && !(refusal instanceof StreamExistsError || refusal instanceof UnsignedGrowthError)) {
       throw refusal
     }
   }

@@ -58,6 +58,8 @@ describe('the administration of topics by Kafka clients', () => {
   }
   const offsetAt = async (name: string, timestamp: number): Promise<{ offset?: number, timestamp?: number }> =>
     (await kafka.ask('ListOffsets', 5, { topics: [{ name, partitions: [{ timestamp }] }] })).topics![0]!.partitions![0]!
+  const grow = async (name: string, count: number): Promise<number> =>
+    (await kafka.ask('CreatePartitions', 3, { topics: [{ name, count, assignments: null }] })).results![0]!.errorCode!
   const remove = async (name: string): Promise<number> =>
     (await kafka.ask('DeleteTopics', 5, { topicNames: [name] })).responses![0]!.errorCode!
 
@@ -144,6 +146,7 @@ describe('the administration of topics by Kafka clients', () => {
 
     expect(await alter('other', { 'segment.ms': '2000' })).to.equal(KAFKA.policyViolation)
     expect(await deleteBefore('other', 0)).to.equal(-KAFKA.policyViolation)
+    expect([await grow('other', 2), await grow('team-a', 2)]).to.deep.equal([KAFKA.policyViolation, KAFKA.none])
     expect(await remove('other')).to.equal(KAFKA.topicDeletionDisabled)
     expect(await setOn('other')).to.deep.equal({ 'segment.ms': '1000' })
     expect([await alter('team-native', {}), -await deleteBefore('team-native', 0), await remove('team-native')])

@@ -5,7 +5,7 @@
 import { checkMarker, createMarker, readMarker } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
 import { unlessAborted } from '../../../base/abort.js'
-import { withTimeout } from '../../../base/deadline.js'
+import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveUnavailableError, InvalidArgumentError } from '../../../base/errors.js'
 import type { ObjectStore } from '../store/object-store.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -33,6 +33,7 @@ export class ArchiveClaim {
   readonly #store: ObjectStore
   #last: (ClaimCheck & { readonly atMs: number }) | undefined
   #rules: { readonly harmful: readonly string[] | undefined, readonly atMs: number } | undefined
+  #versions: { readonly areKept: Promise<boolean>, readonly untilMs: number } | undefined
 
   constructor (runtime: ArchiveRuntime, store: ObjectStore) {
     this.#runtime = runtime
@@ -103,14 +104,22 @@ export class ArchiveClaim {
    * can destroy objects. A store that doesn't answer promptly gets the benefit of the doubt.
    */
   async keepsVersions (signal: AbortSignal): Promise<boolean> {
-    return await withTimeout(this.#runtime.clock, VERSIONS_TIMEOUT_MS, signal, async signal => {
+    const { clock } = this.#runtime
+    const look = async (signal: AbortSignal): Promise<boolean> => {
       for await (const { version } of this.#store.list(CLAIMS, { versions: true, signal })) {
         if (version != null) {
           return true
         }
       }
       return false
-    }).catch(() => true)
+    }
+    if (this.#versions == null || clock.nowMs() >= this.#versions.untilMs) {
+      const late = (): Error => new ArchiveUnavailableError(this.#store.location, "it hasn't answered in time")
+      const areKept = withDeadline(clock, VERSIONS_TIMEOUT_MS, { signal, late }, look).catch(() => true)
+      this.#versions = { areKept, untilMs: clock.nowMs() + RULES_FOR_MS }
+    }
+
+    return await this.#versions.areKept
   }
 
   /**

@@ -25,7 +25,7 @@ describe('the commands on a recovered stream', () => {
 
   async function recover (key?: string): Promise<Recovery> {
     const recovery = await log.recover(1, undefined, key)
-    await shell.run('append orders', 'new\n')
+    await shell.run(`append orders${key == null ? '' : ` --trust-key ${key}`}`, 'new\n')
 
     return recovery
   }

@@ -56,7 +56,7 @@ const calls: ReadonlyArray<
     call: async (stream, _, options) => stream.pipeline('p').delete(options),
     wrong: { signal: SIGNALS }
   },
-  { name: 'flush', call: async (stream, _, options) => stream.writer().flush(options), wrong: {} },
+  { name: 'flush', call: async (stream, _, options) => stream.writer().flush(options), wrong: { signal: ['now'] } },
   ...['stream', 'frames'].map(name => ({
     name,
     call: (stream: Stream, _: unknown, options: never) => stream[name as 'stream'](options),

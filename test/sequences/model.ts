@@ -20,6 +20,8 @@ export interface Written {
   gone?: 'trimmed' | 'compacted' | 'erased' | 'lost' | undefined
   /** the guarantees allow both outcomes of the last operation, so the next read decides whether it is `gone` like this */
   maybe?: Written['gone']
+  /** a restore may have cut it off after it was gone for another reason, which no read can tell */
+  mayBeLost?: boolean
   isArchived?: boolean
 }
 
@@ -189,6 +191,7 @@ export class StreamModel {
       } else {
         // the archive may know of a later trim or erasure
         record.maybe = record.gone ?? 'lost'
+        record.mayBeLost ||= !isKept
       }
       record.isArchived = false
     }

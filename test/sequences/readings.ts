@@ -91,12 +91,12 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
   async 'a fetch by token' ({ model, stream }) {
     for (const gone of [undefined, 'trimmed', 'compacted', 'erased', 'lost'] as const) {
       const records = model.records.filter(record => record.gone === gone && record.seen != null)
-      for (const { seen } of new Set([...records.slice(0, 1), ...records.slice(-1)])) {
+      for (const { seen, mayBeLost } of new Set([...records.slice(0, 1), ...records.slice(-1)])) {
         if (gone == null) {
           expect(seenOf(await stream.fetch(seen!.token))).to.deep.equal(seen)
         } else {
           const { name, message } = await failureOf(stream.fetch(seen!.token))
-          expect(name, `a record that is ${gone}: ${message}`).to.be.oneOf(FETCH_ERRORS[gone])
+          expect(name, `a record that is ${gone}: ${message}`).to.be.oneOf([...FETCH_ERRORS[gone], ...mayBeLost === true ? FETCH_ERRORS.lost : []])
         }
       }
     }

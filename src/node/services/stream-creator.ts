@@ -280,7 +280,7 @@ export class StreamCreator {
       throw new InvalidArgumentError(
         `${name} can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Copy it into a stream with enough partitions: catenary stream create NEW ${
           compact == null ? '--key-index' : '--compact'
-        } --partitions N, and then catenary pipe ${name} NEW --name copy`
+        } --partitions COUNT, and then catenary pipe ${name} NEW --name copy`
       )
     }
     await this.#options.features.checkGrowth(partitions[0]!.stream)

@@ -38,7 +38,9 @@ describe('proofs', () => {
     const proven: AppendResult[] = []
     for (let index = 0; index < PROVEN; index++) {
       // on a busy machine, a seal may not wait for the last shard's signature, so `all` comes after the other writes
-      const ack = index < PROVEN * 0.9 ? 'quorum' : await writing.then(async () => await writer.flush()).then(() => 'all' as const)
+      const ack = index < PROVEN * 0.9
+        ? 'quorum'
+        : await writing.then(async () => await writer.flush()).then(() => 'all' as const)
       proven.push(await stream.append(Buffer.from(`proven ${index}`), { proof: true, ack }))
     }
     await writing

@@ -37,13 +37,19 @@ const PAIRS = NAMES.flatMap(first => NAMES.filter(second => second !== first).ma
 async function tryPairs (pairs: readonly Pair[]): Promise<Array<[string, string]>> {
   const world = await World.start(1, pairs.map(() => 1))
   const forEach = async <T>(work: (pair: Pair, stream: number) => Promise<T>): Promise<T[]> =>
-    await inParallel([...pairs.entries()], CONCURRENCY, async ([stream, pair]) =>
-      await work(pair, stream).catch((err: unknown) => {
-        throw new Error(`${pair.join(', then ')} failed`, { cause: err })
-      }))
+    await inParallel(
+      [...pairs.entries()],
+      CONCURRENCY,
+      async ([stream, pair]) =>
+        await work(pair, stream).catch((err: unknown) => {
+          throw new Error(`${pair.join(', then ')} failed`, { cause: err })
+        })
+    )
   const use = async (feature: string, stream: number, isChecked: boolean): Promise<string> => {
     await world.write(stream, feature === 'trim' ? SEGMENT_RECORDS : 4)
-    const refusal = feature === 'restore' ? undefined : await world.perform({ ...FEATURES[feature]!, stream }, isChecked)
+    const refusal = feature === 'restore'
+      ? undefined
+      : await world.perform({ ...FEATURES[feature]!, stream }, isChecked)
 
     return refusal == null ? 'works' : `refused: ${refusal.label}`
   }

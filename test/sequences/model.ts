@@ -181,7 +181,8 @@ export class StreamModel {
     const cutOff = new Set(later.filter(({ transaction }) => transaction != null).map(({ seen }) => seen?.partition))
     const erased = this.records.filter((record, index) => record.gone === 'erased' && gone[index] !== 'erased')
     for (const [index, record] of this.records.entries()) {
-      const isKept = index < gone.length || (withArchive && record.isArchived === true && !cutOff.has(record.seen!.partition) && !cutOff.has(undefined))
+      const isKept = index < gone.length ||
+        (withArchive && record.isArchived === true && !cutOff.has(record.seen!.partition) && !cutOff.has(undefined))
       if (gone[index] != null) {
         record.gone = gone[index]
       } else if (!isKept && !withArchive && index >= this.#backupEnd) {

@@ -70,9 +70,12 @@ export function sequences (most: number): fc.Arbitrary<Sequence> {
     arbitrary: fc.record({ op: fc.constant(op), ...fields }, { noNullPrototype: true }) as fc.Arbitrary<Operation>
   })))
 
-  return fc.record({
-    nodes: fc.constantFrom(1, 1, 3),
-    partitions: fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 2 }),
-    operations: fc.array(operation, { minLength: 1, maxLength: most, size: 'max' })
-  }, { noNullPrototype: true })
+  return fc.record(
+    {
+      nodes: fc.constantFrom(1, 1, 3),
+      partitions: fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 2 }),
+      operations: fc.array(operation, { minLength: 1, maxLength: most, size: 'max' })
+    },
+    { noNullPrototype: true }
+  )
 }

@@ -25,7 +25,13 @@ export function seenOf (block: StreamBlock): Seen {
   const { key, value } = block.record()
   const { partition, height, token } = block
 
-  return { key: Buffer.from(key!).toString(), value: Buffer.from(value ?? []).toString().trimEnd(), partition, height, token }
+  return {
+    key: Buffer.from(key!).toString(),
+    value: Buffer.from(value ?? []).toString().trimEnd(),
+    partition,
+    height,
+    token
+  }
 }
 
 export async function readAll (stream: Stream): Promise<Seen[]> {
@@ -55,7 +61,9 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
   async 'its settings' ({ model: { shape }, stream }) {
     const { partitions } = await stream.info()
     expect(partitions.map(({ locked, settings }) => [locked, settings.keyIndex === true, settings.compact != null]))
-      .to.deep.equal(Array.from({ length: shape.partitions }, () => [shape.isLocked, shape.isIndexed, shape.isCompacted]))
+      .to.deep.equal(
+        Array.from({ length: shape.partitions }, () => [shape.isLocked, shape.isIndexed, shape.isCompacted])
+      )
   },
 
   async 'a read of each partition' ({ model, stream }) {
@@ -96,7 +104,10 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
           expect(seenOf(await stream.fetch(seen!.token))).to.deep.equal(seen)
         } else {
           const { name, message } = await failureOf(stream.fetch(seen!.token))
-          expect(name, `a record that is ${gone}: ${message}`).to.be.oneOf([...FETCH_ERRORS[gone], ...mayBeLost === true ? FETCH_ERRORS.lost : []])
+          expect(name, `a record that is ${gone}: ${message}`).to.be.oneOf([
+            ...FETCH_ERRORS[gone],
+            ...mayBeLost === true ? FETCH_ERRORS.lost : []
+          ])
         }
       }
     }
@@ -108,7 +119,9 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
     }
     const [table, expected] = [stream.table(), model.table]
     const keys = Array.from({ length: KEYS }, (_, key) => `key-${key}`)
-    expect((await table.getMany(keys)).map(block => block && seenOf(block))).to.deep.equal(keys.map(key => expected.get(key)))
+    expect((await table.getMany(keys)).map(block => block && seenOf(block))).to.deep.equal(
+      keys.map(key => expected.get(key))
+    )
     expect(await table.keys()).to.deep.equal([...expected.keys()].sort())
     const view = await table.view()
     const viewed = new Map([...view].map(([key, block]) => [key, seenOf(block)]))

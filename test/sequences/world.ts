@@ -89,7 +89,12 @@ export class World {
     const shapes = (op === 'transaction' ? targets : [model]).map(({ shape }) => ({ ...shape }))
     let refusal: Refusal | undefined
     try {
-      await this.#run(operation, model, targets, async work => await (busy ? this.#underLoad(targets, op, work) : work()))
+      await this.#run(
+        operation,
+        model,
+        targets,
+        async work => await (busy ? this.#underLoad(targets, op, work) : work())
+      )
     } catch (err) {
       refusal = REFUSALS.find(({ of, when, error }) => of.includes(op) && shapes.some(when) && error.test(String(err)))
       if (refusal == null) {
@@ -320,7 +325,7 @@ export class World {
       await archive.configureStream(stream.id, { archive: true })
       model.shape.isArchived = true
       await archive.flush({ stream: stream.id })
-      for (const of of ['group', 'pipeline'] as const) {
+      for (const  of of['group', 'pipeline'] as const) {
         const results = model.results[of] && await this.#client.openStream(`${model.name}-${of}`)
         await (results && archive.flush({ stream: results.id }))
       }
@@ -334,7 +339,8 @@ export class World {
 
   /** Waits for the nodes' statements, and looks for the data in all their files. */
   async #untilErased (stream: Stream, erased: readonly Written[]): Promise<void> {
-    const gone = async (): Promise<unknown> => await stream.erasures.gone({ signal: AbortSignal.timeout(patienceMs(150_000)) })
+    const gone = async (): Promise<unknown> =>
+      await stream.erasures.gone({ signal: AbortSignal.timeout(patienceMs(150_000)) })
     await gone().catch(async (err: unknown) => {
       if (!String(err).includes('archive discard')) {
         throw err
@@ -343,7 +349,9 @@ export class World {
       await gone()
     })
     for (const { value } of erased.filter(({ value }) => value !== '').slice(-2)) {
-      const files = await Promise.all([this.#cluster.dir, this.#options.archive].map(async dir => await filesWith(dir, value)))
+      const files = await Promise.all(
+        [this.#cluster.dir, this.#options.archive].map(async dir => await filesWith(dir, value))
+      )
       expect(files.flat(), `the files with ${value}, which is erased`).to.deep.equal([])
     }
   }
@@ -396,7 +404,7 @@ export class World {
         model.shape.isLocked ||= shape.isLocked && locked
       }
       model.observe(await readAll(stream))
-      for (const of of ['group', 'pipeline'] as const) {
+      for (const  of of['group', 'pipeline'] as const) {
         await (model.results[of] && this.#checkResults(model, of))
       }
       // the restore has made a backup
@@ -429,20 +437,23 @@ export class World {
   async #work (model: StreamModel, signal: AbortSignal): Promise<void> {
     const [[target], stream] = [await this.#results(model, 'group'), await this.#client.openStream(model.name)]
     const failed = new AbortController()
-    await stream.group('work', { from: 'start', order: 'key' }).consumeBatch(async deliveries =>
-      await this.#client.transaction(tx => {
-        for (const delivery of deliveries) {
-          tx.append(target, { key: delivery.block.record().key!, value: delivery.block.token })
-          tx.ack(delivery)
-        }
-      }), {
-      size: 8,
-      waitMs: 0,
-      repeatKeys: true,
-      signal: AbortSignal.any([signal, failed.signal]),
-      // the member was stopped, or has lost its coordinator
-      onError: err => (err as Error).name === 'LeaseLostError' || signal.aborted || failed.abort(err)
-    })
+    await stream.group('work', { from: 'start', order: 'key' }).consumeBatch(
+      async deliveries =>
+        await this.#client.transaction(tx => {
+          for (const delivery of deliveries) {
+            tx.append(target, { key: delivery.block.record().key!, value: delivery.block.token })
+            tx.ack(delivery)
+          }
+        }),
+      {
+        size: 8,
+        waitMs: 0,
+        repeatKeys: true,
+        signal: AbortSignal.any([signal, failed.signal]),
+        // the member was stopped, or has lost its coordinator
+        onError: err => (err as Error).name === 'LeaseLostError' || signal.aborted || failed.abort(err)
+      }
+    )
     failed.signal.throwIfAborted()
   }
 
@@ -487,13 +498,19 @@ export class World {
   }
 
   async #hasAll (model: StreamModel, of: 'group' | 'pipeline'): Promise<boolean> {
-    const found = new Set((await readAll(await this.#reader.openStream(`${model.name}-${of}`))).map(({ value }) => value))
+    const found = new Set(
+      (await readAll(await this.#reader.openStream(`${model.name}-${of}`))).map(({ value }) => value)
+    )
 
     return [...model.results[of]!.needed].every(token => found.has(token))
   }
 
   /** Runs `work` until it fails, or the condition holds. */
-  async #until (what: string, work: (signal: AbortSignal) => Promise<void>, holds: () => Promise<boolean>): Promise<void> {
+  async #until (
+    what: string,
+    work: (signal: AbortSignal) => Promise<void>,
+    holds: () => Promise<boolean>
+  ): Promise<void> {
     const stop = new AbortController()
     let hasFailed = false
     const working = work(stop.signal)

@@ -18,7 +18,7 @@ describe('a compacted stream with a damaged survivor', () => {
   it('fails to verify, in the cluster and in a backup', async () => {
     const client = await cluster.operator()
     const prices = await client.createStream('prices', { compact: true, partitions: 2, segmentBytes: 65_536 })
-    await prices.append({ key: 'a', value: 'the price' }, { partition: 1 })
+    await prices.append({ key: 'd', value: 'the price' }, { partition: 1 })
     await prices.compact()
     const codesOf = async (...lines: string[]): Promise<number[]> =>
       await Promise.all(lines.map(async line => (await runCommand(cluster, line.split(' '))).code))

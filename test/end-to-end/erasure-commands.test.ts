@@ -165,9 +165,9 @@ describe('the commands for erasures and backups, in a cluster with permissions',
     expect(text).to.contain('"heights": "0, 2"')
     const { stdout } = await verified(text.replaceAll('\n', '\r\n'))
     expect(stdout).to.match(
-      /^ticket.json is valid\nnot checked: 1 other stream.*\nstream +mail\b.*\nerasure +\d+ \(TICKET-9\): 2 blocks/
+      /^ticket.json is valid\nstream +mail\b.*\nerasure +\d+ \(TICKET-9\): 2 blocks[^]*\nstream +mail\/1\b/
     )
-    expect(stdout.match(/^destroyed by/gm)).to.have.length(2)
+    expect(stdout.match(/^destroyed by/gm), 'two nodes for each partition').to.have.length(4)
 
     expect((await verified(text, (await create('other')).id)).code).to.equal(1)
     for (

@@ -484,6 +484,11 @@ export class Recoverer {
 
   /** Returns the heights of a stream's sealed segments that no member has, and that aren't archived. */
   async missing (stream: Partition, signal: AbortSignal): Promise<HeightRange[]> {
+    // the stream is in use again, so a segment may have been sealed or trimmed during the first look
+    return (await this.#missing(stream, signal)).length === 0 ? [] : await this.#missing(stream, signal)
+  }
+
+  async #missing (stream: Partition, signal: AbortSignal): Promise<HeightRange[]> {
     const { segments } = await stream.info({ signal })
     const { members, archivedBelow } = await this.survey(stream.id, signal)
     const missing: HeightRange[] = []

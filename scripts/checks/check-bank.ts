@@ -142,10 +142,8 @@ async function checkDelay (home: string): Promise<void> {
       BACKUP_PROGRAM,
       ...paths
     ])
-      .finally(async () => {
-        stop.abort()
-        await load
-      })
+      .finally(() => stop.abort())
+    await load
     const during = take()
 
     const { pausedMs } = JSON.parse(stdout) as BackupReport

@@ -1,6 +1,6 @@
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
-import type { Allowance } from '../actors/shard/change-rules.js'
-import type { VotingShard } from '../actors/shard/seal-voter.js'
+import type { Allowance } from '../actors/lifecycle/change-rules.js'
+import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { ChangeKind, Height, StreamId } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'

@@ -76,7 +76,7 @@ export class SuccessorPlanner {
     return this.ready() == null ? 0 : this.#plan!.placed.promised.length
   }
 
-  /** Returns the plan with the present shards, if it has others and a majority of the present ones has reserved space. */
+  /** Returns the plan with the present shards instead of others, if a majority of them has reserved space. */
   onPresentShards (): SuccessorPlan | undefined {
     const { descriptor: { shards }, self } = this.#options
     if (this.#plan == null) {

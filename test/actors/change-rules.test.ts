@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { whyNotChange } from '../../src/actors/shard/change-rules.js'
+import { whyNotChange } from '../../src/actors/lifecycle/change-rules.js'
 import { OWN_ID, SealReason } from '../../src/chain/index.js'
 import { someId } from '../protocols/world.js'
 import { genesisOf, shardOf } from '../replication/fixtures.js'
-import type { VoterView } from '../../src/actors/shard/change-rules.js'
+import type { VoterView } from '../../src/actors/lifecycle/change-rules.js'
 import type { Descriptor, Seal, Settings } from '../../src/chain/index.js'
 import type { StreamRequest } from '../../src/protocols/admin/service.js'
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
-import { mayTrimBefore } from '../../src/actors/maintenance/retention.js'
-import type { Boundary } from '../../src/actors/maintenance/retention.js'
+import { mayTrimBefore } from '../../src/actors/sealed/retention.js'
+import type { Boundary } from '../../src/actors/sealed/retention.js'
 
 const DAY_MS = 86_400_000
 const NOW = 100 * DAY_MS * 1000

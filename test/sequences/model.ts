@@ -18,7 +18,7 @@ export interface Written {
   /** where the first read has found it. That never changes */
   seen?: Seen
   gone?: 'trimmed' | 'compacted' | 'erased' | 'lost' | undefined
-  /** the guarantees allow both outcomes of the last operation, so the next read decides whether it is `gone` like this */
+  /** the last operation may have either outcome, so the next read decides whether it is `gone` like this */
   maybe?: Written['gone']
   /** a restore may have cut it off after it was gone for another reason, which no read can tell */
   mayBeLost?: boolean

@@ -16,7 +16,7 @@ export type Operation =
     | { readonly op: 'append', readonly key: number, readonly count: number }
     /** writes them to the next stream too, unless it `isAlone` */
     | { readonly op: 'transaction', readonly key: number, readonly count: number, readonly isAlone?: boolean }
-    /** These give the stream a key index first. A transfer changes two keys, on the condition that both are unchanged */
+    /** These give the stream a key index first. A transfer changes two keys, if both are unchanged */
     | { readonly op: 'put' | 'delete' | 'transfer', readonly key: number }
     /** `share` is the part of the records that is trimmed, or that comes before the erased one, from 0 to 1 */
     | { readonly op: 'trim' | 'erase', readonly share: number }

@@ -12,7 +12,7 @@ import { KEYS } from './operations.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 import type { Seen, StreamModel, Written } from './model.js'
 
-/** the errors of `fetch` for a record that is gone. A recovery can't tell the token of a segment that nobody has */
+/** the errors of `fetch` for a record that is gone. A recovery can't tell the token of a segment that no node has */
 const FETCH_ERRORS: Readonly<Record<NonNullable<Written['gone']>, readonly string[]>> = {
   trimmed: ['TrimmedError', 'CompactedError'],
   compacted: ['CompactedError', 'TrimmedError'],

@@ -2,7 +2,7 @@
  * Mistakes in compactions. All nodes drop a live record, keep a superseded one, or drop a tombstone early, so that the
  * votes agree. A master seals without the votes of others. Erasures don't reach companions.
  */
-import { SealVoter } from '../../../src/actors/shard/seal-voter.js'
+import { SealVoter } from '../../../src/actors/lifecycle/seal-voter.js'
 import { SealReason } from '../../../src/chain/index.js'
 import { CatalogActor } from '../../../src/cluster/catalog.js'
 import { KeyTable } from '../../../src/features/tables/rules/key-table.js'

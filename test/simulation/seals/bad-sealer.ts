@@ -5,7 +5,7 @@
  */
 import { checkedMessage } from '../../../src/actors/shard/checked-message.js'
 import { listedOf } from '../../../src/actors/sealed/segment-list.js'
-import { SealVoter } from '../../../src/actors/shard/seal-voter.js'
+import { SealVoter } from '../../../src/actors/lifecycle/seal-voter.js'
 import { CatenaryError } from '../../../src/base/errors.js'
 import {
   areSameSettings,
@@ -26,7 +26,7 @@ import { signRequest } from '../../../src/protocols/admin/stream-request.js'
 import { cloneShard, createShard, draftSeal, step } from '../../../src/replication/index.js'
 import { random } from '../../../src/replication/random.js'
 import { genesisOf, shardOf } from '../../replication/fixtures.js'
-import type { SealVoterOptions, VotingShard } from '../../../src/actors/shard/seal-voter.js'
+import type { SealVoterOptions, VotingShard } from '../../../src/actors/lifecycle/seal-voter.js'
 import type {
   CheckedGeneration,
   DescribedSegment,

@@ -43,7 +43,7 @@ export class ArchiveWitness extends Job {
     }
   }
 
-  /** The node whose peer id follows the proposer's starts immediately, and each other one after a time without progress. */
+  /** The next node by peer id starts immediately, and each other one after a time without progress. */
   #due (): StreamId[] {
     const { catalog, peers, self, clock } = this.#runtime
     const up = peers.members().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))

@@ -1,5 +1,5 @@
 /** Finds out what a restore has to do for each stream. It changes nothing. */
-import { mayTrimBefore } from '../../../actors/maintenance/retention.js'
+import { mayTrimBefore } from '../../../actors/sealed/retention.js'
 import { CatenaryError, InvalidArgumentError, InvalidBackupError, NotAllowedError } from '../../../base/errors.js'
 import {
   compareNames,
@@ -301,7 +301,7 @@ async function planWith (
   found: Found | undefined,
   limits?: ArchiveLimits
 ): Promise<Pick<Step, 'plan' | 'backups' | 'archive'>> {
-  const { stream, name, genesisBytes } = survey
+  const { name, genesisBytes } = survey
   const backups = found == null ? [] : [await backupSource(folder, found.backedUp)]
   let archive: ArchiveStep | undefined
   if (store != null && limits != null && kindOf(name).isArchived) {

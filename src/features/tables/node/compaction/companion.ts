@@ -6,7 +6,7 @@ import { changeSettings, hasData, trimBefore } from '../../../../node/services/s
 import { entryAt } from './compaction-job.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
-import type { VotingShard } from '../../../../actors/shard/seal-voter.js'
+import type { VotingShard } from '../../../../actors/lifecycle/seal-voter.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Descriptor, Height, Settings } from '../../../../chain/index.js'

@@ -12,12 +12,12 @@ import {
 import { whyNotShards } from '../../placement/holders.js'
 import { withChange } from '../../protocols/admin/settings-change.js'
 import { rightToChange } from '../../protocols/admin/stream-request.js'
-import { mayTrimBefore } from '../maintenance/retention.js'
+import { mayTrimBefore } from '../sealed/retention.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { ChangeKind, CheckedGeneration, EndingSegment, Height, Seal, Timestamp } from '../../chain/index.js'
 import type { PlacementMember } from '../../placement/holders.js'
 import type { SettingsChange, StreamRequest } from '../../protocols/admin/service.js'
-import type { Boundary } from '../maintenance/retention.js'
+import type { Boundary } from '../sealed/retention.js'
 import type { ListedSegment } from '../sealed/segment-list.js'
 
 /** What a feature lets the nodes change in a stream without an admin's request. */

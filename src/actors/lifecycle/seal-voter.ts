@@ -12,7 +12,7 @@ import type { VoteRequest } from '../../protocols/reserve/service.js'
 import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealHistory } from '../sealed/seal-history.js'
 import type { Allowance, VoterView } from './change-rules.js'
-import type { SegmentOwner } from './segment-owner.js'
+import type { SegmentOwner } from '../shard/segment-owner.js'
 
 /** how long a master waits for votes, in ms. Its writers wait as well */
 const COLLECT_MS = 3_000

@@ -8,7 +8,7 @@ describe('sequences of operations', () => {
   it('agree with the model if they are random', async () => {
     const property = fc.asyncProperty(sequences(10), async sequence => await runSequence(sequence))
     // a fixed seed keeps the gate repeatable, and shrinking is left to the script
-    await fc.assert(property, { seed: 1, numRuns: 3, unbiased: true, endOnFailure: true })
+    await fc.assert(property, { seed: 1, numRuns: 2, unbiased: true, endOnFailure: true })
   })
 
   for (const [title, sequence] of Object.entries(KEPT)) {

@@ -2,6 +2,16 @@
 import type { Sequence } from './operations.js'
 
 export const KEPT: Readonly<Record<string, Sequence>> = {
+  'restore all of each transaction, or nothing of it': {
+    nodes: 1,
+    partitions: [2, 1],
+    operations: [{ op: 'restore', busy: true, archive: false }]
+  },
+  'let transactions obey the fence of added partitions': {
+    nodes: 1,
+    partitions: [2, 2],
+    operations: [{ op: 'grow', busy: true }]
+  },
   'report a trimmed token of a stream with partitions as trimmed': {
     nodes: 1,
     partitions: [2],

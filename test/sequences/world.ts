@@ -28,7 +28,9 @@ const VALUE_BYTES = 4_000
 /** each stream of a sequence begins with these, so that few operations find nothing to do */
 const FIRST_RECORDS = 20
 /** the clients of the load, each with a key of its own, and the most transactions that each commits per operation */
-const LOAD = { clients: 6, transactions: 40 }
+const LOAD = { clients: 8, transactions: 40 }
+/** these operations must meet transactions at one moment, so the load lasts longer */
+const RACES: ReadonlyArray<Operation['op']> = ['backup', 'restore', 'grow']
 
 export class World {
   readonly models: readonly StreamModel[]
@@ -88,6 +90,9 @@ export class World {
     const targets = [...new Set(busy || (op === 'transaction' && operation.isAlone !== true) ? [model, next] : [model])]
     const shapes = (op === 'transaction' ? targets : [model]).map(({ shape }) => ({ ...shape }))
     let refusal: Refusal | undefined
+    if (busy && (op === 'backup' || (op === 'restore' && !this.#hasBackup))) {
+      await this.#drainGroup(model) // so that the load acknowledges blocks, too
+    }
     try {
       await this.#run(
         operation,
@@ -255,7 +260,7 @@ export class World {
     const stop = new AbortController()
     const begun = Promise.withResolvers<void>()
     const clients = Promise.all(Array.from({ length: open.length > 0 ? LOAD.clients : 0 }, async (_, client) => {
-      for (let left = LOAD.transactions; left > 0 && !stop.signal.aborted; left--) {
+      for (let left = LOAD.transactions * (RACES.includes(op) ? 5 : 1); left > 0 && !stop.signal.aborted; left--) {
         try {
           await this.#commit(open, [{ key: `load-${client}`, value: '' }], ({ key, value }) => ({ key, value }))
         } catch (err) {

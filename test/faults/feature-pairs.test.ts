@@ -26,7 +26,7 @@ const FEATURES: Readonly<Record<string, Operation>> = {
 const NAMES = Object.keys(FEATURES)
 /** they mostly wait for the nodes' jobs */
 const CONCURRENCY = 12
-/** these fill a segment, which a trim needs */
+/** these fill a segment, which a trim and the archive need */
 const SEGMENT_RECORDS = 16
 
 type Pair = readonly [first: string, second: string]
@@ -46,7 +46,7 @@ async function tryPairs (pairs: readonly Pair[]): Promise<Array<[string, string]
         })
     )
   const use = async (feature: string, stream: number, isChecked: boolean): Promise<string> => {
-    await world.write(stream, feature === 'trim' ? SEGMENT_RECORDS : 4)
+    await world.write(stream, ['trim', 'archive'].includes(feature) ? SEGMENT_RECORDS : 4)
     const refusal = feature === 'restore'
       ? undefined
       : await world.perform({ ...FEATURES[feature]!, stream }, isChecked)

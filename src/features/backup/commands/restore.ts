@@ -194,7 +194,7 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
     ...byStream(streams).map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
     ...unknown.map(({ name, stream }) =>
-      `  ${name} (${stream}): only the archive has it, so it is not restored. Read it with catenary read --archive`
+      `  ${name} (${stream}): only the archive has it, so it is not restored. Read it with: catenary read ${stream} --archive URL`
     ),
     ...archive == null
       ? []
@@ -243,7 +243,7 @@ function describeReport (
       formatCount(all.length, 'stream')
     } as of ${moment.toISOString()}, from run ${run}`,
     ...streams.some(({ recovery }) => recovery != null)
-      ? ['Verifiers of later proofs need one more value, which catenary stream recoveries STREAM prints.']
+      ? ['Verifiers of later proofs need one more value. To print it, run: catenary stream recoveries STREAM']
       : [],
     ...backup == null ? [] : [
       'run' in backup ? `backed up the result as run ${backup.run}` : `back up the cluster soon: ${backup.omitted}`

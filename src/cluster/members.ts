@@ -116,8 +116,7 @@ export function parseCluster (text: string): ClusterFile {
   if (new Set(nodes.map(node => node.peerId)).size !== nodes.length) {
     throw new InvalidArgumentError('nodes: a peer id is listed twice')
   }
-  for (const [index, { peerId, incarnation, zone }] of genesis.descriptor.shards.entries()) {
-    zoneOf(zone, `genesis: the zone of shard ${index}`)
+  for (const { peerId, incarnation } of genesis.descriptor.shards) {
     if (joined !== true && !nodes.some(node => node.peerId === peerId && node.incarnation === incarnation)) {
       throw new InvalidArgumentError(`nodes: ${peerId} (${incarnation}), a shard of the genesis, is not among them`)
     }

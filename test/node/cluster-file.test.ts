@@ -321,16 +321,8 @@ describe('the file of a cluster', () => {
       .contain('node 0.zone')
 
     const { nodes } = await readClusterFile(file)
-    const far = clusterOf(nodes.map((node, index) => index === 1 ? { ...node, zone: 'z'.repeat(129) } : node), 0, {
-      operators: [nodes[0]!.peerId],
-      open: false
-    })
-    expect(
-      await refusal(json => {
-        json['cluster'] = far.cluster
-        json['genesis'] = Buffer.from(far.genesisBytes).toString('base64')
-      })
-    ).to.contain('genesis: the zone of shard 1: 129 bytes')
+    const far = nodes.map((node, index) => index === 1 ? { ...node, zone: 'z'.repeat(129) } : node)
+    expect(() => clusterOf(far, 0, { operators: [nodes[0]!.peerId], open: false })).to.throw('zone is over the limit')
 
     const changed = join(root, 'longest.json')
     const json = JSON.parse(await readFile(file, 'utf8')) as { nodes: Array<Record<string, unknown>> }

@@ -161,7 +161,7 @@ export class StreamCreator {
       const draft = { settings, creator, nonce: clock.randomHex(NONCE_BYTES), partitionOf: whole.stream }
       const from = namedPartitionsOf(catalog.allStreams, whole).length
       await this.#admit(draftsOf(draft, from, from + 1)[0]!)
-      await this.#checkPartitions(before)
+      await this.#checkPartitions(before, request.partitions)
       await this.#extend(whole, draft)
       this.#checkGrowth(request) // another admin may have asked for more
     }
@@ -183,7 +183,7 @@ export class StreamCreator {
       request.partitions
     )
     if (drafts.length > 0) {
-      await this.#checkPartitions(catalog.partitionsOf(whole.stream), request.keyIndex)
+      await this.#checkPartitions(catalog.partitionsOf(whole.stream), request.partitions, request.keyIndex)
       await this.#check(() => drafts.map(draft => this.#anywhere(draft)))
     }
   }
@@ -273,14 +273,14 @@ export class StreamCreator {
    * @param willIndex - replaces their `keyIndex`, which is about to be changed
    * @throws {InvalidArgumentError} if keys must not move
    */
-  async #checkPartitions (partitions: readonly NamedStream[], willIndex?: boolean): Promise<void> {
+  async #checkPartitions (partitions: readonly NamedStream[], count: number, willIndex?: boolean): Promise<void> {
     const all = await inParallel(partitions, CONCURRENCY, async named => await this.#settingsAtMaster(named))
     if (willIndex ?? all.some(({ keyIndex }) => keyIndex === true)) {
       const { name, compact } = all[0]!
       throw new InvalidArgumentError(
         `${name} can't get more partitions, because it has a key index: all records of a key, and its tombstone, must stay in one partition. Copy it into a stream with enough partitions: catenary stream create NEW ${
           compact == null ? '--key-index' : '--compact'
-        } --partitions COUNT, and then catenary pipe ${name} NEW --name copy`
+        } --partitions ${count}, and then catenary pipe ${name} NEW --name copy`
       )
     }
     await this.#options.features.checkGrowth(partitions[0]!.stream)

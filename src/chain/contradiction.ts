@@ -59,7 +59,7 @@ export function contradictionOf (
   return undefined
 }
 
-/** Returns the lowest height at which `other` has a block that `one` excludes; Infinity if there is none. */
+/** Returns the lowest height at which `other` has a block that `one` excludes, or else Infinity. */
 function firstDifference ({ certificate, isSeal, hashes }: SignedHistory, other: SignedHistory): Height {
   let height = isSeal && other.certificate.end > certificate.end ? certificate.end : Infinity
   for (const [end, hash] of hashes) {

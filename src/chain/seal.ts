@@ -39,7 +39,7 @@ export interface Seal {
   readonly recovery?: SealRecovery
   /** present if the seal changes the stream */
   readonly votes?: readonly Signature[]
-  /** the signed request of the admin who has asked for the change */
+  /** an admin's signed request for the change */
   readonly request?: Uint8Array
   /** if the seal trims its own segment: only control blocks are at this height or above */
   readonly dataEnd?: Height

@@ -23,7 +23,7 @@ export type Operation =
     | { readonly op: 'eraseKey', readonly key: number }
     /** A group and a pipeline work until they have caught up. `archive` moves all records there */
     | { readonly op: 'group' | 'pipeline' | 'grow' | 'compact' | 'archive' | 'lock' | 'backup' }
-    /** loses the cluster, and restores it from the last backup. If there is none, it makes one first */
+    /** loses the cluster, and restores it from the last backup. Without a backup, it makes one first */
     | { readonly op: 'restore', readonly archive: boolean }
     | { readonly op: 'restart', readonly node: number }
   )

@@ -1,4 +1,4 @@
-/** Verifies who has acknowledged an append, and its receipt, against the segments that seals prove. */
+/** Verifies the sender and the receipt of an acknowledgement against the segments that seals prove. */
 import { bytesEqual, encodeCertificate, erasedRangesIn, verifyAnchor, verifyCertificate } from '../../chain/index.js'
 import { InvalidCertificateError, InvalidProofError } from '../../base/errors.js'
 import { ErasureCheck } from '../read/erasure-check.js'

@@ -1,0 +1,93 @@
+/** Three nodes of any build, each in a cgroup with a CPU limit, as in Kubernetes. */
+import { execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync } from 'node:fs'
+import { mkdir, open, readFile, rmdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { promisify } from 'node:util'
+import { freePorts } from '../../../src/node/free-ports.js'
+import type { ChildProcess } from 'node:child_process'
+
+const NODES = 3
+/** the period of a cgroup's quota, in µs */
+const PERIOD_US = 100_000
+const IS_V1 = existsSync('/sys/fs/cgroup/cpu/cpu.cfs_quota_us')
+
+export class LimitedCluster {
+  readonly peers: string[] = []
+  readonly brokers: string[] = []
+  readonly #folder: string
+  readonly #groups: string[] = []
+  readonly #nodes: Array<{ child: ChildProcess, exited: Promise<unknown> }> = []
+
+  /** @param folder - gets the nodes' data and logs */
+  constructor (folder: string) {
+    this.#folder = folder
+  }
+
+  /** Starts the nodes without a limit. @param build - the folder of a built checkout */
+  async start (build: string, nodeFlags: readonly string[]): Promise<void> {
+    const main = join(build, 'dist/src/bin/catenary.js')
+    const catenary = async (...args: string[]): Promise<unknown> =>
+      await promisify(execFile)(process.execPath, [main, ...args])
+    const home = join(this.#folder, 'cluster')
+    const file = join(home, 'cluster.json')
+    await catenary('cluster', 'init', home, '--nodes', `${NODES}`, '--host', '127.0.0.1')
+    await Promise.all((await freePorts(NODES)).map(async (port, index) => {
+      const group = `/sys/fs/cgroup/${IS_V1 ? 'cpu/' : ''}catenary-overload-${process.pid}-${index}`
+      await mkdir(group)
+      this.#groups.push(group)
+      const log = await open(this.#logOf(index), 'a')
+      const node = ['node', '--cluster', file, '--data', join(home, `node-${index + 1}`), '--kafka', `${port}`]
+      const command = [process.execPath, ...nodeFlags, main, ...node, '--log-level', 'info']
+      // the IPC channel ends the node if the check is killed
+      const child = spawn('sh', ['-c', 'echo $$ > "$0"; exec "$@"', join(group, 'cgroup.procs'), ...command], {
+        cwd: this.#folder,
+        stdio: ['ignore', 'pipe', log.fd, 'ipc']
+      })
+      this.#nodes.push({ child, exited: once(child, 'exit') })
+      await log.close()
+      for await (const line of createInterface({ input: child.stdout! })) {
+        if (line.includes('"serving"')) {
+          this.peers.push(...(JSON.parse(line) as { addresses: string[] }).addresses)
+          this.brokers.push(`127.0.0.1:${port}`)
+          return
+        }
+      }
+      throw new Error(`A node didn't start:\n${await readFile(this.#logOf(index), 'utf8')}`)
+    }))
+    await catenary('grant', '*', 'create,append,read,consume', '*', '--peer', file, '--key', join(home, 'operator.key'))
+  }
+
+  /** Limits each node to this share of a core, or lifts the limit. */
+  async limit (cores: number): Promise<void> {
+    const quota = cores < Infinity ? `${Math.round(cores * PERIOD_US)}` : IS_V1 ? '-1' : 'max'
+    for (const group of this.#groups) {
+      await writeFile(join(group, IS_V1 ? 'cpu.cfs_quota_us' : 'cpu.max'), quota)
+    }
+  }
+
+  /** Counts what the nodes have logged so far. */
+  async events (): Promise<{ elections: number, lost: number }> {
+    const logs = await Promise.all(this.#nodes.map(async (_, index) => await readFile(this.#logOf(index), 'utf8')))
+    const count = (pattern: RegExp): number => logs.join('').match(pattern)?.length ?? 0
+
+    return { elections: count(/master of \S+, segment \d+, in epoch/g), lost: count(/disconnected from/g) }
+  }
+
+  async stop (signal: NodeJS.Signals): Promise<void> {
+    await this.limit(Infinity)
+    await Promise.all(this.#nodes.map(async ({ child, exited }) => {
+      child.kill(signal)
+      await exited
+    }))
+    for (const group of this.#groups.splice(0)) {
+      await rmdir(group)
+    }
+  }
+
+  #logOf (index: number): string {
+    return join(this.#folder, `node-${index + 1}.log`)
+  }
+}

@@ -2,7 +2,9 @@
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { caveatsOf } from '../../cluster/state/caveats.js'
 import { members as membersFamily, validTickets } from '../../cluster/state/members.js'
+import { withDeadline } from '../../base/deadline.js'
 import { nextTurn } from '../../base/clock.js'
+import { BusyError } from '../../base/errors.js'
 import type { Access } from '../../access/access.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -16,11 +18,14 @@ import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { MemberRecord } from '../../cluster/state/members.js'
 import type { NodeStatus, ShardStatus, TicketSeen } from '../../protocols/admin/service.js'
 import type { Storage } from '../../storage/segment-store.js'
+import type { CatalogStream } from '../catalog-stream.js'
 import type { FeatureList } from '../feature-list.js'
 import type { NodePeers } from '../node-peers.js'
 
 /** number of streams, shards or rules that are checked without a pause, which takes some tenths of a millisecond */
 export const JUDGED_AT_ONCE = 64
+/** how long a status waits for the first reading of the catalog, in ms */
+const FIRST_READ_MS = 1_000
 
 export interface NodeStatusOptions {
   readonly access: Access
@@ -36,6 +41,7 @@ export interface NodeStatusOptions {
     readonly forks: readonly Fork[]
   }
   readonly catalog: CatalogActor
+  readonly catalogStream: Pick<CatalogStream, 'recheck'>
   readonly storage: Storage
   readonly peers: NodePeers
   readonly clock: Clock
@@ -57,9 +63,14 @@ export class NodeStatusReader {
 
   /** Returns the whole status, without streams that the caller may not find. */
   async read (caller: string): Promise<NodeStatus> {
-    const shards = await judged(this.#options.clock, [...this.shards()], shard => this.mayFind(caller, shard))
-
-    const caveats = this.#options.access.may(caller, 'maintain') ? await this.#caveats() : []
+    const { access, catalogStream, clock } = this.#options
+    if (!access.isFollowed) {
+      // until then, even an operator sees only what everyone sees. A cluster without a majority still needs a status
+      const late = (): Error => new BusyError("This node can't read the catalog")
+      await withDeadline(clock, FIRST_READ_MS, { late }, async () => await catalogStream.recheck()).catch(() => {})
+    }
+    const shards = await judged(clock, [...this.shards()], shard => this.mayFind(caller, shard))
+    const caveats = access.may(caller, 'maintain') ? await this.#caveats() : []
 
     return { ...this.readWithoutShards(caller), shards, ...caveats.length === 0 ? {} : { caveats } }
   }

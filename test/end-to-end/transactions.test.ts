@@ -451,6 +451,7 @@ describe('transactions', () => {
       const [a, b] = [await create('a'), await create('b')]
       await a.append({ value: 'plain' })
       const one = await producer('writer')
+      const completeBefore = await one.list(['CompleteCommit'])
       await one.add('a', 'b')
       expect([await one.produce('a', ['aborted']), await one.end('abort')]).to.deep.equal([1, KAFKA.none])
 
@@ -468,7 +469,8 @@ describe('transactions', () => {
       expect([await one.end('commit'), await one.end('commit'), await one.end('abort')])
         .to.deep.equal([KAFKA.none, KAFKA.none, KAFKA.invalidTxnState])
       expect([await valuesOf(a), await valuesOf(b)]).to.deep.equal([['plain', '1', '2', '3'], ['4']])
-      expect([await one.list(['Ongoing']), await one.list(['CompleteCommit'])]).to.deep.equal([[], ['writer']])
+      expect([await one.list(['Ongoing']), await one.list(['CompleteCommit'])])
+        .to.deep.equal([[], [...completeBefore, 'writer']])
     })
 
     it('get the code of each kind of bad input', async () => {

@@ -57,6 +57,19 @@ describe('a damaged sealed shard', () => {
     expect(node.runtime.sealedSegments.record(segment)?.state).to.equal('sealed')
   })
 
+  it('is missing from the moment of its quarantine, when its failed shard still counts as open', async () => {
+    await begin()
+    const { shards, sealedSegments, repairer } = world.nodes[2]!.runtime
+    const segment = world.segment(stream, 0)
+    const isOpen = shards.isOpen.bind(shards)
+    shards.isOpen = () => true
+    await sealedSegments.quarantine(sealedSegments.record(segment)!, new CorruptSegmentError(segment, 'a test', 0))
+    shards.isOpen = isOpen
+
+    expect(repairer.missing).to.deep.equal({ soon: 1, inVain: 0 })
+    await isWhole()
+  })
+
   it('is sealed though only the next segment has its certificate', async () => {
     await begin()
     const segment = world.segment(stream, 0)

@@ -38,7 +38,6 @@ describe("a record that has changed on its master's disk", () => {
       kafkaPorts,
       onLog: ({ level, message }) => level === 'error' && errors.push(message)
     })
-    brokers = await Promise.all(kafkaPorts.map(async port => await RawClient.connect(port)))
     stream = await (await cluster.connect()).createStream('payments', { segmentBytes: 65_536, replication: nodes })
     for (const text of [WRITTEN, ...Array<string>(fillers).fill('x'.repeat(6000)), 'last']) {
       await stream.append(text, { ack: 'all' })
@@ -48,6 +47,7 @@ describe("a record that has changed on its master's disk", () => {
     const file = await open(path!, 'r+')
     await file.write(DAMAGED, (await readFile(path!)).indexOf(WRITTEN))
     await file.close()
+    brokers = await Promise.all(kafkaPorts.map(async port => await RawClient.connect(port)))
 
     return master
   }
@@ -67,10 +67,10 @@ describe("a record that has changed on its master's disk", () => {
       })
 
       expect(records).to.contain(WRITTEN)
-      await eventually(
-        'the node has a good copy again',
-        async () => (await filesWith(join(cluster.data(master), 'streams'), WRITTEN)).length === 1
-      )
+      await eventually('the node has a good copy again', async () => {
+        await fetchAll() // a segment that was just being closed is checked after the next read
+        return (await filesWith(join(cluster.data(master), 'streams'), WRITTEN)).length === 1
+      })
       expect(errors.filter(line => line.startsWith('quarantined segment'))).to.have.length(1)
       await stream.append('later')
     })

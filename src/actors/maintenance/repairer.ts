@@ -228,8 +228,10 @@ export class Repairer extends KeyedJob<SegmentId> {
     const members = peers.members()
 
     for (const listed of segments) {
+      // a shard that has failed counts as open for a moment after it is quarantined
+      const isOpen = shards.isOpen(listed.segment) && sealedSegments.record(listed.segment)?.state !== 'quarantined'
       if (
-        !sealedSegments.serves(listed.segment) && !shards.isOpen(listed.segment) &&
+        !sealedSegments.serves(listed.segment) && !isOpen &&
         !this.#options.segments.isArchived(listed.stream, listed.number) &&
         holdersOf(listed, members).some(({ peerId }) => peerId === self)
       ) {

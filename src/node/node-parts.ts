@@ -14,6 +14,7 @@ import type { MetricHistory } from '../observe/metric-history.js'
 import type { RecentLines } from '../observe/recent-lines.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { ClusterFile } from './cluster-file.js'
+import type { ReplicateHub } from '../protocols/replicate/hub.js'
 import type { IdleMemoryOptions } from './idle-memory.js'
 import type { RuntimeOptions } from './options.js'
 import type { Service } from './service-list.js'
@@ -67,5 +68,5 @@ export interface NodeParts {
   /** serves health checks and metrics from before the node starts until it has stopped */
   readonly endpoint?: Service & { readonly url: string | undefined }
   /** additional services that run while the node serves requests @default none */
-  readonly beside?: (runtime: IdleMemoryOptions) => readonly Service[]
+  readonly beside?: (runtime: IdleMemoryOptions & { readonly hub: ReplicateHub }) => readonly Service[]
 }

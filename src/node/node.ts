@@ -89,7 +89,7 @@ export async function startNode<C> (
   const meter = endpointAt == null ? undefined : new (await import('../observe/prometheus.js')).PrometheusMeter()
   const metricHistory = new MetricHistory(systemClock, log, meter)
   metricHistory.addProcess()
-  const disk = new DiskWatch(storage, { clock: systemClock, log })
+  let disk: DiskWatch | undefined
   try {
     await noteLockHolder(log, data, { ...lockHolder, addresses: [] })
     const listenOn = listen ?? listenAddresses(self)
@@ -139,7 +139,7 @@ export async function startNode<C> (
           return await exists(path) ? path : undefined
         },
         beside: runtime => [
-          disk,
+          disk = new DiskWatch({ storage, hub: runtime.hub, clock: systemClock, log }),
           new IdleMemory(runtime),
           metricHistory,
           ...firstPeers == null
@@ -165,7 +165,7 @@ export async function startNode<C> (
             ...endpointAt,
             metrics: meter,
             unready: async () => [
-              ...disk.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
+              ...disk?.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
               ...await core?.whyUnready() ?? []
             ],
             unstoppable: async reserve => await core?.whyUnstoppable(reserve) ?? []

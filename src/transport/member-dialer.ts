@@ -10,6 +10,7 @@ import { Backoff } from '../base/backoff.js'
 import { systemClock } from '../base/clock.js'
 import { withTimeout } from '../base/deadline.js'
 import { readable } from '../protocols/wire/network.js'
+import { DIAL_TIMEOUT_MS } from './host.js'
 import type { Libp2p, PeerId } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from '../base/log.js'
@@ -25,7 +26,7 @@ const MEMBER_TAG_VALUE = 50
 const SECOND_DELAY_MS = 200
 /** pauses between attempts. A node that comes back dials the others, so more attempts gain nothing */
 const RETRY = { firstMs: 250, maxMs: 5_000 }
-const DIAL_TIMEOUT_MS = 5_000
+const HANG_UP_TIMEOUT_MS = 5_000
 
 interface Member {
   readonly peer: PeerId
@@ -83,7 +84,7 @@ export class MemberDialer {
         this.#members.delete(peerId)
         await this.#libp2p.peerStore.merge(member.peer, { tags: { [MEMBER_TAG]: undefined } })
         // if it is still a client, it opens a new connection
-        await this.#libp2p.hangUp(member.peer, { signal: AbortSignal.timeout(DIAL_TIMEOUT_MS) })
+        await this.#libp2p.hangUp(member.peer, { signal: AbortSignal.timeout(HANG_UP_TIMEOUT_MS) })
       }
     }
     for (const { peerId, addresses } of others) {

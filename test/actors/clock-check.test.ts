@@ -23,6 +23,7 @@ describe("a node's time", () => {
     clock.nowMicros = () => right() + 1000 * wrongMs
     const peers = {
       members: () => ['self', ...others.keys()].map(peerId => ({ peerId: String(peerId) })),
+      isUp: () => true,
       room: async (peer: string) => {
         asked++
         const otherMs = others[Number(peer)]

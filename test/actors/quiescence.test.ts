@@ -28,7 +28,7 @@ describe('a shard of an idle segment', () => {
     let ticks = 0
     for (const endMs = nowMs + ms; nowMs < endMs;) {
       nowMs += 50
-      alive.forEach(shard => heartbeats.set(shard, { atMs: nowMs, startId: 'start' }))
+      alive.forEach(shard => heartbeats.set(shard, { atMs: nowMs, startId: 'start', graceMs: 0 }))
       ticks += quiescence.skips(nowMs) ? 0 : 1
     }
     return ticks
@@ -60,7 +60,11 @@ describe('a shard of an idle segment', () => {
     live(5_000, 1, 2)
     for (const endMs = nowMs + 60_000; nowMs < endMs;) {
       nowMs += 100
-      heartbeats.set(1, { atMs: nowMs, startId: 'start' }).set(2, { atMs: nowMs, startId: 'start' })
+      heartbeats.set(1, { atMs: nowMs, startId: 'start', graceMs: 0 }).set(2, {
+        atMs: nowMs,
+        startId: 'start',
+        graceMs: 0
+      })
     }
     lost.add(1)
 
@@ -68,7 +72,7 @@ describe('a shard of an idle segment', () => {
   })
 
   it('is checked as soon as a node has fallen silent, and not when that was long ago', () => {
-    const heartbeatOf = (agoMs: number): Heartbeat => ({ atMs: nowMs - agoMs, startId: 'start' })
+    const heartbeatOf = (agoMs: number): Heartbeat => ({ atMs: nowMs - agoMs, startId: 'start', graceMs: 0 })
 
     expect([100, 399, 400, 1_000, 60_000].map(agoMs => isAnySilent([heartbeatOf(0), heartbeatOf(agoMs)], nowMs))).to
       .deep.equal([false, false, true, true, false])

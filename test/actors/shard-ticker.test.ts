@@ -55,7 +55,7 @@ describe('quiesced shards of a node', () => {
   }
 
   it('wake a few at a time after a node falls silent, while active shards continue as usual', async () => {
-    ticker.heartbeats.set('silent', { atMs: ticker.time.now(), startId: 'start' })
+    ticker.heartbeats.set('silent', { atMs: ticker.time.now(), startId: 'start', graceMs: 0 })
     await pass(600)
     const first = awake()
     expect(first).to.be.within(1, SHARDS / 2)

@@ -132,7 +132,7 @@ export class WorldNode {
 
   beat (): void {
     this.world.nodes.filter(node => node !== this && node.isUp).forEach(node => {
-      node.runtime.traffic.onHeartbeat(this.peerId, this.#startId)
+      node.runtime.traffic.onHeartbeat(this.peerId, this.#startId, 0)
     })
   }
 

@@ -21,7 +21,7 @@ const RETRY_MS = 1_000
 export interface ClockCheckOptions {
   /** peer id of this node */
   readonly self: string
-  readonly peers: Pick<ShardPeers, 'members' | 'room'>
+  readonly peers: Pick<ShardPeers, 'members' | 'isUp' | 'room'>
   /** this node's own clock */
   readonly machineClock: Clock
   readonly log: Logger
@@ -89,6 +89,9 @@ export class ClockCheck {
     const apart = await Promise.all(members.map(async ({ peerId }) => {
       if (peerId === self) {
         return [0]
+      }
+      if (!peers.isUp(peerId)) {
+        return [] // another dial would only add to the work of both nodes
       }
       try {
         const { clockMs } = await peers.room(peerId, clock.timeout(TIMEOUT_MS))

@@ -29,6 +29,8 @@ export interface OutageLogOptions {
   readonly self: string
   readonly shards: { readonly owners: Iterable<WatchedShard> }
   readonly peers: Pick<ShardPeers, 'isUp'>
+  /** @default it never withdraws */
+  readonly hub?: { readonly withdrawal: Error | undefined }
   readonly catalog: { nameOf(stream: StreamId): string | undefined }
   readonly addressesOf: (peer: string) => readonly string[]
   readonly clock: Clock
@@ -79,9 +81,9 @@ export class OutageLog extends Job {
     }
     for (const level of (['warn', 'error'] as const).filter(level => due[level].length > 0)) {
       const missing = [...new Set(due[level].flatMap(stream => down.get(stream)!))]
-      const why = missing.length > 0
+      const why = this.#options.hub?.withdrawal?.message ?? (missing.length > 0
         ? `no connection to ${missing.map(describeNode).join(', ')}`
-        : 'no master was elected, although enough nodes are connected'
+        : 'no master was elected, although enough nodes are connected')
       // the other side of a partition may have a majority
       log[level]('%s can not be written to, as far as this node can tell: %s', listed(due[level].map(nameOf)), why)
     }

@@ -9,7 +9,7 @@ import type { Timeline } from '../timeline.js'
 import type { Carrier, Endpoint, Medium } from './sim-stream.js'
 import type { Stream, StreamHandler } from '@libp2p/interface'
 
-/** how often libp2p pings a connection, and ends it if that isn't answered as soon */
+/** how often libp2p pings a connection; the transport ends one that is silent for twice as long */
 const PING_MS = 10_000
 
 /** What a connection knows of the network that it belongs to. */
@@ -127,7 +127,7 @@ export class Connection implements Carrier {
     }
   }
 
-  /** Drops all traffic silently, until each side's monitor finds that pings aren't answered. */
+  /** Drops all traffic silently, until each side finds that nothing arrives. */
   goSilent (): void {
     this.isHalfOpen = true
     for (const { from } of this.#lanes) {

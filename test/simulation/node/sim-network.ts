@@ -8,6 +8,7 @@ import { ClosedError } from '../../../src/base/errors.js'
 import { Channel } from '../../../src/protocols/wire/channel.js'
 import { WINDOW_BYTES } from '../../../src/protocols/wire/window.js'
 import { random } from '../../../src/replication/random.js'
+import { DIAL_SILENCE_MS } from '../../../src/transport/patches/tcp-with-socket-cleanup.js'
 import { Connection } from './sim-connection.js'
 import type { GateOptions } from '../../../src/protocols/wire/gate.js'
 import type { Network } from '../../../src/protocols/wire/network.js'
@@ -190,7 +191,7 @@ export class SimHost implements Network, Endpoint {
     })
   }
 
-  /** The connection there is or a new one; none if it is refused. A machine that is gone or cut off never answers. */
+  /** The connection there is or a new one; none if it is refused, or its machine is gone or cut off. */
   #dial (peerId: string, then: (connection: Connection | undefined) => void): void {
     const { network, process } = this
     const target = network.host(peerId)
@@ -207,6 +208,9 @@ export class SimHost implements Network, Endpoint {
     process.plan(target == null ? 0 : 2 * (network.lag(this.peerId, peerId) + network.lag(peerId, this.peerId)), () => {
       const target = network.host(peerId)
       if (target?.isMachineUp === false || network.isCut(this.peerId, peerId) || network.isCut(peerId, this.peerId)) {
+        process.plan(DIAL_SILENCE_MS, () => {
+          then(undefined)
+        })
         return
       }
       then(target?.process.alive === true ? network.between(this, target) ?? network.connect(this, target) : undefined)

@@ -1,0 +1,35 @@
+/**
+ * Decides how long another node counts as alive without a message. After a late message, whichever node was slow, the
+ * next one may be later still. So the nodes of an overloaded cluster wait for each other, and those of a calm one
+ * don't (docs/decisions/0069-slow-is-not-dead.md).
+ */
+
+/** longest gap between two messages that isn't late, in ms: a quarter of the shortest election timeout */
+const USUAL_GAP_MS = 150
+/** longest gap that counts, in ms: no node gets more patience, however late it is */
+const GAP_MS_MAX = 2_500
+/** A node may be silent for this many times its longest recent gap. */
+const GAPS_TOLERATED = 4
+/** One late message multiplies that gap by this at most: a single outage says little, and overload repeats itself. */
+const GROWTH_MAX = 3
+/** The gap shrinks by this factor with each heartbeat, which halves it in seven seconds. */
+const DECAY = 0.99
+
+export class Patience {
+  #gapMs = USUAL_GAP_MS
+
+  /** how long the node counts as alive after its last message, before any timeout begins, in ms; 0 if it is punctual */
+  get graceMs (): number {
+    return GAPS_TOLERATED * (this.#gapMs - USUAL_GAP_MS)
+  }
+
+  /** Records the time between two messages. */
+  observe (gapMs: number): void {
+    this.#gapMs = Math.max(this.#gapMs, Math.min(gapMs, GROWTH_MAX * this.#gapMs, GAP_MS_MAX))
+  }
+
+  /** Call this once per heartbeat. */
+  decay (): void {
+    this.#gapMs = Math.max(USUAL_GAP_MS, this.#gapMs * DECAY)
+  }
+}

@@ -1,0 +1,59 @@
+/**
+ * Gives up connections on which nothing arrives. libp2p instead limits how long a handshake or a ping takes, which
+ * closes the connections of peers that are only slow, and all connections of a process that is slow itself.
+ */
+import { DeadlineError } from '../base/errors.js'
+import type { Clock } from '../base/clock.js'
+
+/** interval between checks, in ms. Silence is counted in checks, so a stall of this process counts as one */
+const CHECK_EVERY_MS = 500
+
+export interface Watched {
+  /** Returns the number of bytes that have arrived so far. */
+  bytesRead(): number
+  /** Returns how long it may be silent at present, in ms. */
+  limitMs(): number
+  onSilence(err: Error): void
+}
+
+export class SilenceWatch {
+  readonly #clock: Clock
+  readonly #watched = new Map<Watched, { bytesRead: number, silentMs: number }>()
+  #stopChecks = (): void => {}
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Watches a connection until it is silent for too long, or the returned function is called. */
+  add (watched: Watched): () => void {
+    if (this.#watched.size === 0) {
+      this.#stopChecks = this.#clock.every(CHECK_EVERY_MS, () => {
+        this.#check()
+      })
+    }
+    this.#watched.set(watched, { bytesRead: watched.bytesRead(), silentMs: 0 })
+
+    return () => {
+      this.#delete(watched)
+    }
+  }
+
+  #delete (watched: Watched): void {
+    if (this.#watched.delete(watched) && this.#watched.size === 0) {
+      this.#stopChecks()
+    }
+  }
+
+  #check (): void {
+    for (const [watched, seen] of this.#watched) {
+      const bytesRead = watched.bytesRead()
+      seen.silentMs = bytesRead === seen.bytesRead ? seen.silentMs + CHECK_EVERY_MS : 0
+      seen.bytesRead = bytesRead
+      if (seen.silentMs >= watched.limitMs()) {
+        this.#delete(watched)
+        watched.onSilence(new DeadlineError(`nothing arrived for ${seen.silentMs} ms`))
+      }
+    }
+  }
+}

@@ -1,0 +1,31 @@
+import { expect } from 'chai'
+import { Patience } from '../../src/protocols/replicate/patience.js'
+
+function gracesAfter (gapsMs: readonly number[], patience = new Patience()): number[] {
+  return gapsMs.map(gapMs => {
+    patience.observe(gapMs)
+    return patience.graceMs
+  })
+}
+
+describe('the patience with another node', () => {
+  it('is none while its messages are punctual', () => {
+    expect(gracesAfter([100, 150, 0])).to.deep.equal([0, 0, 0])
+  })
+
+  it('grows with each late message, but only to a limit, however late they are', () => {
+    expect(gracesAfter([200, 100, 400])).to.deep.equal([200, 200, 1_000])
+    expect(gracesAfter(Array<number>(5).fill(3_600_000))).to.deep.equal([1_200, 4_800, 9_400, 9_400, 9_400])
+  })
+
+  it('is gone after 280 heartbeats without a late message', () => {
+    const patience = new Patience()
+    gracesAfter([Infinity, Infinity, Infinity], patience)
+    let beats = 0
+    for (; patience.graceMs > 0; beats++) {
+      patience.decay()
+    }
+
+    expect(beats).to.equal(280)
+  })
+})

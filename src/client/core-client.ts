@@ -6,6 +6,7 @@ import {
   bytesEqual,
   decodeGenesis,
   encodeDescriptor,
+  hashToId,
   idToHash,
   isHashId,
   isStreamName,
@@ -25,6 +26,7 @@ import {
   StreamExistsError,
   StreamNotFoundError
 } from '../base/errors.js'
+import { lruCache } from '../base/lru-cache.js'
 import { shown } from '../base/options.js'
 import { ClusterAccess } from './admin/access.js'
 import { CatalogClient } from './admin/catalog-client.js'
@@ -83,6 +85,8 @@ import type { StreamLookups } from './core-stream.js'
  * all requests of a large burst would time out together, again and again
  */
 export const OPENING_MAX = 64
+/** most partitions whose handles are remembered. A forgotten handle still works */
+const OPENED_MAX = 4096
 
 /** default limit for pending writes when a client is closed, in ms */
 const CLOSE_TIMEOUT_MS = 5000
@@ -92,9 +96,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   readonly #context: ClientContext
   readonly #sessions: Sessions
   readonly #opening = new PQueue({ concurrency: OPENING_MAX })
-  readonly #partitions = new Map<StreamId, Partition>()
-  /** the handles of whole streams by their ids, and those of single partitions by these */
-  readonly #handles = new Map<StreamId | Partition, S>()
+  readonly #partitions = lruCache<StreamId, Partition>(OPENED_MAX)
+  /** the handles of whole streams by their first partitions, and those of single partitions */
+  readonly #wholes = new WeakMap<Partition, S>()
+  readonly #singles = new WeakMap<Partition, S>()
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
   readonly #names: ConfirmedNames
@@ -302,7 +307,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens a stream by its name or its id; returns the same handle each time. The name `orders/3`, or the id of a later
+   * Opens a stream by its name or its id; returns the same handle each time, as long as the stream is among the last
+   * 4,096 opened partitions and isn't removed. The name `orders/3`, or the id of a later
    * partition, opens only that partition, and `orders/0` only the first one.
    *
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
@@ -358,8 +364,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   #wholeOf (all: readonly Partition[], trust: Trust): S {
     const first = all[0]!
 
-    return this.#handles.get(first.id) ?? this.#keep(
-      first.id,
+    return this.#wholes.get(first) ?? this.#keep(
+      this.#wholes,
       new Partitions(
         this.#context,
         all,
@@ -369,7 +375,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   #singleOf (partition: Partition): S {
-    return this.#handles.get(partition) ?? this.#keep(partition, new Partitions(this.#context, [partition]))
+    return this.#singles.get(partition) ?? this.#keep(this.#singles, new Partitions(this.#context, [partition]))
   }
 
   /** Returns the handle of the whole stream if this is its only partition. */
@@ -379,12 +385,12 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       : this.#singleOf(partition)
   }
 
-  #keep (key: StreamId | Partition, parts: Partitions): S {
+  #keep (handles: WeakMap<Partition, S>, parts: Partitions): S {
     const handle = this.makeStream(parts, {
       handleOf: partition => this.#singleOf(partition),
       partitionOf: async (token, signal) => (await this.openStreamOf(token, { signal })).id
     })
-    this.#handles.set(key, handle)
+    handles.set(parts.first, handle)
 
     return handle
   }
@@ -517,8 +523,19 @@ export class CoreClient<S extends CoreStream = CoreStream> {
         async signal => await this.#names.confirm({ name: nameOrId, stream: listed.stream }, signal)
       )
     await this.#catalog.command({ streamRemoved: { streamId: idToHash(stream), graceMs } }, signal)
+    this.forget(stream)
 
     return stream
+  }
+
+  /** Drops what this client has cached of a removed stream. @internal */
+  forget (stream: StreamId): void {
+    const known = this.#partitions.peek(stream)
+    for (const id of (known && this.#wholes.get(known))?.parts.all.map(({ id }) => id) ?? [stream]) {
+      this.#partitions.delete(id)
+      this.#context.metadata.forget(id)
+      this.#context.proven.forget(id)
+    }
   }
 
   /**
@@ -640,9 +657,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     try {
       const [, ...results] = await Promise.allSettled([
         ended,
-        ...[...this.#handles.values(), ...this.#partitions.values()].map(
-          async stream => stream.close({ signal })
-        )
+        ...[...this.#context.calls.handles].map(async stream => stream.close({ signal }))
       ])
       const failed = results.find(result => result.status === 'rejected')
       if (failed != null) {
@@ -747,6 +762,9 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       sessions: this.#sessions,
       command: async (order, signal) => {
         await this.#catalog.command(order, signal)
+        if (order.streamRemoved != null) {
+          this.forget(hashToId(order.streamRemoved.streamId))
+        }
       },
       submit: async (order, signal, options) => this.#catalog.command(order, signal, options),
       streams: this

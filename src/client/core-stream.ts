@@ -155,7 +155,7 @@ export class CoreStream {
    * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link StreamUnavailableError}
    */
   async append (data: BlockData, options?: StreamAppendOptions): Promise<StreamAppendResult> {
-    this.parts.context.calls.checkOpen()
+    this.parts.context.calls.keep(this)
 
     return this.#appender.append(data, options)
   }
@@ -180,6 +180,7 @@ export class CoreStream {
   /** Creates a writer for many blocks, which batches and pipelines them. Close it after use. */
   writer (options?: WriterOptions): StreamWriter {
     const writer = new StreamWriter(this.parts, options)
+    this.parts.context.calls.keep(this)
     // keep one failed writer whose error no call has reported: `close` can throw only one
     const untold = [...this.#writers].find(({ failure, isOver }) => failure != null && !isOver)
     for (const other of this.#writers) {
@@ -610,6 +611,11 @@ export class CoreStream {
     if (failed != null) {
       throw failed.reason
     }
+  }
+
+  /** @internal */
+  get isIdle (): boolean {
+    return this.#appender.isIdle && [...this.#writers].every(({ isOver }) => isOver)
   }
 
   /** @throws {InvalidArgumentError} that names the whole stream, if this is one of several partitions @internal */

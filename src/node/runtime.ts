@@ -149,6 +149,7 @@ export class NodeRuntime extends ShardRuntime {
     this.stopCheck = new StopCheck(this)
     this.invalidData = new InvalidDataLog(this)
     this.client = clientOf(CoreClient, this, true)
+    this.events.on('stream:purged', stream => this.client.forget(stream))
   }
 
   /** Returns the known addresses of a node. */

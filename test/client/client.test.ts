@@ -817,6 +817,30 @@ describe('a client', () => {
     expect(commanded()).to.equal(1)
   })
 
+  it('forgets the handle of a stream that it has removed', async () => {
+    await all.stream.remove()
+    const reopened = await all.client.openStream('orders') // the fake nodes keep it
+    await all.client.removeStream('orders')
+
+    expect(new Set([all.stream, reopened, await all.client.openStream('orders')]).size).to.equal(3)
+  })
+
+  it('holds only a few idle handles, but flushes every busy one when it is closed', async () => {
+    const writer = all.stream.writer({ lingerMs: 60_000 })
+    writer.write('block 0')
+    const others = []
+    for (let number = 0; number < 12; number++) {
+      others.push(await all.client.createStream(`other-${number}`))
+      await others[number]!.append('first')
+    }
+    expect(all.client.context.calls.handles.size).to.equal(5)
+
+    const last = others[0]!.append('second')
+    await all.client.close()
+    expect(written()).to.deep.equal(['block 0'])
+    expect((await last).height).to.equal(1)
+  })
+
   it('flushes when it is closed, and rejects calls afterwards', async () => {
     const writer = all.stream.writer({ lingerMs: 1000 })
     writer.write(Buffer.from('block 0'))

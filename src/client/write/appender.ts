@@ -14,7 +14,7 @@ import type { Writer } from './writer.js'
 export type CheckedAppend = ReturnType<typeof APPEND_OPTIONS.of>
 
 /** What an appender needs of its writer. */
-type Appending = Pick<Writer, 'failure' | 'close'> & { flush(): Promise<void> }
+type Appending = Pick<Writer, 'failure' | 'close' | 'pendingBytes'> & { flush(): Promise<void> }
 
 /** How an appender reaches one partition, or all of a stream. */
 export interface Sender<W extends Appending, O extends CheckedAppend, R> {
@@ -98,6 +98,11 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     this.#toBytes = toBytes
     this.#clock = clock
     this.#deadlineMs = deadlineMs
+  }
+
+  /** true if no append waits for its answer */
+  get isIdle (): boolean {
+    return this.#alone == null && (this.#writer?.failure != null || (this.#writer?.pendingBytes ?? 0) === 0)
   }
 
   /** Appends the data as it is at the moment of the call. */

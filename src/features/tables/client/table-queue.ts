@@ -76,6 +76,10 @@ export class TableQueue {
     )
   }
 
+  get isEmpty (): boolean {
+    return this.#unfinished.size === 0
+  }
+
   /**
    * Runs a call after the earlier ones that could change its result, or whose results it could change. If its signal
    * aborts, it rejects immediately, but later calls still wait for what it has sent.

@@ -199,7 +199,7 @@ export class Table {
     }
 
     const part = this.#placedPartOf(bytes)
-    calls.checkOpen()
+    calls.keep(this)
 
     return await this.#queue.run(
       { partition: part.number, key: bytes, kind: 'alone', bytes: bytes.length, signal },
@@ -267,8 +267,14 @@ export class Table {
   /** Runs `work` after the earlier calls that concern a key, and before the later ones. @internal */
   async inTurn<T> (key: Uint8Array, signal: AbortSignal | undefined, work: () => Promise<T>): Promise<T> {
     const { number: partition } = this.#partOf(key)
+    this.#context.calls.keep(this)
 
     return await this.#queue.run({ partition, key, kind: 'alone', bytes: key.length, signal }, work)
+  }
+
+  /** @internal */
+  get isIdle (): boolean {
+    return this.#queue.isEmpty
   }
 
   /** Waits for the calls so far, and gives up their writes at the limit. Later calls remain possible. @internal */
@@ -326,7 +332,7 @@ export class Table {
     const data = encode({ ...record, key })
     const part = this.#placedPartOf(key)
     const kind = options.ifHeight != null || options.ifAbsent === true ? 'alone' : 'write'
-    this.#context.calls.checkOpen()
+    this.#context.calls.keep(this)
 
     return await this.#queue.run(
       { partition: part.number, key, kind, bytes: data.length, signal },

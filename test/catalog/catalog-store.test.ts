@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import { unlessAborted } from '../../src/base/abort.js'
 import { systemClock } from '../../src/base/clock.js'
 import { StorageError } from '../../src/base/errors.js'
-import { encodeStreamsNamed, sha256 } from '../../src/chain/index.js'
+import { encodeStreamsNamed, sha256, streamIdOf } from '../../src/chain/index.js'
 import { CatalogActor } from '../../src/cluster/catalog.js'
 import { inheritedState } from '../../src/cluster/catalog-snapshot.js'
 import { memoryLog } from '../actors/fixtures.js'
@@ -13,6 +13,8 @@ import { applyBlock, encodeState, partOf } from '../../src/cluster/state/catalog
 import { streams } from '../../src/cluster/state/streams.js'
 import { verifySignature } from '../chain/examples.js'
 import { catalogGenesis, START, STRANGER, streamGenesis } from './commands.js'
+import { ManualClock } from '../manual-clock.js'
+import { idleCatalog } from './idle-catalog.js'
 import type { FollowedBlock } from '../../src/cluster/catalog-store.js'
 import type { CatalogSnapshotPart } from '../../src/protocols/admin/service.js'
 
@@ -189,6 +191,22 @@ describe('a node that stops just when the catalog has rolled to another segment'
       }
     }
     expect((await CatalogStore.load(full, catalogGenesis(), verifySignature)).state.end).to.equal(3)
+  })
+})
+
+describe('a node that is asked to open a shard of a purged stream', () => {
+  it('answers that the stream is removed, so that the request is not repeated', async () => {
+    const clock = new ManualClock()
+    const catalog = await idleCatalog(clock)
+    const [purged, unknown] = ['purged', 'unknown'].map(name => streamIdOf(streamGenesis(STRANGER, name)))
+    catalog.allStreams.purged.add(purged!)
+    const answers = [purged!, unknown!].map(async stream =>
+      await catalog.authorise(stream).catch((err: Error) => err.name)
+    )
+    await clock.advance(60_000)
+
+    expect(await Promise.all(answers)).to.deep.equal(['StreamRemovedError', 'DeadlineError'])
+    await catalog.stop()
   })
 })
 

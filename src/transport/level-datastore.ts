@@ -130,8 +130,8 @@ export class LevelDatastore extends BaseDatastore {
       this.#writes++
       for (const [key, value] of changes) {
         this.#cache.delete(key)
-        if (isWritten) {
-          this.#cache.set(key, value ?? false)
+        if (isWritten && value != null) {
+          this.#cache.set(key, value)
         }
       }
     }

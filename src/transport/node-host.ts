@@ -47,6 +47,7 @@ export interface NodeHostOptions {
 }
 
 export interface NodeHost<S extends ServiceMap> extends Host<S & BasicServices> {
+  readonly datastore: LevelDatastore
   /** rejected connections, streams and calls */
   readonly refusals: RejectionLog
   /** Reports a protocol violation by a peer. */
@@ -107,6 +108,12 @@ export async function createNodeHost<S extends ServiceMap> (
     guard.watch(libp2p)
     const debug = libp2p.logger.forComponent('catenary:members')
     const log = options.log ?? Object.assign(debug, { warn: debug })
+    // libp2p would store every client that has ever connected
+    libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
+      if (members?.has(peer.toString()) === false) {
+        libp2p.peerStore.delete(peer).catch((err: unknown) => debug('could not forget peer %s: %e', peer, err))
+      }
+    })
     const dialer = new MemberDialer(libp2p, log)
     await dialer.set(members?.all() ?? [])
     let following = Promise.resolve()
@@ -120,6 +127,7 @@ export async function createNodeHost<S extends ServiceMap> (
 
     return {
       ...hostOf(libp2p),
+      datastore,
       refusals: guard.refusals,
       offended: connection => {
         guard.offended(connection)

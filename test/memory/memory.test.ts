@@ -30,6 +30,14 @@ describe('memory', () => {
     expect(await heldBytes('door')).to.be.below(MIB)
   })
 
+  it('holds no connection that a client has closed', async () => {
+    expect(await heldBytes('closed-connections')).to.be.below(3) // this program counts connections, not bytes
+  })
+
+  it('holds nothing of calls that have waited in vain for the catalog to name a stream', async () => {
+    expect(await heldBytes('catalog-waits')).to.be.below(MIB)
+  })
+
   it('holds nothing of writes that a command has waited for', async () => {
     expect(await heldBytes('output')).to.be.below(MIB)
   })

@@ -110,6 +110,18 @@ describe("a node's host", () => {
     await Promise.all([connection(first, second.peerId), connection(second, first.peerId)])
   })
 
+  it('forgets a client that has disconnected', async () => {
+    const host = await make('a', { privateKey: await generateKeyPair('Ed25519'), members: memberList([]) })
+    const client = await make('b', { privateKey: await generateKeyPair('Ed25519') })
+    await Promise.all([host.start(), client.start()])
+    const isKnown = async (): Promise<boolean> => await host.libp2p.peerStore.has(client.libp2p.peerId)
+    const connection = await client.libp2p.dial(host.libp2p.getMultiaddrs())
+    await eventually('the node knows the client', isKnown)
+    await connection.close()
+
+    await eventually('the node has forgotten the client', async () => !await isKnown())
+  })
+
   it('reconnects to a member that was away, but not to a removed one', async () => {
     const keys = [await generateKeyPair('Ed25519'), await generateKeyPair('Ed25519')] as const
     const [port] = await freePorts(1)
@@ -141,7 +153,7 @@ describe("a node's host", () => {
     await connection(first, after.peerId)
     members.set([])
     await eventually('the end of the connection', () => !first.connected().includes(after.peerId))
-    expect([...(await first.libp2p.peerStore.get(after.libp2p.peerId)).tags.keys()]).to.deep.equal([])
+    await eventually('it is forgotten', async () => !await first.libp2p.peerStore.has(after.libp2p.peerId))
   })
 
   it('answers pings while earlier ones are still in progress', async () => {

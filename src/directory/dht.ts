@@ -8,12 +8,14 @@
  */
 import { peerDiscoverySymbol } from '@libp2p/interface'
 import { kadDHT, passthroughMapper } from '@libp2p/kad-dht'
+import { base32 } from 'multiformats/bases/base32'
 import { CID } from 'multiformats/cid'
 import { create as createDigest } from 'multiformats/hashes/digest'
 import { bytesEqual, idToHash } from '../chain/index.js'
 import { CatenaryError, DeadlineError, InternalError, InvalidRecordError } from '../base/errors.js'
 import { compareTails, readTailRecord } from './tail-record.js'
 import type { KadDHT, QueryEvent } from '@libp2p/kad-dht'
+import type { Datastore } from 'interface-datastore'
 import type { SegmentId, StreamId } from '../chain/index.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { ContentDirectory, TailCheck } from './ports.js'
@@ -30,6 +32,8 @@ const CLUSTER_PREFIX_LENGTH = 16
 /** number of parallel queries: a private DHT is small, and each query costs CPU */
 const DHT_ALPHA = 3
 const DHT_REPROVIDE_CONCURRENCY = 2
+/** kad-dht stores each record under this prefix and its key in base32 */
+const RECORDS_PREFIX = '/dht/record/'
 const RAW_CODEC = 0x55
 const SHA2_256 = 0x12
 
@@ -84,6 +88,7 @@ export class TailRules {
 
 export interface KadDirectoryOptions {
   readonly dht: KadDHT
+  readonly datastore: Datastore
   /** the rules that `dht` was created with */
   readonly rules: TailRules
   /** peer id of this node, which is removed from the results */
@@ -94,12 +99,14 @@ export interface KadDirectoryOptions {
 
 export class KadDirectory implements ContentDirectory {
   readonly #dht: KadDHT
+  readonly #datastore: Datastore
   readonly #rules: TailRules
   readonly #self: string
   readonly #onError: (err: unknown, what: string) => void
 
-  constructor ({ dht, rules, self, onError = () => {} }: KadDirectoryOptions) {
+  constructor ({ dht, datastore, rules, self, onError = () => {} }: KadDirectoryOptions) {
     this.#dht = dht
+    this.#datastore = datastore
     this.#rules = rules
     this.#self = self
     this.#onError = onError
@@ -155,6 +162,18 @@ export class KadDirectory implements ContentDirectory {
 
   async provide (segment: SegmentId, signal: AbortSignal): Promise<void> {
     await this.#drain(this.#dht.provide(segmentCid(segment), { signal }), signal)
+  }
+
+  async withdraw (segment: SegmentId): Promise<void> {
+    await this.#dht.cancelReprovide(segmentCid(segment))
+  }
+
+  async prune (isPurged: (stream: StreamId) => boolean): Promise<void> {
+    for await (const key of this.#datastore.queryKeys({ prefix: RECORDS_PREFIX })) {
+      if (isPurged(Buffer.from(base32.baseDecode(key.baseNamespace())).toString().slice(tailKey('').length))) {
+        await this.#datastore.delete(key)
+      }
+    }
   }
 
   async isProvided (segment: SegmentId, signal: AbortSignal): Promise<boolean> {

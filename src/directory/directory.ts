@@ -143,7 +143,7 @@ export class Directory {
       const issuedAt = this.#issuedAt = Math.max(this.#issuedAt + 1, clock.nowMicros())
       const { tail, record } = await signedToFit({ ...announcement, master: this.self, issuedAt }, signer)
       this.#keep(tail, record)
-      this.#put(tail, record)
+      this.#put(tail, Uint8Array.from(record)) // it may wait for hours, and a view would keep a whole pool
       records.push(record)
     }
 
@@ -169,6 +169,20 @@ export class Directory {
           await content.provide(segment, signal)
         }
       })
+    }
+  }
+
+  /** Ends the announcements of a segment that this node has deleted: kad-dht would repeat them forever. */
+  withdraw (segment: SegmentId): void {
+    this.#queue.delete(`segment ${segment}`)
+    this.#options.content?.withdraw(segment).catch((err: unknown) => this.#onError(err, `withdrawing ${segment}`))
+  }
+
+  /** Deletes this node's DHT records of purged streams, after a delay. kad-dht only expires those that are read. */
+  prune (isPurged: (stream: StreamId) => boolean): void {
+    const { content } = this.#options
+    if (content != null) {
+      this.#queue.add('the purged streams', async () => await content.prune(isPurged))
     }
   }
 
@@ -205,6 +219,7 @@ export class Directory {
   forget (stream: StreamId): void {
     this.cache.forget(stream)
     this.#puts.delete(stream)
+    this.#queue.delete(`stream ${stream}`)
   }
 
   /**

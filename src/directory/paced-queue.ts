@@ -64,6 +64,11 @@ export class PacedQueue {
     this.#wake()
   }
 
+  /** Drops a waiting job. */
+  delete (key: string): void {
+    this.#waiting.delete(key)
+  }
+
   /** Resolves when no job is waiting or running. */
   async onIdle (): Promise<void> {
     while (this.#running != null) {

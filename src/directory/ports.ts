@@ -51,6 +51,10 @@ export interface ContentDirectory {
   getTail(stream: StreamId, signal: AbortSignal): Promise<Uint8Array | undefined>
   /** Announces that this node has a segment. */
   provide(segment: SegmentId, signal: AbortSignal): Promise<void>
+  /** Stops repeating that announcement. Sends no requests. */
+  withdraw(segment: SegmentId): Promise<void>
+  /** Deletes the tail records of some streams from this node's part of the DHT. Sends no requests. */
+  prune(isPurged: (stream: StreamId) => boolean): Promise<void>
   /** Returns true if this node has already announced the segment and repeats that. Sends no requests. */
   isProvided(segment: SegmentId, signal: AbortSignal): Promise<boolean>
   /** Returns the nodes that have announced a segment. */

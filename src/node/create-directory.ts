@@ -8,7 +8,7 @@ import type { Clock } from '../base/clock.js'
 import type { Events } from '../base/events.js'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
-import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
+import type { SegmentId, Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { CatalogActor } from '../cluster/catalog.js'
 import type { HostPorts } from './node-parts.js'
 import type { NodePeers } from './node-peers.js'
@@ -26,7 +26,7 @@ export interface CreateDirectoryOptions {
   readonly segments: SegmentList
   readonly sealedSegments: Pick<SealedSegments, 'records'>
   readonly finder: MissingSegmentFinder
-  readonly events: Events<{ 'stream:purged': StreamId, 'members:changed': unknown }>
+  readonly events: Events<{ 'stream:purged': StreamId, 'segment:dropped': SegmentId, 'members:changed': unknown }>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -75,7 +75,9 @@ export function createDirectory (node: CreateDirectoryOptions): Directory {
   })
   events.on('stream:purged', stream => {
     directory.forget(stream)
+    directory.prune(other => node.catalog.isPurged(other))
   })
+  events.on('segment:dropped', segment => directory.withdraw(segment))
   let wasSmall = isSmall()
   events.on('members:changed', () => {
     if (wasSmall && !isSmall()) {

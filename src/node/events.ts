@@ -1,6 +1,6 @@
 import type { ShardManagerEvents } from '../actors/lifecycle/shard-manager.js'
 import type { Member } from '../base/members.js'
-import type { Height, StreamId } from '../chain/index.js'
+import type { Height, SegmentId, StreamId } from '../chain/index.js'
 import type { CatalogEvents } from '../cluster/catalog.js'
 import type { ShardRecord } from '../storage/segment-store.js'
 
@@ -8,6 +8,8 @@ import type { ShardRecord } from '../storage/segment-store.js'
 export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents>, CatalogEvents {
   /** a segment failed verification and isn't served any longer */
   'shard:quarantined': ShardRecord
+  /** this node no longer has a segment */
+  'segment:dropped': SegmentId
   /** a read has found no valid object of an archived segment */
   'archive:damaged': { readonly stream: StreamId, readonly number: number, readonly reason: string }
   /** a client has begun to offer segments of the stream */

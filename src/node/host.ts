@@ -47,7 +47,7 @@ export async function createHost (options: HostOptions): Promise<DirectoryHost> 
   })
 
   const { dht: kad, pubsub } = host.libp2p.services
-  const content = kad == null ? undefined : new KadDirectory({ dht: kad, rules, self: host.peerId, onError })
+  const content = kad && new KadDirectory({ dht: kad, datastore: host.datastore, rules, self: host.peerId, onError })
   const newsOn = (topic: string): GossipNews | undefined =>
     pubsub == null ? undefined : new GossipNews({ pubsub, topic, onError })
   const news = newsOn(tailsTopic(cluster))

@@ -101,6 +101,25 @@ describe('the DHT over four nodes', () => {
     expect(readTailRecord(found as Uint8Array)).to.deep.equal(tail)
   })
 
+  it('deletes the records of purged streams, and no others', async () => {
+    const tails = [firstTail([at(0).node]), firstTail([at(0).node])]
+    for (const tail of tails) {
+      await at(0).host.content!.putTail(await record(tail, [at(0).node]), giveUpSignal())
+    }
+    await Promise.all(live.nodes.map(async ({ host }) => await host.content!.prune(id => id === tails[0]!.stream)))
+
+    expect(await at(3).host.content!.getTail(tails[0]!.stream, giveUpSignal())).to.equal(undefined)
+    expect(readTailRecord((await at(3).host.content!.getTail(tails[1]!.stream, giveUpSignal()))!)).to.eql(tails[1])
+  })
+
+  it('no longer provides a segment that was withdrawn', async () => {
+    const segment = randomId()
+    await at(1).host.content!.provide(segment, giveUpSignal())
+    await at(1).host.content!.withdraw(segment)
+
+    expect(await at(1).host.content!.isProvided(segment, giveUpSignal())).to.equal(false)
+  })
+
   it('finds nothing of a stream without a record', async () => {
     expect(await at(2).host.content?.getTail(randomId(), giveUpSignal())).to.equal(undefined)
   })

@@ -66,6 +66,10 @@ class FakeContent implements ContentDirectory {
     this.provided.push(segment)
   }
 
+  async withdraw (): Promise<void> {}
+
+  async prune (): Promise<void> {}
+
   async isProvided (segment: string): Promise<boolean> {
     return this.provided.includes(segment)
   }
@@ -272,6 +276,20 @@ describe('the directory', () => {
     await clock.advance(SMALL_DHT_INTERVAL_MS)
     await paced()
     expect([content.puts.length, content.provided.length]).to.deep.equal([2, 0])
+  })
+
+  it('drops the waiting announcements of a purged stream and of a deleted segment', async () => {
+    await directory.stop()
+    const [purged, kept, segment] = [firstTail(nodes), firstTail(nodes), randomId()]
+    await directory.announce(purged, kept)
+    directory.provide(segment)
+    directory.forget(purged.stream)
+    directory.withdraw(segment)
+    directory.start()
+    await paced()
+
+    expect(content.puts.map(put => readTailRecord(put).stream)).to.deep.equal([kept.stream])
+    expect(content.provided).to.deep.equal([])
   })
 
   it('stops while jobs are waiting', async () => {

@@ -64,6 +64,8 @@ class FakeCluster implements DirectoryDialer {
     putTail: async () => 0,
     getTail: async stream => this.records.get(stream),
     provide: async () => {},
+    withdraw: async () => {},
+    prune: async () => {},
     isProvided: async () => false,
     findProviders: async segment => this.providers.get(segment) ?? []
   }

@@ -80,6 +80,14 @@ export class SimContent implements ContentDirectory {
     this.#provided.add(segment)
   }
 
+  async withdraw (segment: string): Promise<void> {
+    this.#provided.delete(segment)
+  }
+
+  async prune (isPurged: (stream: string) => boolean): Promise<void> {
+    ;[...this.#records.keys()].filter(isPurged).forEach(stream => this.#records.delete(stream))
+  }
+
   async isProvided (segment: string): Promise<boolean> {
     return this.#provided.has(segment)
   }

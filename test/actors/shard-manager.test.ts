@@ -104,6 +104,14 @@ describe('a shard manager', () => {
     expect(runtime.sealedSegments.record(stream)?.state).to.equal('sealed')
   })
 
+  it('leaves no reference to its owner in the store of a sealed segment', async () => {
+    const owner = shards.tail(stream)!
+    await owner.seal(SealReason.moved)
+    await owner.done
+
+    expect(owner.store.onDamage).to.equal(undefined)
+  })
+
   it('releases a sealed segment though its disk failed at first', async () => {
     const { store } = shards.tail(stream)!
     const seal = store.seal.bind(store)

@@ -6,6 +6,7 @@
 import PQueue from 'p-queue'
 import { decodeSealFrame, firstKeptBy, parseFrame, SealReason, totalsAfter } from '../../chain/index.js'
 import { NoRoomError } from '../../base/errors.js'
+import { forgetPurged } from '../runtime/forget-purged.js'
 import { Job } from '../runtime/job.js'
 import { mayTrimBefore } from '../sealed/retention.js'
 import type { Clock } from '../../base/clock.js'
@@ -42,7 +43,10 @@ export interface TrimmerOptions {
   readonly sealHistory: SealHistory
   readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'retire'>
   readonly catalog: Pick<ShardCatalog, 'archivedBelow'>
-  readonly events: Pick<Events<{ 'master:elected': SegmentOwner, 'shard:quarantined': ShardRecord }>, 'on'>
+  readonly events: Pick<
+    Events<{ 'master:elected': SegmentOwner, 'shard:quarantined': ShardRecord, 'stream:purged': StreamId }>,
+    'on'
+  >
   readonly clockCheck: ClockCheck
   readonly clock: Clock
   readonly log: Logger
@@ -70,6 +74,7 @@ export class Trimmer extends Job {
     options.events.on('shard:quarantined', () => {
       this.wake()
     })
+    forgetPurged(options.events, this.#seen, this.#forgotten)
     options.events.on('master:elected', owner => {
       const lookingUp = this.#lookUpOrLog(owner)
       if (lookingUp != null) {

@@ -8,6 +8,7 @@ import { ArchiveDamagedError } from '../../../base/errors.js'
 import { fromText, kindOf, NEEDS_OPERATOR, toText } from '../../../chain/index.js'
 import { policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
 import { LATE_MS } from './segment-objects.js'
+import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ObjectStore } from '../store/object-store.js'
@@ -80,6 +81,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
         this.#quietUntilMs = 0
       }
     })
+    forgetPurged(runtime.events, this.#stated)
     runtime.events.on('erasure:due', () => {
       this.wake()
     })

@@ -9,6 +9,7 @@ import {
   NONCE_BYTES,
   readErasureStatement
 } from '../../../chain/index.js'
+import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
 import type { ObjectStore } from '../store/object-store.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
@@ -27,6 +28,7 @@ export class ArchiveEvidence {
     this.#runtime = runtime
     this.#store = store
     this.#claim = claim
+    forgetPurged(runtime.events, this.#linked)
   }
 
   /** Uploads a later partition's link unless it has one. It only logs a failure, which must not stop the archiving. */

@@ -8,6 +8,7 @@ import { Backoffs } from '../../../base/backoff.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { RateLimiter } from '../../../base/rate-limiter.js'
 import { isShortOfRoom, policyOf, rankOf, sealedBelow, takeoverMsOf } from './archive-runtime.js'
+import { forgetPurged } from '../../../actors/runtime/forget-purged.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentId, StreamId } from '../../../chain/index.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -62,9 +63,7 @@ export class Archiver extends KeyedJob<StreamId> {
     this.#objects = objects
     this.#recordRetries = new Backoffs(runtime.clock, RETRY)
     this.#records = new RateLimiter({ clock: runtime.clock, ...RECORDS })
-    runtime.events.on('stream:purged', stream => {
-      this.#progress.delete(stream)
-    })
+    forgetPurged(runtime.events, this.#progress)
   }
 
   /** Works as promptly as a node that is short of room, for a while, because an operator waits. */

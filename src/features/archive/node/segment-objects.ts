@@ -301,6 +301,7 @@ export class SegmentObjects {
       return await done
     } catch (err) {
       if (isSending) {
+        this.#failedMs.forEach((atMs, other) => atMs < clock.nowMs() - LATE_MS && this.#failedMs.delete(other))
         this.#failedMs.set(stream, clock.nowMs())
       }
       if (isLocal && err instanceof CatenaryError && !err.retryable) {

@@ -11,7 +11,7 @@ const KEYS = 5
 const SEGMENT = `b${'a'.repeat(52)}`
 
 /** Frames of ten records each, whose keys come again after five. */
-const frames = [0, 1, 2].map((index): Frame => {
+const frames = Array.from({ length: 100 }, (_, index): Frame => {
   const builder = new FrameBuilder()
   for (let n = 0; n < BLOCKS; n++) {
     builder.add(encodeRecord({ key: Buffer.from(`${n % KEYS}`), headers: [], value: Buffer.from('x') }))
@@ -39,8 +39,8 @@ describe('the leased blocks of a group member', () => {
       confirmedBy: 0,
       frames: indexes.map(index => frames[index]!),
       from: 0,
-      to: 30,
-      commitEnd: 30,
+      to: frames.length * BLOCKS,
+      commitEnd: frames.length * BLOCKS,
       node: 'a node'
     })
   const make = (
@@ -65,6 +65,17 @@ describe('the leased blocks of a group member', () => {
       }
     }
   }
+
+  it('are read again if they are older than the last 64 frames, however small these are', () => {
+    const { holdings } = make('any')
+    holdings.take(lease([990, 991]))
+    holdings.fill(read(...frames.keys()))
+
+    holdings.take(lease([360, 361]))
+    expect(holdings.hasToRead).to.equal(false)
+    holdings.take(lease([359, 360]))
+    expect(holdings.hasToRead).to.equal(true)
+  })
 
   it('are delivered from frames that were read before the lease', () => {
     const { holdings, next } = make('any')

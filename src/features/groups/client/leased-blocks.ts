@@ -45,6 +45,8 @@ const ONE_KEY = 1
 const GAP_BYTES = 256 * 1024
 /** maximum size of kept frames, for later leases */
 const KEPT_BYTES = 1024 * 1024
+/** most kept frames if the oldest is no longer needed: a small frame takes several times its size in memory */
+const KEPT_FRAMES = 64
 /** number of consecutive leases after which the next one is expected to follow them */
 const IN_A_ROW = 3
 /** Settled deliveries are dropped after this many more deliveries, or this many more bytes. */
@@ -174,6 +176,9 @@ export class LeasedBlocks {
     this.#fillByKept()
     for (let bytes = this.#kept.reduce((sum, { frame: { length } }) => sum + length, 0); bytes > KEPT_BYTES;) {
       bytes -= this.#kept.shift()!.frame.length
+    }
+    while (this.#kept.length > KEPT_FRAMES && this.#kept[0]!.frame.end <= (this.#parts[0]?.from ?? this.#end)) {
+      this.#kept.shift()
     }
   }
 

@@ -13,6 +13,7 @@ import {
 } from '../../test/simulation/node/broken.js'
 import { simulate } from '../../test/simulation/core/simulation.js'
 import { EVENTS, FAULTS } from '../../test/simulation/node/coverage.js'
+import { OverloadSimulation } from '../../test/simulation/node/overload-simulation.js'
 import { simulateNodes } from '../../test/simulation/node/simulation.js'
 import { findSealFault, SEAL_FAULTS, simulateSeals } from '../../test/simulation/seals/bad-sealer.js'
 import { runInThreads } from '../../test/simulation/threads.js'
@@ -54,9 +55,9 @@ const args = scriptArguments('Simulates clusters on a virtual clock, network and
       numberOption({ min: 0, max: Number.MAX_SAFE_INTEGER, whole: true }, 'Run this one, and print all that happens')
     )
     .option('level', {
-      choices: [...LEVELS, 'seals'] as const,
-      describe: 'Whole nodes, the core of replication alone, or a master that sends arbitrary seals. By default the ' +
-        'first two, and whole nodes for --seed'
+      choices: [...LEVELS, 'overload', 'seals'] as const,
+      describe: 'Whole nodes, the core of replication alone, overloaded nodes, or a master that sends arbitrary ' +
+        'seals. By default the first two, and whole nodes for --seed'
     })
     .option('profile', { choices: PROFILES, describe: 'The kind of trouble for the core; by seed if not given' })
     .option('broken', {
@@ -115,6 +116,9 @@ async function replayRule (
   trace: (line: string) => void,
   rule?: BrokenName
 ): Promise<{ violation?: string, counts: Readonly<Record<string, number>> }> {
+  if (args.level === 'overload') {
+    return await new OverloadSimulation(seed, trace).run()
+  }
   if (args.level !== 'core' && rule == null && args.profile == null) {
     return await simulateNodes(seed, trace)
   }
@@ -130,10 +134,8 @@ async function replayRule (
 
 async function runMany (): Promise<number> {
   let exitCode = 0
-  for (const level of LEVELS) {
-    if (args.level == null || args.level === level) {
-      exitCode = Math.max(exitCode, await runLevel(level))
-    }
+  for (const level of args.level == null || args.level === 'seals' ? LEVELS : [args.level]) {
+    exitCode = Math.max(exitCode, await runLevel(level))
   }
 
   return exitCode

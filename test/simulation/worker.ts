@@ -2,11 +2,12 @@
 import '../../src/base/polyfill.js'
 import { parentPort } from 'node:worker_threads'
 import { simulate } from './core/simulation.js'
+import { OverloadSimulation } from './node/overload-simulation.js'
 import { simulateNodes } from './node/simulation.js'
 import type { CoreProfileName } from './core/profile.js'
 
 export interface Task {
-  readonly level: 'core' | 'node'
+  readonly level: 'core' | 'node' | 'overload'
   readonly from: number
   readonly to: number
   /** the kind of trouble at the level of the core */
@@ -32,7 +33,9 @@ async function run ({ level, from, to, profile }: Task): Promise<Finding[]> {
   const findings: Finding[] = []
   for (let seed = from; seed < to; seed++) {
     try {
-      const { counts, violation } = level === 'core' ? simulate({ seed, profile }) : await simulateNodes(seed)
+      const { counts, violation } = level === 'core'
+        ? simulate({ seed, profile })
+        : await (level === 'node' ? simulateNodes(seed) : new OverloadSimulation(seed).run())
       findings.push({ level, seed, counts: { ...counts }, violation })
     } catch (err) {
       findings.push({ level, seed, counts: {}, violation: `broke the simulation: ${String(err)}` })

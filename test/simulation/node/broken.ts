@@ -1,5 +1,6 @@
 /** Mistakes made on purpose: each must be noticed by what it leads to, within a bounded number of seeds. */
 import { isTransactionMistake, raceAgainst, TRANSACTION_MISTAKES } from './miscommit.js'
+import { OverloadSimulation } from './overload-simulation.js'
 import { simulateNodes } from './simulation.js'
 import { simulateRace } from './transaction-races.js'
 import type { TransactionMistake } from './miscommit.js'
@@ -60,6 +61,7 @@ export const SOONEST: Readonly<Record<Mistake, number>> = {
   'swept-in-grace': 0,
   'swept-without-delay': 0,
   'unerased-object': 0,
+  'no-patience': 0,
   ...Object.fromEntries(TRANSACTION_MISTAKES.map(mistake => [mistake, 0])) as Record<TransactionMistake, number>
 }
 
@@ -73,6 +75,10 @@ export async function simulateMistake (
   mistake: Mistake,
   trace?: (line: string) => void
 ): Promise<NodeOutcome> {
+  if (mistake === 'no-patience') {
+    return await new OverloadSimulation(seed, trace, [mistake]).run()
+  }
+
   return isTransactionMistake(mistake)
     ? await simulateRace(seed, raceAgainst(mistake), trace, mistake)
     : await simulateNodes(seed, trace, [mistake])

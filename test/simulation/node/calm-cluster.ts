@@ -28,6 +28,8 @@ export interface CalmOptions {
   /** @default 3 */
   readonly catalogReplication?: number
   readonly kafka?: World['kafka']
+  /** nodes replace the shards of another one after a second without progress, instead of minutes @default true */
+  readonly moves?: boolean
 }
 
 export class CalmCluster implements World {
@@ -54,7 +56,7 @@ export class CalmCluster implements World {
   #sentMs = Infinity
   #longestMs = 0
 
-  constructor (seed: number, nodes: number, { trace, catalogReplication, kafka }: CalmOptions = {}) {
+  constructor (seed: number, nodes: number, { trace, catalogReplication, kafka, moves = true }: CalmOptions = {}) {
     this.seed = seed
     this.kafka = kafka
     this.trace = trace && (line => {
@@ -64,6 +66,7 @@ export class CalmCluster implements World {
     this.profile = {
       ...profileOf(0, this.random),
       ...MOVES,
+      moves,
       journal: false,
       machines: nodes,
       latencyMs: 1,

@@ -7,6 +7,7 @@ import { NumberedSalts } from '../../salts.js'
 import type { Clock } from '../../../src/base/clock.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { Timeline } from '../timeline.js'
+import type { SimCpu } from './sim-cpu.js'
 
 /** the wall clock at the beginning, in microseconds since 1970 */
 const BEGAN_MICROS = 1_700_000_000_000_000
@@ -20,6 +21,8 @@ export class SimProcess implements Clock {
   alive = true
   /** it did something since this was last set to false */
   hasRun = false
+  /** its limit; without one, events take no time */
+  cpu: SimCpu | undefined
   readonly name: string
   readonly #timeline: Timeline
   readonly #random: Random
@@ -35,8 +38,19 @@ export class SimProcess implements Clock {
     this.#wall = wall
   }
 
-  /** Does it in this process: now if it runs, when it goes on if it is stopped, never if it is dead. */
+  /** Does it in this process: when its CPU is free if it runs, when it goes on if it is stopped, never if it is dead. */
   run (act: () => void): void {
+    const { nowMs } = this.#timeline
+    if (this.cpu == null) {
+      this.#runNow(act)
+    } else {
+      this.#timeline.plan(this.cpu.schedule(nowMs) - nowMs, () => {
+        this.#runNow(act)
+      })
+    }
+  }
+
+  #runNow (act: () => void): void {
     if (!this.alive) {
       return
     }

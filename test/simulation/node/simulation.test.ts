@@ -2,6 +2,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { expect } from 'chai'
 import { BROKEN_NODES, findBrokenNode, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
+import { OverloadSimulation } from './overload-simulation.js'
 import { LIES_EVERY } from './profile.js'
 import { NodeSimulation, simulateNodes } from './simulation.js'
 import { RACE_NAMES, simulateRace } from './transaction-races.js'
@@ -9,6 +10,7 @@ import type { NodeOutcome } from './world.js'
 
 /** a short run: for a long one there is `npm run simulate` */
 const SEEDS = 25
+const OVERLOAD_SEEDS = 10
 const TURNS_MAX = 20
 /** One in which a member lies: it has a shard of each stream in most of them, and not in this one as things are. */
 const LYING_SEED = 864
@@ -72,6 +74,14 @@ describe('simulated nodes', () => {
 
     expect(trace).to.equal(outcomes[4]?.trace)
     expect(trace).not.to.equal(outcomes[8]?.trace)
+  })
+})
+
+describe('simulated nodes with a CPU limit', () => {
+  it(`keep their masters under overload, and are as fast as before after it, in ${OVERLOAD_SEEDS} seeds`, async () => {
+    for (let seed = 0; seed < OVERLOAD_SEEDS; seed++) {
+      expect((await new OverloadSimulation(seed).run()).violation, `seed ${seed}`).to.equal(undefined)
+    }
   })
 })
 

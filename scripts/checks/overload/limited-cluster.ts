@@ -1,4 +1,4 @@
-/** Three nodes of any build, each in a cgroup with a CPU limit, as in Kubernetes. */
+/** Nodes of any build, each in a cgroup with a CPU limit, as in Kubernetes. */
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
@@ -9,7 +9,6 @@ import { promisify } from 'node:util'
 import { freePorts } from '../../../src/node/free-ports.js'
 import type { ChildProcess } from 'node:child_process'
 
-const NODES = 3
 /** the period of a cgroup's quota, in µs */
 const PERIOD_US = 100_000
 const IS_V1 = existsSync('/sys/fs/cgroup/cpu/cpu.cfs_quota_us')
@@ -18,11 +17,13 @@ export class LimitedCluster {
   readonly peers: string[] = []
   readonly brokers: string[] = []
   readonly #folder: string
+  readonly #count: number
   readonly #groups: string[] = []
   readonly #nodes: Array<{ child: ChildProcess, exited: Promise<unknown> }> = []
 
   /** @param folder - gets the nodes' data and logs */
-  constructor (folder: string) {
+  constructor (folder: string, count = 3) {
+    this.#count = count
     this.#folder = folder
   }
 
@@ -33,8 +34,8 @@ export class LimitedCluster {
       await promisify(execFile)(process.execPath, [main, ...args])
     const home = join(this.#folder, 'cluster')
     const file = join(home, 'cluster.json')
-    await catenary('cluster', 'init', home, '--nodes', `${NODES}`, '--host', '127.0.0.1')
-    await Promise.all((await freePorts(NODES)).map(async (port, index) => {
+    await catenary('cluster', 'init', home, '--nodes', `${this.#count}`)
+    await Promise.all((await freePorts(this.#count)).map(async (port, index) => {
       const group = `/sys/fs/cgroup/${IS_V1 ? 'cpu/' : ''}catenary-overload-${process.pid}-${index}`
       await mkdir(group)
       this.#groups.push(group)
@@ -68,12 +69,20 @@ export class LimitedCluster {
     }
   }
 
-  /** Counts what the nodes have logged so far. */
-  async events (): Promise<{ elections: number, lost: number }> {
+  signal (index: number, signal: NodeJS.Signals): void {
+    this.#nodes[index]!.child.kill(signal)
+  }
+
+  /** Counts what the nodes have logged so far. `reelections` leaves out the first master of each stream. */
+  async events (): Promise<{ elections: number, reelections: number, lost: number }> {
     const logs = await Promise.all(this.#nodes.map(async (_, index) => await readFile(this.#logOf(index), 'utf8')))
     const count = (pattern: RegExp): number => logs.join('').match(pattern)?.length ?? 0
 
-    return { elections: count(/master of \S+, segment \d+, in epoch/g), lost: count(/disconnected from/g) }
+    return {
+      elections: count(/master of \S+, segment \d+, in epoch/g),
+      reelections: count(/master of \S+, segment \d+, in epoch (?!1\b)/g),
+      lost: count(/disconnected from/g)
+    }
   }
 
   async stop (signal: NodeJS.Signals): Promise<void> {

@@ -1,0 +1,129 @@
+/**
+ * Checks both sides of the nodes' patience: a master that is killed or frozen on a calm cluster is replaced quickly,
+ * and none is replaced while five busy nodes create thousands of streams. It needs the right to create cgroups.
+ *
+ *   npm run check -- patience [ROW ...]
+ */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { percentile } from '../bench/harness/statistics.js'
+import { scriptArguments } from '../script-arguments.js'
+import { connectTo } from './overload/floods.js'
+import { LimitedCluster } from './overload/limited-cluster.js'
+import type { Client, Stream } from '../../src/api/index.js'
+
+const ROUNDS = 5
+const CALM_PARTITIONS = 30
+/** how long a cluster is left alone before it counts as calm, in ms */
+const CALM_MS = 10_000
+/** the many streams are the partitions of a few, and then some are created one by one */
+const [MANY, AT_ONCE, MORE, CREATORS] = [7_000, 500, 200, 8]
+const SMALL = { segmentBytes: 64 * 1024 }
+
+const ROWS: Readonly<Record<string, () => Promise<string>>> = {
+  kill: async () => await pauses('SIGKILL'),
+  freeze: async () => await pauses('SIGSTOP'),
+  streams: async () => await withCluster(5, manyStreams)
+}
+
+const options = scriptArguments(
+  `Rows, all of them if none is named: ${Object.keys(ROWS).join(', ')}\n\n` +
+    'CATENARY_BEFORE: the folder of another build, to be measured instead of this one',
+  cli => cli.positional('rows', { array: true, default: [], describe: 'the rows to measure' })
+)
+const build = resolve(process.env['CATENARY_BEFORE'] ?? fileURLToPath(new URL('../../..', import.meta.url)))
+const rows: readonly string[] = options.rows.length > 0 ? options.rows : Object.keys(ROWS)
+const unknown = rows.find(row => !(row in ROWS))
+if (unknown != null) {
+  console.error(`There is no row ${unknown}. Choose from ${Object.keys(ROWS).join(', ')}`)
+  process.exit(2)
+}
+
+let cleanUp = async (): Promise<void> => {}
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
+  process.once(signal, () => void cleanUp().finally(() => process.exit(1)))
+}
+for (const row of rows) {
+  console.log(`${row}: ${await ROWS[row]!()}`)
+}
+
+async function withCluster<T> (
+  nodes: number,
+  use: (cluster: LimitedCluster, client: Client) => Promise<T>
+): Promise<T> {
+  const folder = await mkdtemp(join(tmpdir(), 'catenary-patience-'))
+  const cluster = new LimitedCluster(folder, nodes)
+  let client: Client | undefined
+  cleanUp = async () => {
+    await client?.close({ timeoutMs: 0 }).catch(() => {/* the row has ended */})
+    await cluster.stop('SIGKILL')
+    await rm(folder, { recursive: true, force: true })
+  }
+  try {
+    await cluster.start(build, [])
+    client = await connectTo({ build, peers: cluster.peers, brokers: [] })
+    return await use(cluster, client)
+  } finally {
+    await cleanUp()
+  }
+}
+
+/** Measures how long it takes after a node's failure until every partition has accepted an append. */
+async function pauses (signal: NodeJS.Signals): Promise<string> {
+  const pausesMs: number[] = []
+  while (pausesMs.length < ROUNDS) {
+    pausesMs.push(
+      await withCluster(3, async (cluster, client) => {
+        const stream = await client.createStream('calm', { partitions: CALM_PARTITIONS, ...SMALL })
+        await appendToAll(stream)
+        await sleep(CALM_MS)
+        await appendToAll(stream)
+        const beganMs = performance.now()
+        cluster.signal(0, signal)
+        await appendToAll(stream)
+        return Math.round(performance.now() - beganMs)
+      })
+    )
+  }
+
+  return `appends pause for ${percentile(pausesMs, 0.5)} ms, the median of ${pausesMs.join(', ')}`
+}
+
+async function manyStreams (cluster: LimitedCluster, client: Client): Promise<string> {
+  const beganMs = performance.now()
+  let failed = 0
+  // on a busy machine, a call may miss its deadline
+  const create = async (name: string, partitions: number): Promise<void> => {
+    try {
+      await (await client.createStream(name, { partitions, ...SMALL })).partitions.at(-1)!.append('record')
+    } catch {
+      failed++
+    }
+  }
+  for (let count = AT_ONCE; count <= MANY; count += AT_ONCE) {
+    await create(`many-${count}`, AT_ONCE)
+    const { elections, reelections } = await cluster.events()
+    console.error(`${elections - reelections} of ${count} streams have a master, ${reelections} elections`)
+  }
+  let more = 0
+  await Promise.all(Array.from({ length: CREATORS }, async () => {
+    while (more < MORE) {
+      await create(`more-${more++}`, 1)
+    }
+  }))
+  const { elections, reelections, lost } = await cluster.events()
+  process.exitCode = reelections + lost === 0 ? process.exitCode : 1
+  const seconds = Math.round((performance.now() - beganMs) / 1000)
+
+  return `${
+    elections - reelections
+  } streams in ${seconds} s, with ${reelections} elections, ${lost} lost connections ` +
+    `and ${failed} failed calls`
+}
+
+async function appendToAll ({ partitions }: Stream): Promise<void> {
+  await Promise.all(partitions.map(async partition => await partition.append('record')))
+}

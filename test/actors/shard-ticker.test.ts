@@ -124,3 +124,35 @@ describe('more idle streams than are woken at a time', () => {
     }
   })
 })
+
+describe('the elections of a node', () => {
+  it("run 64 at a time, and the catalog's never waits", async () => {
+    const clock = new ManualClock()
+    const owners = Array.from({ length: 101 }, (_, index) => ({
+      state: 'due',
+      isCatalog: index === 100,
+      isElecting () {
+        return this.state === 'running'
+      },
+      tick (_nowMs: number, _mayWake: unknown, mayElect: (owner: unknown) => boolean) {
+        this.state = this.state === 'due' && mayElect(this) ? 'running' : this.state
+      }
+    }))
+    const ticker = new ShardTicker({ clock, shards: { owners: owners as unknown as SegmentOwner[] } })
+    const running = (): number[] => owners.flatMap(({ state }, index) => state === 'running' ? [index] : [])
+    const range = (from: number, to: number): number[] => [...owners.keys()].slice(from, to)
+    owners.forEach(owner => {
+      ticker.wake(owner as unknown as SegmentOwner)
+    })
+    ticker.start()
+    await clock.advance(500)
+    expect(running()).to.deep.equal([...range(0, 64), 100])
+
+    for (const index of [0, 1, 100]) {
+      owners[index]!.state = 'elected'
+    }
+    await clock.advance(50)
+    expect(running()).to.deep.equal(range(2, 66))
+    ticker.stop()
+  })
+})

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { fillFrame, FrameBuilder, idToHash } from '../../src/chain/index.js'
-import { InvalidFrameError, NotAdmittedError, ProtocolError } from '../../src/base/errors.js'
+import { InvalidFrameError, NotAdmittedError, ProtocolError, StorageError } from '../../src/base/errors.js'
 import { MemberList } from '../../src/cluster/member-list.js'
 import {
   decodeReplicate,
@@ -432,6 +432,32 @@ describe('replicate/1', () => {
     }
 
     await until(() => high.told.messages.length === 40)
+  })
+
+  it('sends votes before the data that waits for credit', async () => {
+    const [low, high] = await pair()
+    await up([low, high])
+    for (let count = 0; count < 6; count++) {
+      low.hub.send(high.node.peerId, SEGMENT, append([frame(2, 900 * KiB)]))
+    }
+    low.hub.send(high.node.peerId, SEGMENT, { type: 'vote', epoch: 6, logEpoch: 5, end: 4 })
+    await until(() => high.told.messages.length === 7)
+
+    // three Appends fill the window
+    expect(high.told.messages.findIndex(({ message }) => message.type === 'vote')).to.equal(3)
+  })
+
+  it('is down while either node has withdrawn, and tells the other one why', async () => {
+    const [low, high] = await pair()
+    for (const [leaver, other] of [[low, high], [high, low]] as const) {
+      await up([low, high])
+      const reason = `the disk of ${leaver.node.peerId} hangs`
+      leaver.hub.withdraw(new StorageError(reason))
+      await until(() => other.errors.filter(({ message }) => message === reason).length >= 2)
+      expect([other.hub.isUp(leaver.node.peerId), other.told.events.at(-1)]).to.deep.equal([false, 'down'])
+      leaver.hub.withdraw(undefined)
+    }
+    await up([low, high])
   })
 
   it('has the same bytes as before', () => {

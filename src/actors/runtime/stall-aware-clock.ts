@@ -19,6 +19,11 @@ export class StallAwareClock {
     this.#ms = this.#beforeMs = clock.nowMs()
   }
 
+  /** the time of the last call of `goOn` */
+  get tickMs (): number {
+    return this.#ms
+  }
+
   now (): number {
     return this.#ms + Math.min(this.#clock.nowMs() - this.#beforeMs, this.#mostMs)
   }

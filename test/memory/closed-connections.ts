@@ -26,6 +26,7 @@ await node.handle(PROTOCOL, (_stream, connection) => {
 const client = await startLibp2p()
 for (let number = 0; number < CONNECTIONS; number++) {
   const connection = await client.dial(node.getMultiaddrs())
+  await eventually('the guard has the connection', () => node.getConnections().length === 1)
   await connection.newStream(PROTOCOL)
   await eventually('the stream is served', () => served.length > number)
   await clock.advance(1000)

@@ -54,10 +54,10 @@ function appends (
   const prepare = async (target: Target): Promise<Caller[]> => {
     const callers: Caller[] = []
     for (let count = 0; count < clients; count++) {
-      const stream = await (await connectTo(target)).openStream(FLOODED)
+      const { partitions } = await (await connectTo(target)).openStream(FLOODED)
       callers.push(
         ...Array<Caller>(inFlight).fill(async () => {
-          await anyPartition(stream).append(data)
+          await anyOf(partitions).append(data)
           return 1
         })
       )
@@ -87,13 +87,13 @@ async function kafkaProducers ({ brokers }: Target): Promise<Caller[]> {
 }
 
 async function readers (target: Target): Promise<Caller[]> {
-  const stream = await (await connectTo(target)).openStream(FLOODED)
-  for (const partition of stream.partitions) {
+  const { partitions } = await (await connectTo(target)).openStream(FLOODED)
+  for (const partition of partitions) {
     await Promise.all(Array.from({ length: 100 }, async () => await partition.append(new Uint8Array(1024))))
   }
 
   return Array<Caller>(500).fill(async () => {
-    for await (const _ of anyPartition(stream).frames()) {
+    for await (const _ of anyOf(partitions).frames()) {
       // only the node's work matters
     }
     return 1
@@ -109,6 +109,6 @@ async function creators (target: Target): Promise<Caller[]> {
   })
 }
 
-function anyPartition ({ partitions }: Stream): Stream {
+function anyOf (partitions: readonly Stream[]): Stream {
   return partitions[randomInt(partitions.length)]!
 }

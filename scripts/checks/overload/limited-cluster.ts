@@ -39,6 +39,8 @@ export class LimitedCluster {
       const group = `/sys/fs/cgroup/${IS_V1 ? 'cpu/' : ''}catenary-overload-${process.pid}-${index}`
       await mkdir(group)
       this.#groups.push(group)
+      // the weight of four processes, so that a node gets its limit on a busy machine too
+      await writeFile(join(group, IS_V1 ? 'cpu.shares' : 'cpu.weight'), IS_V1 ? '4096' : '400')
       const log = await open(this.#logOf(index), 'a')
       const node = ['node', '--cluster', file, '--data', join(home, `node-${index + 1}`), '--kafka', `${port}`]
       const command = [process.execPath, ...nodeFlags, main, ...node, '--log-level', 'info']
@@ -73,15 +75,16 @@ export class LimitedCluster {
     this.#nodes[index]!.child.kill(signal)
   }
 
-  /** Counts what the nodes have logged so far. `reelections` leaves out the first master of each stream. */
+  /** Counts what the nodes have logged so far. `reelections` leaves out the first master of each segment. */
   async events (): Promise<{ elections: number, reelections: number, lost: number }> {
     const logs = await Promise.all(this.#nodes.map(async (_, index) => await readFile(this.#logOf(index), 'utf8')))
-    const count = (pattern: RegExp): number => logs.join('').match(pattern)?.length ?? 0
+    const all = (pattern: RegExp): string[] => logs.join('').match(pattern) ?? []
+    const masters = all(/master of \S+, segment \d+, in epoch/g)
 
     return {
-      elections: count(/master of \S+, segment \d+, in epoch/g),
-      reelections: count(/master of \S+, segment \d+, in epoch (?!1\b)/g),
-      lost: count(/disconnected from/g)
+      elections: masters.length,
+      reelections: masters.length - new Set(masters).size,
+      lost: all(/disconnected from/g).length
     }
   }
 

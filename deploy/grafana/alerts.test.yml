@@ -236,6 +236,18 @@ tests:
         alertname: CatenaryDiskSlow
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "One in a hundred syncs of a:9464 takes longer than half a second", runbook: "docs/operations/runbooks.md#catenarydiskslow" } }
+  - name: CatenaryOverloaded fires, but not for a burst
+    interval: 1m
+    input_series:
+      - series: 'catenary_overloaded{instance="a:9464"}'
+        values: '1x30'
+      - series: 'catenary_overloaded{instance="b:9464"}'
+        values: '0x20 1x2 0x8'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryOverloaded
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 is overloaded, so clients and background work wait", runbook: "docs/operations/runbooks.md#catenaryoverloaded" } }
   - name: CatenaryAppendsRefused fires
     interval: 1m
     input_series:

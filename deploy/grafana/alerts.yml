@@ -102,6 +102,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} rejects appends because its disk is too slow", runbook: "docs/operations/runbooks.md#catenaryappendsrefused" }
+      - alert: CatenaryOverloaded
+        expr: avg_over_time(catenary_overloaded[5m]) > 0.5
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} is overloaded, so clients and background work wait", runbook: "docs/operations/runbooks.md#catenaryoverloaded" }
       - alert: CatenaryGroupBehind
         expr: max by (stream, group) (catenary_group_lag_seconds) > 900
         for: 10m

@@ -418,6 +418,16 @@ export class BusyError extends CatenaryError {
   }
 }
 
+/** A node has more work than it can do, and didn't begin the request in time. */
+export class OverloadedError extends BusyError {
+  static override readonly declares: Declaration = { ...BusyError.declares, name: 'OverloadedError', wireCode: 160 }
+
+  constructor (reason = 'The cluster is overloaded. Send less, or give it more nodes or CPU time', retryAfterMs = 250) {
+    super(reason, retryAfterMs)
+    this.message = reason
+  }
+}
+
 /** No answer arrived in time. Whether the call took effect isn't known. */
 export class DeadlineError extends CatenaryError {
   static override readonly declares: Declaration = { name: 'DeadlineError', wireCode: 22, retryable: true }

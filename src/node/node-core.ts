@@ -33,6 +33,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
     }
   }),
   ({ generations }) => generations,
+  ({ pressure }) => pressure,
   ({ host }) => ({
     name: 'connections',
     stop: async () => {

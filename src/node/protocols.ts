@@ -13,6 +13,7 @@ import { RESERVE } from '../protocols/reserve/calls.js'
 import { serveCalls } from '../protocols/wire/calls.js'
 import { Gate } from '../protocols/wire/gate.js'
 import { serveStreaming } from '../protocols/wire/streaming-rpc.js'
+import type { Admission } from '../protocols/wire/admission.js'
 import type { ShardTraffic } from '../actors/lifecycle/shard-traffic.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
@@ -39,6 +40,7 @@ export interface ProtocolsOptions {
   readonly host: HostPorts
   readonly network: Network
   readonly traffic: ShardTraffic
+  readonly admission: Admission
   readonly gate: Gate
   readonly hub: ReplicateHub
   readonly guard: Guard
@@ -47,9 +49,10 @@ export interface ProtocolsOptions {
   readonly log: Logger
 }
 
-export function createGate ({ host, members, clock, log }: ProtocolsOptions): Gate {
+export function createGate ({ host, members, admission, clock, log }: ProtocolsOptions): Gate {
   return new Gate({
     libp2p: host.protocols,
+    admission,
     clock,
     isNode: peer => members.has(peer),
     onOffence: connection => {

@@ -13,6 +13,7 @@ import { StreamQuota } from '../cluster/stream-quota.js'
 import { Takeover } from '../cluster/takeover.js'
 import { ANNOUNCE_INTERVAL_MS, PUT_AGAIN_MS } from '../directory/directory.js'
 import { StreamExistenceCache } from '../directory/stream-existence-cache.js'
+import { Admission } from '../protocols/wire/admission.js'
 import { CatalogStream } from './catalog-stream.js'
 import { createDirectory } from './create-directory.js'
 import { DataDirGenerations } from './data-dir-generations.js'
@@ -68,6 +69,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly startId: string
 
   readonly generations: DataDirGenerations
+  readonly admission: Admission
   readonly gate: Gate
   readonly hub: ReplicateHub
   readonly peers: NodePeers
@@ -113,6 +115,7 @@ export class NodeRuntime extends ShardRuntime {
     this.startId = this.clock.randomHex(16)
 
     this.generations = new DataDirGenerations(this)
+    this.admission = new Admission(this)
     this.gate = createGate(this)
     this.hub = createHub(this)
     this.peers = networkPeers(this)

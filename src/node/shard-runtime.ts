@@ -23,6 +23,7 @@ import { Trimmer } from '../actors/maintenance/trimmer.js'
 import { SealVoter } from '../actors/lifecycle/seal-voter.js'
 import { Events } from '../base/events.js'
 import { NO_METER } from '../base/meter.js'
+import { Pressure } from '../base/pressure.js'
 import { checkingSeals } from '../chain/index.js'
 import { Placement } from '../placement/placement.js'
 import { withDefaults } from './options.js'
@@ -80,6 +81,7 @@ export abstract class ShardRuntime {
   readonly clockCheck: ClockCheck
   /** that of `clockCheck`, for everything else */
   readonly clock: Clock
+  readonly pressure: Pressure
 
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
@@ -114,6 +116,7 @@ export abstract class ShardRuntime {
     this.machineClock = clock
     this.clockCheck = new ClockCheck(this)
     this.clock = this.clockCheck.clock
+    this.pressure = new Pressure(clock)
 
     this.segments = new SegmentList(storage, stream => this.catalog.archivedBelow(stream))
     this.sealedSegments = new SealedSegments(this)

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
-import { Job } from '../../src/actors/runtime/job.js'
+import { GIVE_WAY_MS_MAX, Job } from '../../src/actors/runtime/job.js'
 import { systemClock } from '../../src/base/clock.js'
+import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
 import type { Clock } from '../../src/base/clock.js'
 
@@ -65,6 +66,33 @@ describe('a job of a node', () => {
     tick()
     expect(work.runs).to.equal(3)
     await work.stop()
+  })
+
+  it('waits while the node is overloaded if it can, but not for ever', async () => {
+    const clock = new ManualClock()
+    const pressure = { isOverloaded: true }
+    const [patient, urgent] = [true, false].map(canWait =>
+      new class extends Job {
+        runs = 0
+
+        protected override readonly canWait = (): boolean => canWait
+
+        protected run (): void {
+          this.runs++
+        }
+      }('work', 60_000, { clock, log: memoryLog(), pressure })
+    )
+    patient!.start()
+    urgent!.start()
+    await clock.advance(GIVE_WAY_MS_MAX - 1)
+    expect([patient!.runs, urgent!.runs]).to.deep.equal([0, 1])
+    await clock.advance(1)
+    expect(patient!.runs).to.equal(1)
+
+    patient!.wake()
+    pressure.isOverloaded = false
+    await clock.advance(250)
+    expect(patient!.runs).to.equal(2)
   })
 
   it('ends after its run and its background work', async () => {

@@ -96,6 +96,13 @@ describe('the status of a cluster', () => {
     expect(named([plain])).to.deep.equal([])
   })
 
+  it('names the nodes that are overloaded', () => {
+    const slow = { peerId: peers[1]!, addresses, status: { ...report(1, [0, 1]).status!, overloadedMs: 9_000 } }
+    const text = describeStatus([report(0, [0, 1]), slow], NOW, { isTerminal: false, nameOf: () => undefined })
+
+    expect(text.match(/\S+(?= has been overloaded)/g)).to.deep.equal([peers[1]])
+  })
+
   it('shows whether other nodes can reach a node that does not answer the client', () => {
     const away = { peerId: peers[2]!, addresses, error: new Error('connection refused') }
 

@@ -418,6 +418,7 @@ function placeIn (
 /** One append session: a wire copies the bytes, a node in the same process takes the memory. */
 export class FakeSession implements AppendSession {
   closed = false
+  onOverload?: (waiting: number) => void
   readonly #node: FakeNode
   readonly #isLocal: boolean
   readonly #pending = new Set<(err: Error) => void>()

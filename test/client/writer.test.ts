@@ -1,3 +1,4 @@
+import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import { producerIdOf } from '../../src/chain/index.js'
 import {
@@ -9,6 +10,7 @@ import {
   MasterReplacedError,
   NotAllowedError,
   NotMasterError,
+  OverloadedError,
   ProducerForgottenError,
   SequenceGapError,
   StreamLockedError,
@@ -205,6 +207,37 @@ describe('a writer', () => {
     master.resume()
     await writer.flush()
     expect(written()).to.deep.equal(numbers(0, 6))
+  })
+
+  it('collects blocks in one frame while its requests wait at an overloaded master', async () => {
+    const counts: number[] = []
+    const writer = write(1, { frameBytes: 100_000, lingerMs: 0, onAck: ({ count }) => void counts.push(count) })
+    await writer.flush()
+    const master = all.cluster.node(0)
+    master.isStalled = true
+    master.sessions.forEach(session => session.onOverload!(1))
+    for (const block of numbers(1, 5)) {
+      writer.write(Buffer.from(block))
+      await turn()
+      await turn()
+    }
+    master.resume()
+    await writer.flush()
+
+    expect(counts).to.deep.equal([1, 1, 3])
+  })
+
+  it('names overload at its deadline, and neither sends again nor closes the session of other writers', async () => {
+    await write(1, { name: 'other' }).flush()
+    const master = all.cluster.node(0)
+    const [session] = master.sessions
+    master.isStalled = true
+    session!.onOverload!(1)
+    const error = await rejection(write(1, { deadlineMs: 20, answerTimeoutMs: 100 }).flush())
+
+    expect(error).to.be.instanceOf(DeadlineError).with.property('cause').that.is.instanceOf(OverloadedError)
+    expect([all.cluster.waiting, session!.closed]).to.deep.equal([1, false])
+    master.resume()
   })
 
   it('does not ask a silent node again because it is master of a later epoch as well', async () => {

@@ -15,7 +15,12 @@ describe("the nemesis's alert rules", () => {
   })
 
   it("are all of the cluster's, except those about the machine", () => {
-    expect(rules.ignored).to.deep.equal(['CatenaryNodeDown', 'CatenaryRoomLow', 'CatenaryDiskSlow'])
+    expect(rules.ignored).to.deep.equal([
+      'CatenaryNodeDown',
+      'CatenaryRoomLow',
+      'CatenaryDiskSlow',
+      'CatenaryOverloaded'
+    ])
   })
 
   it('fire once a series with the right label has been too high without interruption', () => {

@@ -52,6 +52,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.TailMismatchError('a.b', ''),
   new errors.KeyConflictError(3, 7),
   new errors.BusyError('the mailbox is full'),
+  new errors.OverloadedError(),
   new errors.DeadlineError('no answer within 1000 ms'),
   new errors.ProtocolError('hello twice'),
   new errors.TooLargeError('A frame', 2_000_000, 1_048_576),

@@ -1,6 +1,6 @@
 /**
  * Evaluates the alert rules for one node without Prometheus. It understands the terms that compare a series, or its
- * growth, with a number. The others are about the size and the speed of the machine's disk.
+ * growth, with a number. The others are about the machine's disk and CPU.
  */
 import { parse } from 'yaml'
 

@@ -55,6 +55,8 @@ export class SurplusCopyCollector extends Job {
     this.#options = options
   }
 
+  protected override readonly canWait = (): boolean => true
+
   protected async run (signal: AbortSignal): Promise<void> {
     const { sealedSegments, log } = this.#options
     for (const segment of this.#left) {

@@ -5,8 +5,15 @@
 import { setMaxListeners } from 'node:events'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
+import type { Pressure } from '../../base/pressure.js'
+
+/** longest wait of a step on an overloaded node, in ms, so that no job starves */
+export const GIVE_WAY_MS_MAX = 5_000
+const GIVE_WAY_LOOK_MS = 250
 
 export interface JobOptions {
+  /** @default the node is never overloaded */
+  readonly pressure?: Pick<Pressure, 'isOverloaded'>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -22,6 +29,7 @@ export abstract class Job {
   readonly #everyMs: number
   readonly #clock: Clock
   readonly #log: Logger
+  readonly #pressure: JobOptions['pressure']
   readonly #stop = new AbortController()
   readonly #beside = new Set<Promise<void>>()
   #running: Promise<void> | undefined
@@ -29,11 +37,12 @@ export abstract class Job {
   #stopTimer: (() => void) | undefined
 
   /** @param everyMs - interval between the starts of two runs; skips a run while another one is active */
-  constructor (name: string, everyMs: number, { clock, log }: JobOptions) {
+  constructor (name: string, everyMs: number, { clock, log, pressure }: JobOptions) {
     this.name = name
     this.#everyMs = everyMs
     this.#clock = clock
     this.#log = log
+    this.#pressure = pressure
     this.signal = this.#stop.signal
     setMaxListeners(Infinity, this.signal) // each task alongside a run adds a listener
   }
@@ -62,6 +71,21 @@ export abstract class Job {
   /** Does the job's pending work. Ends early when the signal aborts. */
   protected abstract run (signal: AbortSignal): void | Promise<void>
 
+  /** Returns true if the work may wait while the node is overloaded. Work that keeps data safe may not. */
+  protected readonly canWait = (): boolean => false
+
+  /** true if the next step should call `giveWay` first */
+  protected get mustWait (): boolean {
+    return this.#pressure?.isOverloaded === true && this.canWait() && !this.signal.aborted
+  }
+
+  /** Waits while the node is overloaded, for a limited time. It precedes each run; long runs call it between steps. */
+  protected async giveWay (): Promise<void> {
+    for (const endMs = this.#clock.nowMs() + GIVE_WAY_MS_MAX; this.mustWait && this.#clock.nowMs() < endMs;) {
+      await this.#clock.delay(GIVE_WAY_LOOK_MS, this.signal)
+    }
+  }
+
   /** Adds work that continues alongside the runs; `stop` waits for it. */
   protected beside (work: Promise<void>): void {
     const tracked = work
@@ -81,7 +105,9 @@ export abstract class Job {
 
     this.#isWoken = false
     try {
-      const running = this.run(this.signal)
+      const running = this.mustWait
+        ? this.giveWay().then(async () => await (this.signal.aborted ? undefined : this.run(this.signal)))
+        : this.run(this.signal)
       if (running != null) {
         this.#running = running
           .catch((err: unknown) => {

@@ -81,6 +81,9 @@ export abstract class KeyedJob<K> extends Job {
   }
 
   async #attempt (key: K): Promise<void> {
+    if (this.mustWait) {
+      await this.giveWay()
+    }
     let failure: unknown
     const outcome = await this.work(key, this.signal).catch((err: unknown) => {
       failure = err

@@ -162,6 +162,8 @@ export class Scrubber extends Job {
     }
   }
 
+  protected override readonly canWait = (): boolean => true
+
   /** Verifies all segments in rounds as long as the node runs. */
   protected async run (signal: AbortSignal): Promise<void> {
     const { storage, clock, log } = this.#options
@@ -178,6 +180,7 @@ export class Scrubber extends Job {
 
       await this.#read(next, this.#periodMs / all.length)
       cursor = next.segment
+      await this.giveWay()
       if (!signal.aborted) {
         // a full disk must not prevent the verification of its data
         await storage.putValue(CURSOR_VALUE, Buffer.from(cursor)).catch((err: unknown) => {

@@ -71,6 +71,10 @@ export function describeStatus (
           status.sealed
         ]
     )
+    if (status?.overloadedMs != null) {
+      const time = formatDuration(status.overloadedMs)
+      remarks.push(`${nodeInTable(peerId, output)} has been overloaded for ${time}: clients and background work wait`)
+    }
     if (error != null) {
       remarks.push(`could not get the status of ${nodeInTable(peerId, output)}: ${error.message}`)
     } else if (isKafkaServed && status.servesKafka !== true) {

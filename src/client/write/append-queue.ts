@@ -22,6 +22,7 @@ import {
   KeyConflictError,
   MasterReplacedError,
   NotMasterError,
+  OverloadedError,
   PartitionsChangedError,
   ProducerForgottenError,
   ProtocolError,
@@ -30,6 +31,7 @@ import {
   StreamNotFoundError,
   TailMismatchError
 } from '../../base/errors.js'
+import { DELAY_MS_MAX } from '../../base/clock.js'
 import { isInvalidData, reportInvalidData } from '../read/invalid-data.js'
 import { AckVerifier } from './ack-verifier.js'
 import { AckedFrame } from './acked-frame.js'
@@ -145,7 +147,14 @@ interface Link {
 }
 
 /** errors with which a node confirms that it has written nothing of a request */
-const REFUSALS = [NotMasterError, PartitionsChangedError, ProducerForgottenError, QuotaError, SequenceGapError]
+const REFUSALS = [
+  NotMasterError,
+  OverloadedError,
+  PartitionsChangedError,
+  ProducerForgottenError,
+  QuotaError,
+  SequenceGapError
+]
 /** errors that a frame may get because an earlier one wasn't written completely */
 const OUT_OF_ORDER = [PartitionsChangedError, ProducerForgottenError, SequenceGapError]
 
@@ -192,6 +201,13 @@ export class AppendQueue {
 
   get isEmpty (): boolean {
     return this.#entries.length === 0
+  }
+
+  /** true if a frame is in flight, and a further one would only wait at an overloaded node */
+  get isCongested (): boolean {
+    const link = this.#link
+
+    return link != null && !this.isEmpty && this.#context.sessions.isCongested(link.master.peer.peerId, link.session)
   }
 
   push (append: QueuedAppend): PendingAppend {
@@ -334,18 +350,18 @@ export class AppendQueue {
     }
 
     const { stream, metadata } = this.#context
-    const { deadlineMs } = this.#options
     // reports the quota: nothing of the rejected frames was written
     if (cause instanceof QuotaError || (cause instanceof StreamNotFoundError && oldest.attempts === 0)) {
       throw cause
     }
     const unavailable = metadata.unavailable(stream, failures, cause)
-    throw oldest.attempts > 0
-      ? new DeadlineError(
-        `not acknowledged within ${deadlineMs} ms, but it may have been written: ${unavailable.message}`,
-        { cause: unavailable }
-      )
-      : unavailable
+    throw oldest.attempts > 0 ? this.#timedOut(cause instanceof OverloadedError ? cause : unavailable) : unavailable
+  }
+
+  #timedOut (cause: Error): DeadlineError {
+    const message = `not acknowledged within ${this.#options.deadlineMs} ms, but it may have been written`
+
+    return new DeadlineError(`${message}: ${cause.message}`, { cause })
   }
 
   #sendAll (link: Link): void {
@@ -377,6 +393,7 @@ export class AppendQueue {
       mayBeFrom: entry.mayBeFrom,
       ack,
       ackTimeoutMs,
+      timeoutMs: Math.min(DELAY_MS_MAX, Math.max(1, Math.ceil(entry.deadlineAt - this.#options.clock.nowMs()))),
       expectTail,
       expectKey,
       proof,
@@ -650,7 +667,13 @@ export class AppendQueue {
       isReplaced: async () =>
         this.#context.metadata.isReplaced(this.#context.stream, link.master, this.#closing.signal),
       onSilent: why => {
-        this.#abandon(link, new DeadlineError(`${link.master.peer.peerId} ${why}`))
+        const { peerId } = link.master.peer
+        if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && clock.nowMs() >= (next?.deadlineAt ?? Infinity)) {
+          // the session stays open: the requests of other writers keep their places
+          this.fail(this.#timedOut(new OverloadedError()))
+        } else {
+          this.#abandon(link, new DeadlineError(`${peerId} ${why}`))
+        }
       }
     })
   }

@@ -29,6 +29,7 @@ export class ResponseTimeout {
   #disarm: (() => void) | undefined
   /** distinguishes one wait from the next */
   #count = 0
+  #isProbing = false
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -56,14 +57,17 @@ export class ResponseTimeout {
 
     this.#disarm = this.#clock.after(Math.min(pauseMs, endsAt - nowMs), () => {
       this.#wait(count, PROBE_EVERY_MS, { limitMs, endsAt }, handlers)
-      if (count === this.#count) {
+      if (count === this.#count && !this.#isProbing) {
         this.#probe(count, handlers)
       }
     })
   }
 
   #probe (count: number, handlers: SilenceHandlers): void {
-    handlers.isReplaced().then(isReplaced => {
+    this.#isProbing = true
+    handlers.isReplaced().finally(() => {
+      this.#isProbing = false
+    }).then(isReplaced => {
       if (isReplaced && count === this.#count) {
         this.stop()
         handlers.onSilent("doesn't answer, and was replaced")

@@ -1,6 +1,8 @@
 import { ClosedError } from '../../base/errors.js'
 import type { AppendSession } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
+import type { Clock } from '../../base/clock.js'
+import type { NodeHealth } from '../routing/node-health.js'
 import type { Router } from '../routing/router.js'
 import type { NodeConnector } from '../ports.js'
 
@@ -8,15 +10,21 @@ import type { NodeConnector } from '../ports.js'
 export class Sessions {
   readonly #connector: NodeConnector
   readonly #router: Router
+  readonly #health: NodeHealth
+  readonly #clock: Clock
   readonly #sessions = new Map<string, Promise<AppendSession>>()
   /** time of each session's last answer, for any stream */
   readonly #heardMs = new WeakMap<AppendSession, number>()
+  /** the sessions with requests that wait for their turn, by the last report of an overloaded node */
+  readonly #queued = new WeakSet<AppendSession>()
   /** aborts when no more sessions may be opened */
   readonly #closing = new AbortController()
 
-  constructor (connector: NodeConnector, router: Router) {
+  constructor (connector: NodeConnector, router: Router, health: NodeHealth, clock: Clock) {
     this.#connector = connector
     this.#router = router
+    this.#health = health
+    this.#clock = clock
   }
 
   /** true after the client is closed: no more sessions are opened */
@@ -50,6 +58,11 @@ export class Sessions {
     return this.#heardMs.get(session) ?? -Infinity
   }
 
+  /** Returns true if more requests would only wait at the session's node. */
+  isCongested (peerId: string, session: AppendSession): boolean {
+    return this.#queued.has(session) && this.#health.isOverloaded(peerId)
+  }
+
   /** Closes a session that doesn't answer, and rejects its pending appends. */
   async drop (peerId: string, session: AppendSession): Promise<void> {
     const known = this.#sessions.get(peerId)
@@ -78,7 +91,13 @@ export class Sessions {
     this.#sessions.set(peer.peerId, opening)
 
     try {
-      return await opening
+      const session = await opening
+      session.onOverload = waiting => {
+        this.#health.overloaded(peer.peerId)
+        this.heard(session, this.#clock.nowMs())
+        this.#queued[waiting > 0 ? 'add' : 'delete'](session)
+      }
+      return session
     } catch (err) {
       this.#forget(peer.peerId, opening)
       throw err

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { onAbort, unlessAborted } from '../../base/abort.js'
 import { ProtocolError } from '../../base/errors.js'
+import { Lane } from '../../protocols/wire/admission.js'
 import { APIS } from './apis.js'
 import { decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
@@ -11,6 +12,7 @@ import { hasVersion } from './schema.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
+import type { Admission } from '../../protocols/wire/admission.js'
 import type { ApiName, ApiOf, RequestOf, ResponseOf } from './apis.js'
 import type { RequestHeader } from './codec.js'
 import type { RequestBudget } from './request-budget.js'
@@ -47,6 +49,8 @@ const LENGTH_BYTES = 4
 const HEADER_BYTES_MIN = 10
 /** processed as they arrive; of all other requests, only one is processed at a time */
 const CONCURRENT: readonly ApiName[] = ['Produce', 'Heartbeat']
+/** these wait for their turn on an overloaded node. The others are cheap, or keep groups and transactions alive */
+const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
 
 export interface ConnectionOptions {
   readonly socket: Socket
@@ -60,6 +64,7 @@ export interface ConnectionOptions {
   /** returns true if the peer has any permission */
   readonly hasAnyRight: (peer: string) => boolean
   readonly onLogin?: (peer: string) => void
+  readonly admission: Pick<Admission, 'pass' | 'run'>
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -80,6 +85,7 @@ export class Connection {
   #closesAfterResponse = false
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
+  readonly #lane = new Lane()
   #inFlight = 0
   /** requests that were begun since the node last had time for something else */
   #begun = 0
@@ -286,7 +292,7 @@ export class Connection {
 
   /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
   #process<Name extends ApiName> (api: ApiOf<Name>, header: RequestHeader, bytes: Uint8Array): void {
-    const { socket, listener, isPrivate, handlers, delaysMs } = this.#options
+    const { socket, listener, isPrivate, handlers, delaysMs, admission } = this.#options
     const handler = handlers[api.name]
     if (handler == null) {
       throw unsupported(header)
@@ -325,7 +331,15 @@ export class Connection {
       socket.setTimeout(IDLE_MS)
     }
     const run = async (): Promise<ResponseOf<Name> | undefined> => {
-      const response = await handler(request, session)
+      const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
+      if (api.name === 'Fetch') {
+        await admission.pass(lane, {}) // it may wait for records
+      }
+      const response = await admission.run(
+        api.name === 'Fetch' ? undefined : lane,
+        {},
+        async () => await handler(request, session)
+      )
       return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
     }
     // a response is made only when the ones before were taken, so that a slow client costs no memory

@@ -1,6 +1,13 @@
 /** Appends the record batches that clients produce. */
 import { checkRecordFrame, frameBytesMax, majority, recordRulesOf, splitFrame } from '../../chain/index.js'
-import { BusyError, NotMasterError, ProducerForgottenError, StreamLockedError } from '../../base/errors.js'
+import {
+  BusyError,
+  NotMasterError,
+  OverloadedError,
+  ProducerForgottenError,
+  StreamLockedError
+} from '../../base/errors.js'
+import { Lane } from '../../protocols/wire/admission.js'
 import { stagedFrameBytesMax } from '../transactions/rules/limits.js'
 import { parseBatch, producerOf, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
@@ -35,6 +42,10 @@ const OWN_WRITE_MS = 30_000
 const TIMEOUT_MS_MAX = 600_000
 /** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
 const FREE_WINDOW_WORK = 256 * 1024
+/** after its request has waited this long for an overloaded node, in ms, a client is told to pause */
+const THROTTLED_AFTER_MS = 1_000
+/** The pause is short, so that the node doesn't run out of work. */
+const THROTTLE_MS = 100
 
 const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
 
@@ -46,9 +57,11 @@ const RETRIED: readonly number[] = [
   KAFKA.kafkaStorageError
 ]
 
-type Runtime = Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'clock'> & {
-  readonly services: Pick<GatewayRuntime['services'], 'append'>
-}
+type Runtime =
+  Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'admission' | 'shards' | 'segments' | 'clock'> &
+  {
+    readonly services: Pick<GatewayRuntime['services'], 'append'>
+  }
 
 export interface ProduceOptions {
   /** counts records that were written */
@@ -85,7 +98,7 @@ export class Produce {
   readonly #options: ProduceOptions
   readonly #producers: Producers
   /** by the signal of a connection */
-  readonly #turns = new WeakMap<AbortSignal, BatchTurns>()
+  readonly #turns = new WeakMap<AbortSignal, { readonly turns: BatchTurns, readonly lane: Lane }>()
 
   constructor (runtime: Runtime, options: ProduceOptions) {
     this.#runtime = runtime
@@ -159,8 +172,16 @@ export class Produce {
     session: Session
   ): Promise<ResponseOf<'Produce'> | undefined> {
     const ack = ACKS.get(acks)
-    const turns = this.#turns.get(session.signal) ?? new BatchTurns(this.#runtime.clock, this.#options.budget)
-    this.#turns.set(session.signal, turns)
+    const { admission, clock } = this.#runtime
+    const { turns, lane } = this.#turns.get(session.signal) ??
+      { turns: new BatchTurns(clock, this.#options.budget), lane: new Lane() }
+    this.#turns.set(session.signal, { turns, lane })
+    // a client that gets no response wouldn't learn that its records were dropped
+    const patience = ack === 'none'
+      ? {}
+      : { timeoutMs: Math.max(timeoutMs, OWN_WRITE_MS), isAbandoned: () => session.signal.aborted }
+    const arrivedMs = clock.nowMs()
+    let waitedMs = 0
     let granted: Promise<boolean> | undefined
     const awaitAll = async (): Promise<boolean> =>
       await (granted ??= awaitPartitions(
@@ -171,18 +192,29 @@ export class Produce {
           partitionData.map(({ index }) => ({ topic, partition: index }))
         )
       ))
-    const deadline = new RequestDeadline(this.#runtime.clock)
+    const deadline = new RequestDeadline(clock)
     const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog: awaitAll }
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
+        const place = { peer: session.peer, topic: name, partition: index }
+        const bytes = records ?? new Uint8Array(0)
         try {
           if (ack == null) {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
-          const place = { peer: session.peer, topic: name, partition: index }
-          return await turns.run(session, async () => await this.#write(place, records ?? new Uint8Array(0), writing))
+          return await admission.run(
+            lane,
+            { ...patience, bytes: bytes.length, stream: `${name}/${index}` },
+            async () => {
+              waitedMs = clock.nowMs() - arrivedMs
+              return await turns.run(session, async () => await this.#write(place, bytes, writing))
+            }
+          )
         } catch (err) {
+          if (err instanceof OverloadedError) {
+            this.#refused(place, bytes, produceCode(err))
+          }
           if (session.signal.aborted && err === session.signal.reason) {
             return { index, errorCode: KAFKA.requestTimedOut, baseOffset: -1 }
           }
@@ -195,7 +227,7 @@ export class Produce {
     )
     deadline.release()
     if (ack !== 'none') {
-      return { responses }
+      return waitedMs < THROTTLED_AFTER_MS ? { responses } : { responses, throttleTimeMs: THROTTLE_MS }
     }
     if (responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => errorCode != null))) {
       // without an answer, this is the only way to make a client look for the new leader
@@ -218,20 +250,22 @@ export class Produce {
     return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message, recordErrors }
   }
 
-  async #write (place: Place, records: Uint8Array, request: Writing): Promise<PartitionResponse> {
-    const refused = (errorCode: number | undefined): void => {
-      const producer = RETRIED.includes(errorCode!) ? producerOf(records) : undefined
-      if (producer != null) {
-        this.#producers.refused(producer, place)
-      }
+  /** Records that a batch will be sent again, so that later ones don't overtake it. */
+  #refused (place: Place, records: Uint8Array, errorCode: number | undefined): void {
+    const producer = RETRIED.includes(errorCode!) ? producerOf(records) : undefined
+    if (producer != null) {
+      this.#producers.refused(producer, place)
     }
+  }
+
+  async #write (place: Place, records: Uint8Array, request: Writing): Promise<PartitionResponse> {
     const named = allowedPartition(this.#runtime, place.peer, 'append', place)
     if (typeof named === 'number') {
       if (!await request.awaitCatalog() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
-        refused(KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
+        this.#refused(place, records, KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
         throw new BusyError(`Topic ${place.topic}, or the permission of ${place.peer} for it, is still propagating`)
       }
-      refused(named)
+      this.#refused(place, records, named)
       return { index: place.partition, errorCode: named, baseOffset: -1 }
     }
     try {
@@ -239,7 +273,7 @@ export class Produce {
       const { baseOffset, logAppendTimeMs } = await this.#append(this.#ownerOf(stream), place, records, request)
       return { index: place.partition, baseOffset, logAppendTimeMs, logStartOffset: startOf(this.#runtime, stream) }
     } catch (err) {
-      refused(produceCode(err))
+      this.#refused(place, records, produceCode(err))
       throw err
     }
   }

@@ -20,6 +20,7 @@ import type { AdminService } from '../../protocols/admin/calls.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
 import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
+import type { Admission } from '../../protocols/wire/admission.js'
 import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
 import type { CommitOffsetsRequest } from '../transactions/protocol/transaction.pb.js'
 import type { Storage } from '../../storage/segment-store.js'
@@ -32,6 +33,7 @@ export interface GatewayRuntime {
   readonly cluster: StreamId
   readonly members: Members
   readonly access: Access
+  readonly admission: Admission
   readonly catalog: Pick<
     CatalogActor,
     | 'end'

@@ -12,6 +12,7 @@ import type { ShardReplacer, Shortage } from '../../actors/maintenance/shard-rep
 import type { Fork } from '../../actors/shard/fork-watch.js'
 import type { Clock } from '../../base/clock.js'
 import type { Members } from '../../base/members.js'
+import type { Pressure } from '../../base/pressure.js'
 import type { StreamId, Timestamp } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogState } from '../../cluster/state/catalog-state.js'
@@ -44,6 +45,7 @@ export interface NodeStatusOptions {
   readonly catalogStream: Pick<CatalogStream, 'recheck'>
   readonly storage: Storage
   readonly peers: NodePeers
+  readonly pressure: Pressure
   readonly clock: Clock
   /** the gateway for Kafka clients, if the node has one */
   readonly listeners: readonly string[]
@@ -90,6 +92,7 @@ export class NodeStatusReader {
     const { access, catalog, certificateVerifier: { forks }, clock, cluster, host, members, peers, self, storage } =
       this.#options
     const nowMicros = clock.nowMicros()
+    const { overloadedMs } = this.#options.pressure
     const records = memberRecords(catalog.state)
 
     return {
@@ -117,6 +120,7 @@ export class NodeStatusReader {
       sealed: this.#sealed,
       ...(access.may(caller, 'maintain') ? { tickets: ticketsOf(catalog.state, nowMicros) } : {}),
       ...(this.#options.listeners.length === 0 ? {} : { servesKafka: true }),
+      ...(overloadedMs == null ? {} : { overloadedMs }),
       shards: [],
       forks: forks.filter(({ first }) => this.mayFind(caller, first)).map(fork => ({
         ...fork,

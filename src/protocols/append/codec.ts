@@ -40,6 +40,7 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     proof: request.proof === true,
     traceparent: request.traceparent ?? '',
     partitions: request.partitions,
+    timeoutMs: request.timeoutMs,
     frame: NO_BYTES
   })
 
@@ -77,6 +78,7 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
       ackTimeoutMs: pb.ackTimeoutMs,
       proof: pb.proof,
       partitions: pb.partitions,
+      ...pb.timeoutMs == null ? {} : { timeoutMs: pb.timeoutMs },
       // ignore an invalid one
       traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
     }
@@ -84,14 +86,16 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
 }
 
 export interface AppendAnswer {
-  /** 0: the message only grants credit */
+  /** 0: the message only grants credit, or reports overload */
   readonly id: number
   readonly ack?: AppendAck
   readonly failure?: unknown
   readonly credit: number
+  /** reports overload, with the number of the client's requests that wait for their turn */
+  readonly waiting?: number
 }
 
-export function encodeAppendAnswer ({ id, ack, failure, credit }: AppendAnswer): Uint8Array {
+export function encodeAppendAnswer ({ id, ack, failure, credit, waiting }: AppendAnswer): Uint8Array {
   const { salts, erased } = ack?.stored ?? NO_SALTS
 
   return PbAnswer.encode({
@@ -102,6 +106,7 @@ export function encodeAppendAnswer ({ id, ack, failure, credit }: AppendAnswer):
     prevHash: ack?.prevHash,
     lastHash: ack?.lastHash,
     credit,
+    waiting,
     receipt: ack?.receipt,
     anchor: ack?.anchor,
     segmentNumber: ack?.segmentNumber,
@@ -117,12 +122,13 @@ export function encodeAppendAnswer ({ id, ack, failure, credit }: AppendAnswer):
 /** `failure` remains encoded. @throws {ProtocolError} {@link InvalidCertificateError} */
 export function decodeAppendAnswer (
   bytes: Uint8Array
-): { id: number, ack?: AppendAck, failure: Uint8Array, credit: number } {
+): { id: number, ack?: AppendAck, failure: Uint8Array, credit: number, waiting?: number } {
   const pb = PbAnswer.decode(bytes)
 
   return {
     id: pb.id,
     credit: pb.credit,
+    ...pb.waiting == null ? {} : { waiting: pb.waiting },
     failure: pb.failure,
     ack: pb.id !== 0 && pb.failure.length === 0
       ? {

@@ -30,6 +30,7 @@ interface Pending {
 }
 
 class WireAppendSession implements AppendSession {
+  onOverload?: (waiting: number) => void
   readonly #channel: Channel
   readonly #peer: string
   readonly #window = new SendWindow()
@@ -127,12 +128,15 @@ class WireAppendSession implements AppendSession {
   }
 
   #receive (message: Uint8Array): void {
-    const { id, ack, failure, credit } = decodeAppendAnswer(message)
+    const { id, ack, failure, credit, waiting } = decodeAppendAnswer(message)
     if (id === 0 && failure.length > 0) {
       throw decodeError(failure) // the failure of the session, not of a single request
     }
     if (credit > 0) {
       this.#window.grant(credit)
+    }
+    if (waiting != null) {
+      this.onOverload?.(waiting)
     }
     const pending = this.#pending.get(id)
     if (pending == null) {

@@ -7,6 +7,7 @@ import { BusyError, ProtocolError } from '../../base/errors.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
 import type { StreamId } from '../../chain/index.js'
+import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
 import type { Gate } from '../wire/gate.js'
 import type { AppendAnswer } from './codec.js'
@@ -20,6 +21,8 @@ export const PEER_IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024
 const BUSY_MS = 50
 /** maximum bytes of unsent acks, which is several thousand: only a client that doesn't read them reaches this */
 const UNREAD_ACKS_BYTES_MAX = 1024 * 1024
+/** interval at which an overloaded node tells a client that it still has its requests, in ms */
+const REPORT_EVERY_MS = 250
 
 /**
  * Serves `append/1`: passes requests to the service in their order, and returns the acks of each stream in that order.
@@ -33,15 +36,18 @@ export async function serveAppend (gate: Gate, service: AppendService): Promise<
     // a client may use its whole window immediately, in the turn in which the first request arrives
     unreadBytesMax: WINDOW_BYTES + APPEND_REQUEST_BYTES_MAX,
     streamsMax: STREAMS_MAX,
-    handle: async (channel, peer) => {
-      const session = new AppendServer(channel, peer, service, inFlight)
+    handle: async (channel, peer, lane) => {
+      const session = new AppendServer(channel, peer, service, inFlight, gate.admission, lane)
       const first = await channel.read({ timeoutMs: gate.firstMessageTimeoutMs })
       if (first != null) {
         session.receive(first)
         channel.onMessage(message => {
           session.receive(message)
         })
-        await session.ended()
+        const stop = gate.admission.pressure.onSample(() => {
+          session.reportOverload()
+        })
+        await session.ended().finally(stop)
       }
     }
   })
@@ -58,12 +64,35 @@ class AppendServer {
   readonly #last = new Map<StreamId, Promise<void>>()
   /** bytes of frames being appended */
   #inFlightBytes = 0
+  readonly #admission: Admission
+  readonly #lane: Lane | undefined
+  #reportedMs = -Infinity
 
-  constructor (channel: Channel, peer: string, service: AppendService, inFlight: Map<string, number>) {
+  constructor (
+    channel: Channel,
+    peer: string,
+    service: AppendService,
+    inFlight: Map<string, number>,
+    admission: Admission,
+    lane: Lane | undefined
+  ) {
     this.#channel = channel
     this.#peer = peer
     this.#service = service
     this.#inFlight = inFlight
+    this.#admission = admission
+    this.#lane = lane
+  }
+
+  /** Tells a waiting client that this node is slow, so that it neither looks for another master nor sends again. */
+  reportOverload (): void {
+    if (this.#inFlightBytes > 0 && this.#admission.pressure.isOverloaded && this.#channel.queuedBytes === 0) {
+      const nowMs = this.#channel.clock.nowMs()
+      if (nowMs - this.#reportedMs >= REPORT_EVERY_MS) {
+        this.#reportedMs = nowMs
+        this.#send({ id: 0, credit: 0, waiting: this.#lane?.waiting.size ?? 0 })
+      }
+    }
   }
 
   /** Resolves when the client has closed its half, and all its requests are answered. */
@@ -89,7 +118,11 @@ class AppendServer {
       ? Promise.reject(
         new BusyError(`Peer ${this.#peer} has more than ${PEER_IN_FLIGHT_BYTES_MAX} bytes in flight`, BUSY_MS)
       )
-      : this.#service.append(request, this.#peer)
+      : this.#admission.run(
+        this.#lane,
+        { bytes, stream: request.stream, timeoutMs: request.timeoutMs, isAbandoned: () => this.#channel.isClosed },
+        () => this.#service.append(request, this.#peer)
+      )
     const answer: Promise<AppendAnswer> = appended.then(
       ack => ({ id, ack, credit: this.#used(bytes) }),
       (failure: unknown) => ({ id, failure, credit: this.#used(bytes) })

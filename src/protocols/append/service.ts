@@ -49,6 +49,8 @@ export interface AppendRequest {
   readonly expectKey?: Height | 'absent' | readonly KeyCondition[]
   /** time limit for `ack: 'all'` */
   readonly ackTimeoutMs: number
+  /** how long the request may wait for its turn at an overloaded node, in ms @default Infinity */
+  readonly timeoutMs?: number
   /** include a receipt in the ack; with `quorum` and `all` */
   readonly proof?: boolean
   /** the number of partitions by which the writer has chosen this one @default the caller chose it: any will do */
@@ -115,6 +117,8 @@ export interface AppendSession {
    */
   append(request: AppendRequest): Promise<AppendAck>
   readonly closed: boolean
+  /** called when the node reports that it is overloaded, with the number of requests that wait there for their turn */
+  onOverload?: (waiting: number) => void
   /**
    * Closes the session, gracefully unless that takes too long or the signal is aborted. Rejects all pending requests.
    */

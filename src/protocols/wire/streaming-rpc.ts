@@ -7,6 +7,7 @@ import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { encodeFailed, throwIfFailed } from './errors.js'
 import { IdleStreamPool } from './idle-stream-pool.js'
 import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './window.js'
+import type { Lane } from './admission.js'
 import type { Use } from '../../access/rights.js'
 import type { Channel } from './channel.js'
 import type { Gate } from './gate.js'
@@ -27,6 +28,9 @@ export const PEER_QUEUED_BYTES_MAX = 32 * 1024 * 1024
 
 /** After an answer of this size, the node handles its other input: encrypting a whole window would delay appends. */
 const TURN_BYTES = 256 * 1024
+
+/** how long a run may wait for admission, in ms: a reader asks another node after twice this time */
+const WAIT_MS_MAX = 10_000
 
 interface Answers<Request, Event> extends Use {
   readonly protocol: string
@@ -96,7 +100,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     messageBytesMax: definition.requestBytesMax,
     streamsMax: definition.maxConcurrent,
     hasOwnBudget: definition.hasOwnBudget,
-    handle: async (channel, peer) => {
+    handle: async (channel, peer, lane) => {
       let end = (): void => {}
       for (const ended of [channel.remoteEnd(), channel.closed]) {
         void ended.then(() => {
@@ -106,7 +110,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
 
       let request = await channel.read({ timeoutMs: gate.firstMessageTimeoutMs })
       while (request != null) {
-        await answer(channel, peer, request, listener => {
+        await answer(channel, peer, lane, request, listener => {
           end = listener
           if (channel.isEnding) {
             listener()
@@ -123,6 +127,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
   async function answer (
     channel: Channel,
     peer: string,
+    lane: Lane | undefined,
     message: Uint8Array,
     onEnd: (listener: () => void) => void
   ): Promise<void> {
@@ -156,6 +161,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         hear(definition.decodeClientMessage(message))
       }
     })
+    const isAbandoned = (): boolean => stop.signal.aborted
     const ofPeer = channels.get(peer) ?? new Set()
     channels.set(peer, ofPeer.add(channel))
 
@@ -163,6 +169,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
       if (definition.between === 'nodes') {
         gate.admit(peer, definition.protocol) // the peer may have left the cluster since its stream was accepted
       }
+      await gate.admission.pass(lane, { timeoutMs: WAIT_MS_MAX, isAbandoned })
       const answering = answers(request, peer, stop.signal, listener => {
         hear = listener
         early.splice(0).forEach(listener)
@@ -182,6 +189,8 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         channel.send(...definition.encodeEvent(event))
         if (queuedBytes(ofPeer) > PEER_QUEUED_BYTES_MAX) {
           await channel.drained()
+        } else if (lane != null && bytes > 0 && gate.admission.pressure.isOverloaded) {
+          await gate.admission.pass(lane, { bytes })
         } else if (bytes >= TURN_BYTES) {
           await new Promise<void>(resolve => channel.clock.defer(resolve))
         }

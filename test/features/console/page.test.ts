@@ -264,7 +264,7 @@ describe("the console's page", () => {
     const found = [
       ...problemsIn(
         [
-          node('a', { health: { ...healthy, ...ill } }),
+          node('a', { health: { ...healthy, ...ill }, overloadedMs: 5_000 }),
           node('b', { health: { ...healthy, fullInMs: 3_600_000 } }),
           node('c', { health: healthy, freeBytes: 2 ** 38 })
         ],
@@ -301,6 +301,7 @@ describe("the console's page", () => {
       ['Node …a has found 2 damaged segments in the archive.', 'CatenaryArchiveDamaged'],
       ['Node …a has a slow disk.', 'CatenaryDiskSlow'],
       ['Node …a has rejected 3 appends within five minutes.', 'CatenaryAppendsRefused'],
+      ['Node …a is overloaded.', 'CatenaryOverloaded'],
       ["Node …a can't finish a committed transaction.", 'CatenaryTransactionStuck'],
       ['Node …a still has data that should be erased.', 'CatenaryErasureLate'],
       ["Node …a can't compact a stream.", 'CatenaryCompactionLate'],

@@ -14,6 +14,8 @@ import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../../src/fe
 import { RequestMemory } from '../../../src/features/kafka/request-memory.js'
 import { eventually } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
+import { Pressure } from '../../../src/base/pressure.js'
+import { Admission } from '../../../src/protocols/wire/admission.js'
 import type { AddressInfo, Socket } from 'node:net'
 import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
 import type { Handler, Session } from '../../../src/features/kafka/session.js'
@@ -65,6 +67,7 @@ describe("a Kafka client's connection", () => {
         handlers,
         delaysMs: { ListGroups: () => delays.shift() ?? 0 },
         hasAnyRight: () => hasAnyRight,
+        admission: new Admission({ clock, pressure: new Pressure(clock) }),
         memory,
         budget,
         onResponse: () => {},

@@ -20,6 +20,9 @@ import { someId } from '../../protocols/world.js'
 import { askHandler } from './ask.js'
 import { BlockKind, fillFrame, FrameBuilder } from '../../../src/chain/index.js'
 import { parseListener } from '../../../src/node/listener.js'
+import { systemClock } from '../../../src/base/clock.js'
+import { Pressure } from '../../../src/base/pressure.js'
+import { Admission } from '../../../src/protocols/wire/admission.js'
 import type { Socket } from 'node:net'
 import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
@@ -79,6 +82,7 @@ describe('the Kafka gateway', () => {
         partitionCount: (stream: string) => partitionsOf(stream).length,
         kafkaDefaults: { partitions: 1, autoCreateTopics: true }
       },
+      admission: new Admission({ clock: systemClock, pressure: new Pressure(systemClock) }),
       catalogStream: { catchUp: async () => {} }
     } as unknown as GatewayRuntime
     const counter = { add: () => {} }

@@ -10,6 +10,8 @@ import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { Produce } from '../../../src/features/kafka/produce.js'
 import { SignedStream } from '../../chain/signed-stream.js'
 import { askHandler } from './ask.js'
+import { Pressure } from '../../../src/base/pressure.js'
+import { Admission } from '../../../src/protocols/wire/admission.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
 import type { Session } from '../../../src/features/kafka/session.js'
 
@@ -72,6 +74,7 @@ describe('Produce requests with compressed batches', () => {
           }
         }
       },
+      admission: new Admission({ clock: systemClock, pressure: new Pressure(systemClock) }),
       clock: {
         ...systemClock,
         defer: (call: () => void) => {

@@ -88,6 +88,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return this.#streams.get(stream)
   }
 
+  protected override readonly canWait = (): boolean => true
+
   protected due (): Iterable<string> {
     const { cluster, catalog, segments, shards, clock } = this.#runtime
     const tasks = this.#tasks

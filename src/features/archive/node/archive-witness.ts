@@ -34,6 +34,8 @@ export class ArchiveWitness extends Job {
     this.#retries = new Backoffs(runtime.clock, RETRY)
   }
 
+  protected override readonly canWait = (): boolean => true
+
   protected async run (signal: AbortSignal): Promise<void> {
     const verified = await inParallel(this.#due(), STREAMS_MAX, async stream => await this.#verify(stream, signal))
     const streams = verified.flat()

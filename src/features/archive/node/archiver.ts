@@ -75,6 +75,8 @@ export class Archiver extends KeyedJob<StreamId> {
     return this.#runtime.clock.nowMs() < this.#hurriedUntilMs || isShortOfRoom(this.#runtime)
   }
 
+  protected override readonly canWait = (): boolean => true
+
   protected due (): StreamId[] {
     const { catalog, segments } = this.#runtime
     if (!catalog.archive.enabled) {

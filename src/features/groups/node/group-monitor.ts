@@ -77,7 +77,7 @@ export class GroupMonitor extends Job {
 
   constructor (options: GroupMonitorOptions) {
     const log = options.logger('groups')
-    super('lag of groups', EVERY_MS, { clock: options.clock, log })
+    super('lag of groups', EVERY_MS, { ...options, log })
     this.#options = options
     this.#log = log
     const { meter } = options
@@ -110,6 +110,8 @@ export class GroupMonitor extends Job {
       ({ deadLetters }) => deadLetters
     )
   }
+
+  protected override readonly canWait = (): boolean => true
 
   protected async run (signal: AbortSignal): Promise<void> {
     const groups = this.#mastered().filter(({ name }) =>

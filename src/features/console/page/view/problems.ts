@@ -123,7 +123,7 @@ export function hasTooFewCopies ({ copies, wanted = 0 }: StreamRow, nodes: numbe
 }
 
 export function problemsOfNode (
-  { peerId, state, connected, others, freeBytes, health }: NodeRow,
+  { peerId, state, connected, others, freeBytes, overloadedMs, health }: NodeRow,
   nodes: readonly NodeRow[],
   streams: readonly StreamRow[]
 ): Problem[] {
@@ -225,6 +225,13 @@ export function problemsOfNode (
       'CatenaryAppendsRefused',
       `has rejected ${counted(refused, 'append')} within five minutes`,
       'Its disk is too slow for the writes. Clients retry them.'
+    ),
+    ...found(
+      overloadedMs != null,
+      false,
+      'CatenaryOverloaded',
+      'is overloaded',
+      'It has more work than CPU time, so clients wait.'
     ),
     ...found(
       decidedSeconds > DECIDED_SECONDS_MAX,

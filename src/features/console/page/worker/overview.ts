@@ -21,6 +21,8 @@ export interface NodeRow {
   readonly others: number
   readonly startedAtMs: number | undefined
   readonly freeBytes: number | undefined
+  /** how long it has been overloaded, if it is */
+  readonly overloadedMs?: number | undefined
   readonly masters: number
   readonly shards: number
   /** undefined until its metrics were read, and without the right to observe the cluster */
@@ -122,6 +124,7 @@ export function overviewOf (
         others: others.length,
         startedAtMs: status?.startedAtMs,
         freeBytes: status?.roomBytes,
+        overloadedMs: status?.overloadedMs,
         masters: shards.filter(({ role }) => role === 'master').length,
         shards: shards.length,
         health

@@ -162,6 +162,9 @@ export class Compactor extends Job {
     }
   }
 
+  protected override readonly canWait = (): boolean =>
+    ![...this.#streams.values()].some(({ waiting }) => waiting.length > 0)
+
   protected async run (signal: AbortSignal): Promise<void> {
     const { shards, clock, log } = this.#options
     for (const stream of this.#streams.keys()) {

@@ -1,0 +1,100 @@
+/**
+ * The one signal by which a node knows that it has more work than CPU time: how late its timers are. Admission,
+ * background work and reports all read it.
+ */
+import type { Clock } from './clock.js'
+
+/** pause between two samples while the node has work, in ms: shorter than the period of a container's CPU limit */
+const BUSY_SAMPLE_MS = 20
+const IDLE_SAMPLE_MS = 450
+/** weight of a sample in the average */
+const WEIGHT = 1 / 8
+/** most that one sample counts, in ms, so that a single stall isn't taken for overload */
+const SAMPLE_MS_MAX = 120
+/** average delay from which the node is late, in ms */
+const LATE_MS = 20
+/** how long overload lasts after its last sign, in ms */
+const CALM_MS = 1_000
+/** how long overload lasts before operators see it, in ms: a burst is no reason to act */
+const REPORTED_AFTER_MS = 3_000
+
+export class Pressure {
+  readonly name = 'pressure'
+  /** the recent average of the event loop's delay, in ms */
+  delayMs = 0
+  readonly #clock: Clock
+  readonly #listeners = new Set<() => void>()
+  #disarm: (() => void) | undefined
+  #isBusy = false
+  #dueMs = 0
+  #beganMs = 0
+  #lateAtMs = -Infinity
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** true while the event loop is behind */
+  get isLate (): boolean {
+    return this.delayMs >= LATE_MS
+  }
+
+  /** true if the event loop was behind within the last second */
+  get isOverloaded (): boolean {
+    return this.isLate || this.#clock.nowMs() - this.#lateAtMs < CALM_MS
+  }
+
+  /** how long the node has been overloaded, in whole ms; undefined unless that is several seconds */
+  get overloadedMs (): number | undefined {
+    const ms = Math.floor(this.#clock.nowMs() - this.#beganMs)
+
+    return this.isOverloaded && ms >= REPORTED_AFTER_MS ? ms : undefined
+  }
+
+  start (): void {
+    this.#arm(IDLE_SAMPLE_MS)
+  }
+
+  stop (): void {
+    this.#disarm?.()
+    this.#disarm = undefined
+  }
+
+  /** Calls the listener after each sample, until the returned function is called. */
+  onSample (listener: () => void): () => void {
+    this.#listeners.add(listener)
+
+    return () => this.#listeners.delete(listener)
+  }
+
+  /** Announces much work, so that the next sample is taken soon. */
+  expectWork (): void {
+    if (!this.#isBusy && this.#disarm != null) {
+      this.#disarm()
+      this.#arm(BUSY_SAMPLE_MS)
+    }
+  }
+
+  #arm (ms: number): void {
+    this.#isBusy = ms === BUSY_SAMPLE_MS
+    this.#dueMs = this.#clock.nowMs() + ms
+    this.#disarm = this.#clock.after(ms, () => {
+      this.#sample()
+    })
+  }
+
+  #sample (): void {
+    const nowMs = this.#clock.nowMs()
+    if (!this.isOverloaded) {
+      this.#beganMs = nowMs
+    }
+    this.delayMs += WEIGHT * (Math.min(SAMPLE_MS_MAX, Math.max(0, nowMs - this.#dueMs)) - this.delayMs)
+    if (this.isLate) {
+      this.#lateAtMs = nowMs
+    }
+    this.#arm(this.isOverloaded || this.delayMs >= LATE_MS * WEIGHT ? BUSY_SAMPLE_MS : IDLE_SAMPLE_MS)
+    this.#listeners.forEach(listener => {
+      listener()
+    })
+  }
+}

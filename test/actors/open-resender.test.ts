@@ -64,6 +64,18 @@ describe('a shard whose node does not know the segment', () => {
     expect(posted).to.deep.equal([{ type: 'connected', from: 1 }])
   })
 
+  it('waits while its node has 16 Opens in progress', async () => {
+    for (let count = 0; count < 20; count++) {
+      resender.resend(other, { ...owner, segment: `segment ${count}` } as unknown as SegmentOwner)
+    }
+    expect(opens).to.have.length(16)
+
+    opened.resolve()
+    await turn()
+    await resend()
+    expect(opens).to.have.length(17)
+  })
+
   it('gets it again after a failure, with the next message after growing pauses', async () => {
     const refusals = (): number => log.lines.filter(line => line.includes('could not open')).length
     opened.reject(new Error('no room'))

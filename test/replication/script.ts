@@ -128,7 +128,7 @@ export class Script {
       this.#run(args.shard, { type: 'connected', from: args.number('from', 0) })
     },
     heard: args => {
-      this.#run(args.shard, { type: 'heard', from: args.number('from', 0) })
+      this.#run(args.shard, { type: 'heard', from: args.number('from', 0), isLate: args.number('late', 0) === 1 })
     },
     resign: args => {
       this.#run(args.shard, {
@@ -216,8 +216,10 @@ export class Script {
       producers: [],
       limits: { appendBytes: args.number('appendBytes', 1024 * 1024), producers, producersPerBlock }
     })
-    this.#step(descriptor.master, { type: 'flush' })
-    this.#stabilize([])
+    if (args.number('stable', 1) === 1) {
+      this.#step(descriptor.master, { type: 'flush' })
+      this.#stabilize([])
+    }
     this.#lines = []
     this.#status()
   }

@@ -5,6 +5,8 @@ import type { ShardPeers } from '../ports.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
 const OPEN_TIMEOUT_MS = 10_000
+/** Opens in progress to one node: it is probably still opening new shards, and more requests would only slow it down */
+const SENDING_MAX = 16
 /** pauses before an Open is repeated to a shard that could not open */
 const RETRY = { firstMs: 100, maxMs: 5_000 }
 
@@ -20,8 +22,9 @@ export interface OpenResenderOptions {
  */
 export class OpenResender {
   readonly #options: OpenResenderOptions
-  /** the Opens in progress, and the pauses after failed ones, by segment and peer */
-  readonly #sending = new Set<string>()
+  /** by peer: the segments whose Opens are in progress */
+  readonly #sending = new Map<string, Set<string>>()
+  /** the pauses after failed Opens, by segment and peer */
   readonly #pauses: Backoffs<string>
 
   constructor (options: OpenResenderOptions) {
@@ -31,16 +34,17 @@ export class OpenResender {
 
   resend (peer: string, owner: SegmentOwner): void {
     const key = `${owner.segment} ${peer}`
-    if (this.#sending.has(key) || !this.#pauses.isDue(key)) {
+    const sending = this.#sending.get(peer) ?? new Set()
+    if (sending.has(owner.segment) || sending.size >= SENDING_MAX || !this.#pauses.isDue(key)) {
       return
     }
 
-    this.#sending.add(key)
+    this.#sending.set(peer, sending.add(owner.segment))
     this.#open(peer, owner).then(() => {
-      this.#sending.delete(key)
+      sending.delete(owner.segment)
       this.#pauses.reset(key)
     }, (err: unknown) => {
-      this.#sending.delete(key)
+      sending.delete(owner.segment)
       this.#pauses.fail(key)
       this.#pauses.forgetOld()
       this.#options.log('%s could not open %s: %e', peer, owner.segment, err)

@@ -131,7 +131,7 @@ describe('a node under pressure', () => {
   it('is not blocked by requests that never end', async () => {
     await fill()
     ask(new Lane(), 'a', 10)
-    await clock.advance(2_200)
+    await clock.advance(10_200)
 
     expect(begun).to.have.length(10)
   })

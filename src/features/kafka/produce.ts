@@ -46,6 +46,8 @@ const FREE_WINDOW_WORK = 256 * 1024
 const THROTTLED_AFTER_MS = 1_000
 /** The pause is short, so that the node doesn't run out of work. */
 const THROTTLE_MS = 100
+/** what a batch counts as, in requests: a client can't merge those that wait, so more of them have to share a sync */
+const BATCH_WEIGHT = 1 / 4
 
 const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
 
@@ -180,6 +182,7 @@ export class Produce {
     const patience = ack === 'none'
       ? {}
       : { timeoutMs: Math.max(timeoutMs, OWN_WRITE_MS), isAbandoned: () => session.signal.aborted }
+    const demand = { ...patience, weight: BATCH_WEIGHT }
     const arrivedMs = clock.nowMs()
     let waitedMs = 0
     let granted: Promise<boolean> | undefined
@@ -205,7 +208,7 @@ export class Produce {
           }
           return await admission.run(
             lane,
-            { ...patience, bytes: bytes.length, stream: `${name}/${index}` },
+            { ...demand, bytes: bytes.length, stream: `${name}/${index}` },
             async () => {
               waitedMs = clock.nowMs() - arrivedMs
               return await turns.run(session, async () => await this.#write(place, bytes, writing))

@@ -5,7 +5,7 @@
 import { Patience } from '../../../src/protocols/replicate/patience.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { CalmCluster } from './calm-cluster.js'
-import { SimCpu } from './sim-cpu.js'
+import { PERIOD_MS, SimCpu } from './sim-cpu.js'
 import { must } from './violation.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { BrokenNode, NodeOutcome } from './world.js'
@@ -18,7 +18,7 @@ const STALL_MS_MAX = 2_000
 const LOAD_MS = 8_000
 /** how long after the load's last call latency must be usual, in ms */
 const RECOVERY_MS = 5_000
-/** appends whose mean latency is compared, and by what factor it may differ: it depends on the periods of the limits */
+/** appends whose mean latency is compared, and by what factor it may differ */
 const SAMPLES = 5
 const USUAL_FACTOR = 3
 
@@ -54,6 +54,8 @@ export class OverloadSimulation extends CalmCluster {
       return { cpu: process.cpu, cores }
     })
     const usualMs = await this.#latencyMs(partitions[0]!)
+    // a node that has used its budget waits for the next period, also without load
+    const limitMs = USUAL_FACTOR * usualMs + PERIOD_MS
     const [masters, connections] = [this.#masters(), this.#connectionsOfNodes()]
 
     for (const { cpu, cores } of limits) {
@@ -72,7 +74,7 @@ export class OverloadSimulation extends CalmCluster {
     let latencyMs = Infinity
     for (
       const lastMs = this.timeline.nowMs + RECOVERY_MS;
-      latencyMs > USUAL_FACTOR * usualMs && this.timeline.nowMs < lastMs;
+      latencyMs > limitMs && this.timeline.nowMs < lastMs;
     ) {
       latencyMs = await this.#latencyMs(partitions[0]!)
     }
@@ -82,7 +84,7 @@ export class OverloadSimulation extends CalmCluster {
       () => 'without a fault, nodes have lost their connection'
     )
     must(
-      latencyMs <= USUAL_FACTOR * usualMs,
+      latencyMs <= limitMs,
       () => `after the load, an append takes ${Math.round(latencyMs)} ms instead of ${Math.round(usualMs)}`
     )
   }

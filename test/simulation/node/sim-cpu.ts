@@ -3,7 +3,7 @@ import { random } from '../../../src/replication/random.js'
 import type { Random } from '../../../src/replication/random.js'
 
 /** as in a cgroup, a process that has used its budget stands still until the next period */
-const PERIOD_MS = 100
+export const PERIOD_MS = 100
 /** mean cost of an event, in ms: high, so that few events overload a node */
 const EVENT_MS = 1
 /** events from one collection of garbage to the next */

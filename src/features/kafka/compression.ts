@@ -17,6 +17,8 @@ const CODECS: ReadonlyArray<((bytes: Uint8Array) => Uint8Array) | undefined> = [
 ]
 
 const ZSTD_MAGIC = 0xfd2fb528
+const ZSTD_BLOCK_BYTES_MAX = 128 * 1024
+const ZSTD_WINDOW_BITS_MIN = 10
 /** 8 MiB of records in blocks of 128 KiB, with the largest window */
 const ZSTD_MOVED_BYTES_MAX = 64 * UNPACKED_BYTES_MAX
 /** the Java client's snappy format: this, two versions, and then blocks, each after its length */
@@ -53,7 +55,7 @@ export function unpack (codec: number, bytes: Uint8Array): Uint8Array {
  * take about as long. Only zstd has such work: a small block can move a large window.
  */
 export function windowWork (codec: number, bytes: Uint8Array): number {
-  return CODECS[codec] === zstd ? checkZstd(bytes) / ZSTD_MOVED_BYTES_MAX * UNPACKED_BYTES_MAX : 0
+  return CODECS[codec] === zstd ? checkZstd(bytes).moved / ZSTD_MOVED_BYTES_MAX * UNPACKED_BYTES_MAX : 0
 }
 
 function tooLarge (): KafkaError {
@@ -76,9 +78,11 @@ function gunzip (bytes: Uint8Array): Uint8Array {
 }
 
 function zstd (bytes: Uint8Array): Uint8Array {
-  checkZstd(bytes)
+  const { windows } = checkZstd(bytes)
+  const narrowed = windows.size === 0 ? bytes : new Uint8Array(bytes)
+  windows.forEach((descriptor, at) => narrowed.set([descriptor], at))
   try {
-    return decompress(bytes)
+    return decompress(narrowed)
   } catch {
     throw damaged('zstd')
   }
@@ -86,39 +90,49 @@ function zstd (bytes: Uint8Array): Uint8Array {
 
 /**
  * Walks through the frames and their blocks, without decoding them: the decoder allocates whatever a frame announces,
- * and moves the frame's window with each block. Returns the number of bytes that it would move.
+ * and moves the frame's window with each block. Java's producer announces megabytes for any batch, so `windows` has
+ * descriptors that are just large enough, by their positions. `moved` is the number of bytes moved with these.
  */
-function checkZstd (bytes: Uint8Array): number {
-  let moved = 0
-  let at = 0
+function checkZstd (bytes: Uint8Array): { moved: number, windows: Map<number, number> } {
+  const windows = new Map<number, number>()
+  let [at, moved, plainBytes] = [0, 0, 0]
   while (at < bytes.length) {
-    const flags = bytes[at + 4]!
+    const [flags, windowAt] = [bytes[at + 4]!, at + 5]
     if (littleEndian(bytes, at, 4) !== ZSTD_MAGIC) {
       throw damaged('zstd')
     }
     const isWhole = (flags & 0x20) !== 0
-    const [exponent, eighths] = [bytes[at + 5]! >>> 3, bytes[at + 5]! & 7]
-    const window = isWhole ? 0 : 2 ** (10 + exponent) * (1 + eighths / 8)
     at += 5 + (isWhole ? 0 : 1) + [0, 1, 2, 4][flags & 3]!
     const sizeBytes = [isWhole ? 1 : 0, 2, 4, 8][flags >>> 6]!
     const size = littleEndian(bytes, at, sizeBytes)
     at += sizeBytes
-    for (let isLast = false; !isLast;) {
+    let [blocks, bytesMax] = [0, 0]
+    for (let isLast = false; !isLast; blocks++) {
       const block = littleEndian(bytes, at, 3)
+      const isCompressed = (block & 6) === 4
       isLast = (block & 1) !== 0
       at += 3 + ((block & 6) === 2 ? 1 : block >>> 3)
-      moved += Math.max(window, size)
-      if (window > UNPACKED_BYTES_MAX || size > UNPACKED_BYTES_MAX || moved > ZSTD_MOVED_BYTES_MAX) {
-        throw tooLarge()
-      }
+      bytesMax += isCompressed ? ZSTD_BLOCK_BYTES_MAX : block >>> 3
+      plainBytes += isCompressed ? 0 : block >>> 3
       if (at > bytes.length) {
         throw damaged('zstd')
       }
     }
     at += (flags & 4) !== 0 ? 4 : 0
+
+    const enough = Math.max(0, Math.ceil(Math.log2(Math.min(bytesMax, UNPACKED_BYTES_MAX))) - ZSTD_WINDOW_BITS_MIN) << 3
+    const descriptor = Math.min(enough, bytes[windowAt]!)
+    if (!isWhole && descriptor < bytes[windowAt]!) {
+      windows.set(windowAt, descriptor)
+    }
+    const window = isWhole ? 0 : 2 ** (ZSTD_WINDOW_BITS_MIN + (descriptor >>> 3)) * (1 + (descriptor & 7) / 8)
+    moved += blocks * Math.max(window, size)
+    if (Math.max(size, plainBytes) > UNPACKED_BYTES_MAX || moved > ZSTD_MOVED_BYTES_MAX) {
+      throw tooLarge()
+    }
   }
 
-  return moved
+  return { moved, windows }
 }
 
 function snappy (bytes: Uint8Array): Uint8Array {

@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { fromHex, toText } from '../../../src/chain/index.js'
-import { unpack, UNPACKED_BYTES_MAX } from '../../../src/features/kafka/compression.js'
+import { unpack, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import type { KafkaError } from '../../../src/features/kafka/errors.js'
 
@@ -33,10 +33,18 @@ describe('a compressed batch', () => {
   })
 
   it('is rejected if its zstd frames would take much memory or time', () => {
-    // a window of 2 GiB, and a thousand blocks of one byte with a window of 8 MiB
-    expect(codeOf(ZSTD, fromHex('28b52ffd00a80b000061'))).to.equal(KAFKA.messageTooLarge)
-    expect(codeOf(ZSTD, fromHex(`28b52ffd0068${'0a000061'.repeat(1_000)}0b000061`))).to.equal(KAFKA.messageTooLarge)
-    expect(toText(unpack(ZSTD, fromHex('28b52ffd0058190000616263')))).to.equal('abc')
+    // 65 times 128 KiB of one byte, and a thousand compressed blocks with a window of 8 MiB
+    expect(codeOf(ZSTD, fromHex(`28b52ffd0038${'02001061'.repeat(64)}03001061`))).to.equal(KAFKA.messageTooLarge)
+    expect(codeOf(ZSTD, fromHex(`28b52ffd0068${'1400000000'.repeat(1_000)}010000`))).to.equal(KAFKA.messageTooLarge)
+  })
+
+  it('costs no more if its zstd frame announces a larger window than its data needs', () => {
+    for (const window of ['00', '58', '78']) { // 1 KiB, 2 MiB and 32 MiB
+      const frame = fromHex(`28b52ffd00${window}180000616263010000`)
+
+      expect([toText(unpack(ZSTD, frame)), windowWork(ZSTD, frame)]).to.deep.equal(['abc', 32])
+      expect(frame[5]).to.equal(parseInt(window, 16))
+    }
   })
 
   it("is read in the Java client's snappy format, which has several blocks", () => {

@@ -135,10 +135,10 @@ describe('Produce requests with compressed batches', () => {
   })
 
   it("cost the work of a zstd decoder's window beyond what any batch needs", async () => {
-    expect(await produce([batchOf(1, inSmallBlocks, ZSTD)])).to.deep.equal([0])
+    expect(await produce([batchOf(1_000, inSmallBlocks, ZSTD)])).to.deep.equal([0])
     expect(charged).to.equal(0)
-    expect(await produce([batchOf(20, inSmallBlocks, ZSTD)])).to.deep.equal([0])
-    expect(charged).to.be.above(20 * 16_000)
+    expect(await produce([batchOf(5_000, inSmallBlocks, ZSTD)])).to.deep.equal([0])
+    expect(charged).to.be.within(630_000, 640_000) // 5,009 blocks move 8 KiB each, which counts as a 64th
   })
 
   it('wait for the budget between batches, and are dropped if the connection closes meanwhile', async () => {

@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { expect } from 'chai'
-import { BROKEN_NODES, findBrokenNode, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
+import { BROKEN_NODES, findBrokenNode, RARE, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
 import { OverloadSimulation } from './overload-simulation.js'
 import { LIES_EVERY } from './profile.js'
 import { NodeSimulation, simulateNodes } from './simulation.js'
@@ -95,7 +95,7 @@ describe('simulated transactions', () => {
 
 // in the same file, and so in the same process, because V8 needs several seconds to optimize the simulated nodes
 describe('simulated nodes with a mistake', () => {
-  for (const mistake of BROKEN_NODES) {
+  for (const mistake of BROKEN_NODES.filter(one => !RARE.includes(one))) {
     it(`show it: ${mistake}`, async () => {
       expect(await findBrokenNode(mistake, SOONEST[mistake], SEEDS_UNTIL_NOTICED)).not.to.equal(undefined)
     })

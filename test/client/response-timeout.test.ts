@@ -50,4 +50,24 @@ describe('a session that owes an answer', () => {
     await clock.advance(1_000)
     expect(silent).to.deep.equal(["didn't answer in time"])
   })
+
+  it('asks for a new master one question at a time, without a pause after one that took longer than the interval', async () => {
+    const clock = new ManualClock()
+    const beganMs = clock.nowMs()
+    const asked: number[] = []
+    new ResponseTimeout(clock).start(5_000, {
+      heardMs: () => -Infinity,
+      isReplaced: async () => {
+        asked.push(clock.nowMs() - beganMs)
+        await clock.delay(260)
+        return false
+      },
+      onSilent: () => {}
+    })
+
+    for (let ms = 0; ms < 1_100; ms += 10) {
+      await clock.advance(10)
+    }
+    expect(asked).to.deep.equal([500, 760, 1_020])
+  })
 })

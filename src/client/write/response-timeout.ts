@@ -30,6 +30,8 @@ export class ResponseTimeout {
   /** distinguishes one wait from the next */
   #count = 0
   #isProbing = false
+  /** the question that became due while another one was unanswered */
+  #nextProbe: (() => void) | undefined
 
   constructor (clock: Clock) {
     this.#clock = clock
@@ -57,23 +59,30 @@ export class ResponseTimeout {
 
     this.#disarm = this.#clock.after(Math.min(pauseMs, endsAt - nowMs), () => {
       this.#wait(count, PROBE_EVERY_MS, { limitMs, endsAt }, handlers)
-      if (count === this.#count && !this.#isProbing) {
-        this.#probe(count, handlers)
-      }
+      this.#probe(count, handlers)
     })
   }
 
+  /** Asks now, or after the unanswered question: one that a stalled node gets too takes longer than the interval. */
   #probe (count: number, handlers: SilenceHandlers): void {
+    if (count !== this.#count) {
+      return
+    }
+    this.#nextProbe = this.#isProbing ? () => this.#probe(count, handlers) : undefined
+    if (this.#isProbing) {
+      return
+    }
     this.#isProbing = true
-    handlers.isReplaced().finally(() => {
-      this.#isProbing = false
-    }).then(isReplaced => {
+    handlers.isReplaced().then(isReplaced => {
       if (isReplaced && count === this.#count) {
         this.stop()
         handlers.onSilent("doesn't answer, and was replaced")
       }
     }, () => {
       // no node knows a new master: wait until the limit
+    }).finally(() => {
+      this.#isProbing = false
+      this.#nextProbe?.()
     })
   }
 }

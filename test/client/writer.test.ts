@@ -240,6 +240,19 @@ describe('a writer', () => {
     master.resume()
   })
 
+  it('finds the new master after an earlier writer has waited in vain for one that reports overload', async () => {
+    await write(1, { name: 'first' }).flush()
+    const master = all.cluster.node(0)
+    master.isStalled = true
+    master.sessions.forEach(session => session.onOverload!(1))
+    all.cluster.elect(all.cluster.node(1))
+    await rejection(write(1, { name: 'second', deadlineMs: 20, answerTimeoutMs: 100 }).flush())
+    await write(1).flush()
+
+    expect([all.cluster.node(1).requests.length, master.sessions.size]).to.deep.equal([1, 1])
+    master.resume()
+  })
+
   it('does not ask a silent node again because it is master of a later epoch as well', async () => {
     await all.client.close()
     all = await setup({ requestTimeoutMs: 60_000 })

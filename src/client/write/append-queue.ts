@@ -669,7 +669,8 @@ export class AppendQueue {
       onSilent: why => {
         const { peerId } = link.master.peer
         if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && clock.nowMs() >= (next?.deadlineAt ?? Infinity)) {
-          // the session stays open: the requests of other writers keep their places
+          // the session stays open for other writers. Later ones look for the master: the report may be false
+          this.#context.metadata.suspect(this.#context.stream, link.master)
           this.fail(this.#timedOut(new OverloadedError()))
         } else {
           this.#abandon(link, new DeadlineError(`${peerId} ${why}`))

@@ -155,4 +155,26 @@ describe('the elections of a node', () => {
     expect(running()).to.deep.equal(range(2, 66))
     ticker.stop()
   })
+
+  it('take turns if none of them succeeds', async () => {
+    const clock = new ManualClock()
+    const owners = Array.from({ length: 200 }, () => ({
+      untilMs: -Infinity,
+      isElecting (nowMs: number) {
+        return nowMs < this.untilMs
+      },
+      tick (nowMs: number, _mayWake: unknown, mayElect: (owner: unknown) => boolean) {
+        this.untilMs = nowMs >= this.untilMs + 300 && mayElect(this) ? nowMs + 1_000 : this.untilMs
+      }
+    }))
+    const ticker = new ShardTicker({ clock, shards: { owners: owners as unknown as SegmentOwner[] } })
+    owners.forEach(owner => {
+      ticker.wake(owner as unknown as SegmentOwner)
+    })
+    ticker.start()
+    await clock.advance(10_000)
+    ticker.stop()
+
+    expect(owners.filter(({ untilMs }) => untilMs === -Infinity)).to.have.length(0)
+  })
 })

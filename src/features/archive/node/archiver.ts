@@ -75,7 +75,7 @@ export class Archiver extends KeyedJob<StreamId> {
     return this.#runtime.clock.nowMs() < this.#hurriedUntilMs || isShortOfRoom(this.#runtime)
   }
 
-  protected override readonly canWait = (): boolean => true
+  protected override readonly canWait = (): boolean => !this.#isUrgent
 
   protected due (): StreamId[] {
     const { catalog, segments } = this.#runtime

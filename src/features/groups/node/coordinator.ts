@@ -79,10 +79,9 @@ export class GroupCoordinator {
     this.#feed = new SourceFeed(options, this)
     this.#letterBlocks = new DeadLetterBlocks(options, this.state)
     this.#sessions = new MemberSessions(clock, this)
-    this.log = new GroupLogWriter({
+    this.log = new GroupLogWriter(history, {
       log,
       state: this.state,
-      history,
       signal: this.signal,
       prepare: async commands => await this.#letterBlocks.complete(commands),
       onIdle: () => {

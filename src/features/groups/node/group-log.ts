@@ -141,8 +141,6 @@ interface CommitListener {
 export interface GroupLogWriterOptions {
   readonly log: GroupLog
   readonly state: GroupState
-  /** where the state comes from */
-  readonly history: Pick<GroupHistory, 'tail' | 'end' | 'snapshotAt'>
   /** ends all writes, with the reason */
   readonly signal: AbortSignal
   /** completes commands before they are written */
@@ -166,11 +164,12 @@ export class GroupLogWriter {
   #waiting: CommitListener[] = []
   #writing = false
 
-  constructor (options: GroupLogWriterOptions) {
+  /** @param history - where the state comes from. Its commands, which can take megabytes, aren't kept */
+  constructor (history: Pick<GroupHistory, 'tail' | 'end' | 'snapshotAt'>, options: GroupLogWriterOptions) {
     this.#options = options
-    this.#tail = options.history.tail
-    this.#end = options.history.end
-    this.#snapshotAt = options.history.snapshotAt
+    this.#tail = history.tail
+    this.#end = history.end
+    this.#snapshotAt = history.snapshotAt
   }
 
   /** Returns true if the stream, whose data ends at this height, has blocks that another writer has appended. */

@@ -46,6 +46,20 @@ describe("a client's router", () => {
     expect(err.message).to.match(/^No node could answer: .*connection refused/)
   })
 
+  it('asks the next node after half of the deadline if one keeps reporting overload', async () => {
+    const options = resolveOptions({ peers: cluster.peers, clock, deadlineMs: 30_000 })
+    const metadata = new MetadataCache(new FakeConnector(cluster), options)
+    const [liar, beganMs] = [metadata.peers[0]!.peerId, clock.nowMs()]
+    const stop = clock.every(250, () => metadata.nodeHealth.overloaded(liar))
+    const call = new Router(metadata, options).call(
+      { anyNodeTo: 'answer' },
+      async ({ peerId }) => peerId === liar ? await new Promise<number>(() => {}) : clock.nowMs() - beganMs,
+      { signal }
+    )
+
+    expect(await clock.until(call).finally(stop)).to.equal(15_000)
+  })
+
   it("follows redirects to a stream's master without a pause, unless nodes redirect to each other", async () => {
     const stream = 'a stream'
     const atMs: number[] = []

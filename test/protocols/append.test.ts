@@ -18,7 +18,7 @@ import {
 } from '../../src/protocols/append/codec.js'
 import { AppendRequest as PbRequest } from '../../src/protocols/append/append.pb.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
-import { serveAppend } from '../../src/protocols/append/handler.js'
+import { PEER_IN_FLIGHT_BYTES_MAX, serveAppend } from '../../src/protocols/append/handler.js'
 import { Gate } from '../../src/protocols/wire/gate.js'
 import { giveUpSignal } from '../patience.js'
 import { MemoryLog } from './memory-log.js'
@@ -84,6 +84,22 @@ describe('append/1', () => {
 
     return { node, client, session: await dialAppend(client.network, node.where, giveUpSignal()) }
   }
+
+  it("limits the number of a peer's small appends over all its sessions, and not only their bytes", async () => {
+    const service = new HeldAppends()
+    const { node, client, session } = await serve(service)
+    const dial = async (): Promise<AppendSession> => await dialAppend(client.network, node.where, giveUpSignal())
+    const small = request(frameOf('x'))
+    const most = Math.floor(PEER_IN_FLIGHT_BYTES_MAX / (small.frame.length + KiB))
+    for (const [index, one] of [session, await dial(), await dial(), await dial()].entries()) {
+      for (let count = index; count < most; count += 4) {
+        one.append(small).catch(() => {/* it is held until the test ends */})
+      }
+    }
+    await until(() => service.calls.length === most)
+
+    expect((await rejection((await dial()).append(small))).name).to.equal('BusyError')
+  })
 
   it('rejects a deadline that no timer supports, and names it', async () => {
     const held = new HeldAppends()

@@ -17,6 +17,8 @@ import type { AppendService } from './service.js'
 const STREAMS_MAX = 8
 /** maximum bytes being appended for one peer, over all its sessions: enough for 16 busy clients that share a key */
 export const PEER_IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024
+/** what each request counts besides its frame: small ones wait for admission, before any check of permissions */
+const REQUEST_BYTES = 1024
 /** how long a peer over that limit should wait before it retries, in ms */
 const BUSY_MS = 50
 /** maximum bytes of unsent acks, which is several thousand: only a client that doesn't read them reaches this */
@@ -112,7 +114,7 @@ class AppendServer {
       throw new ProtocolError(`${this.#peer} appends but does not read its acknowledgements`)
     }
 
-    const ofPeer = (this.#inFlight.get(this.#peer) ?? 0) + bytes
+    const ofPeer = (this.#inFlight.get(this.#peer) ?? 0) + bytes + REQUEST_BYTES
     this.#inFlight.set(this.#peer, ofPeer)
     const appended = ofPeer > PEER_IN_FLIGHT_BYTES_MAX
       ? Promise.reject(
@@ -145,7 +147,7 @@ class AppendServer {
 
   #used (bytes: number): number {
     this.#inFlightBytes -= bytes
-    const ofPeer = this.#inFlight.get(this.#peer)! - bytes
+    const ofPeer = this.#inFlight.get(this.#peer)! - bytes - REQUEST_BYTES
     if (ofPeer === 0) {
       this.#inFlight.delete(this.#peer)
     } else {

@@ -11,9 +11,9 @@ describe('the status of a cluster that one node can harm', () => {
 
   /** Returns the first words of each caveat. */
   async function caveats (client: Client): Promise<string[]> {
-    const status = await cluster.status(client, cluster.file.nodes[0]!)
+    const status = await eventually('it answers', async () => await cluster.status(client, cluster.file.nodes[0]!))
 
-    return (status!.caveats ?? []).map(caveat => caveat.replace(status!.peerId, 'NODE').split(' ', 5).join(' '))
+    return (status.caveats ?? []).map(caveat => caveat.replace(status.peerId, 'NODE').split(' ', 5).join(' '))
   }
 
   before(async () => {

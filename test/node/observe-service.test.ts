@@ -37,6 +37,7 @@ describe("a node's service for observers", () => {
       },
       members: { all: () => [] },
       listeners: [],
+      pressure: {},
       host: { addresses: () => [] },
       sealedSegments: { records: [] },
       shardReplacer: { shortage: () => undefined },

@@ -367,7 +367,8 @@ describe('nodes with an archive', () => {
     })
     await fill(40)
 
-    expect(files().filter(numbers => numbers.length > 10)).to.deep.equal([])
+    // sealed files shrink to their blocks, so that eleven fit beside the open one
+    expect(files().filter(numbers => numbers.length > 12)).to.deep.equal([])
     // five minutes for a rank, or one for a record, would take far longer
     expect(cluster.timeline.nowMs).to.be.below(90_000)
     await expectAllBlocks()

@@ -86,7 +86,7 @@ describe('a stream with partitions', () => {
       await orders.remove()
       const restored = await client.undeleteStream(orders.name)
 
-      expect(restored).to.equal(orders)
+      expect(restored.partitions.map(({ id }) => id)).to.deep.equal(orders.partitions.map(({ id }) => id))
       expect(await eventually('all are back', async () => await collect(orders.stream()).catch(() => undefined)))
         .to.have.length(40)
     })

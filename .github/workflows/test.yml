@@ -38,6 +38,8 @@ jobs:
       - run: npm run lint
         if: matrix.node == '24'
       - run: npm run test:faults
+      - run: npm run test:long
+        if: matrix.node == '24'
 
   package:
     name: Package, under Wine, qemu and Bun

@@ -49,6 +49,7 @@ function release (version) {
   show('npm', 'test')
   show('npm', 'run', 'lint')
   show('npm', 'run', 'test:faults')
+  show('npm', 'run', 'test:long')
 
   try {
     writeFileSync(CHANGELOG, changes)

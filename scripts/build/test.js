@@ -1,9 +1,9 @@
 // Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
 //
-//   node scripts/build/test.js [--faults | --checkout] [--all-tools] [OPTION OF MOCHA ...]
+//   node scripts/build/test.js [--faults | --long | --checkout] [--all-tools] [OPTION OF MOCHA ...]
 //
-// The folder of a test decides which command runs it: see SUITES. The run ends with a list of what skipped tests lack.
-// With --all-tools, a test fails if it lacks a tool that can be installed.
+// The folder of a test decides which command runs it, with a few exceptions: see SUITES. The run ends with a list of
+// what skipped tests lack. With --all-tools, a test fails if it lacks a tool that can be installed.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
@@ -11,9 +11,11 @@ import { join, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
-/** The folders of `test/` that each option selects. Without one, all other folders are run. */
+/** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
 const SUITES = {
   '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege'],
+  // each of these takes minutes of CPU time
+  '--long': ['simulation/node/mistakes.test.ts', 'end-to-end/learning-pages.test.ts', 'faults/feature-pairs.test.ts'],
   '--checkout': ['checkout']
 }
 /** These folders take longest. They begin first, so that nothing is left alone at the end. */
@@ -43,12 +45,12 @@ const V8 = [
 const args = process.argv.slice(2).filter(arg => arg !== '--all-tools')
 const suite = SUITES[args[0]]
 const folderOf = file => file.split('/')[0]
-const isSelected = folder => suite?.includes(folder) ?? !Object.values(SUITES).flat().includes(folder)
+const suiteWith = name => Object.values(SUITES).find(names => names.includes(name))
 const rank = file => (LONGEST.indexOf(folderOf(file)) + LONGEST.length + 1) % (LONGEST.length + 1)
 // found by their sources, because the build output of a deleted test remains
 const files = readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
   .filter(file => file.endsWith('.test.ts'))
-  .filter(file => isSelected(folderOf(file)))
+  .filter(file => (suiteWith(file) ?? suiteWith(folderOf(file))) === suite)
   .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-test-'))

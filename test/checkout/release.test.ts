@@ -61,7 +61,7 @@ describe('a release', () => {
         version: '0.1.0',
         devDependencies,
         files: ['CHANGELOG.md', 'prebuilds'],
-        scripts: { test, lint: test, 'test:faults': test }
+        scripts: { test, lint: test, 'test:faults': test, 'test:long': test }
       })
     )
     await writeFile(

@@ -67,19 +67,6 @@ export const SOONEST: Readonly<Record<Mistake, number>> = {
 
 export const BROKEN_NODES = Object.keys(SOONEST) as Mistake[]
 
-/**
- * Only one seed in ten or more notices these. Almost any change of a node changes which, and the search then takes
- * minutes. So the tests leave them to `npm run simulate -- --broken all`.
- */
-export const RARE: readonly Mistake[] = [
-  'blind-scrubber',
-  'lying-disk',
-  'guessed-end',
-  'undecided-trim',
-  'forgotten-catalog',
-  'trusted-sender'
-]
-
 /** Seeds within which every mistake must be noticed. */
 export const SEEDS_UNTIL_NOTICED = 150
 

@@ -1,7 +1,6 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { queryObjects } from 'node:v8'
 import { expect } from 'chai'
-import { BROKEN_NODES, findBrokenNode, RARE, SEEDS_UNTIL_NOTICED, SOONEST } from './broken.js'
 import { OverloadSimulation } from './overload-simulation.js'
 import { LIES_EVERY } from './profile.js'
 import { NodeSimulation, simulateNodes } from './simulation.js'
@@ -89,23 +88,6 @@ describe('simulated transactions', () => {
   for (const race of RACE_NAMES) {
     it(`keep their promises after ${race}`, async () => {
       expect((await simulateRace(0, race)).violation).to.equal(undefined)
-    })
-  }
-})
-
-// in the same file, and so in the same process, because V8 needs several seconds to optimize the simulated nodes
-describe('simulated nodes with a mistake', () => {
-  for (const mistake of BROKEN_NODES.filter(one => !RARE.includes(one))) {
-    it(`show it: ${mistake}`, async () => {
-      expect(await findBrokenNode(mistake, SOONEST[mistake], SEEDS_UNTIL_NOTICED)).not.to.equal(undefined)
-    })
-  }
-
-  for (const mistake of ['wanted-drainer', 'counted-leaver'] as const) {
-    it(`recover within the shorter time limit without it: ${mistake}`, async () => {
-      const { violation } = await new NodeSimulation(SOONEST[mistake], undefined, [], [mistake]).run()
-
-      expect(violation).to.equal(undefined)
     })
   }
 })

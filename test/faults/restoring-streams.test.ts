@@ -100,7 +100,7 @@ describe('a restore in a living cluster', () => {
     const proof = await restored.prove(kept.at(-1)![2])
     expect(await verifyProof(proof, verifySignature, { stream: orders.id })).to.include({ stream: orders.id })
     expect(await failureOf(reader.openStream('orders'))).to.be.instanceOf(Error)
-    expect(await failureOf(restored.append('new'))).to.be.instanceOf(LostBlocksError)
+    expect(await failureOf(orders.append('new'))).to.be.instanceOf(LostBlocksError)
     expect((await restored.append('new')).height).to.equal(recovery!.resumeAt)
     await source.pipe(restored, { name: 'import' })
     expect(await blocksOf(restored)).to.have.length(kept.length)

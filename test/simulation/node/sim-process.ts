@@ -38,7 +38,7 @@ export class SimProcess implements Clock {
     this.#wall = wall
   }
 
-  /** Does it in this process: when its CPU is free if it runs, when it goes on if it is stopped, never if it is dead. */
+  /** Does it in this process once it runs and its CPU is free; never if it is dead. */
   run (act: () => void): void {
     const { nowMs } = this.#timeline
     if (this.cpu == null) {

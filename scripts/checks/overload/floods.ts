@@ -93,7 +93,8 @@ async function readers (target: Target): Promise<Caller[]> {
   }
 
   return Array<Caller>(500).fill(async () => {
-    for await (const _ of anyOf(partitions).frames()) {
+    const frames = anyOf(partitions).frames()
+    while ((await frames.next()).done !== true) {
       // only the node's work matters
     }
     return 1

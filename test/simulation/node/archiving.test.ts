@@ -367,7 +367,7 @@ describe('nodes with an archive', () => {
     })
     await fill(40)
 
-    // sealed files shrink to their blocks, so that eleven fit beside the open one
+    // sealed files shrink to their blocks, so that eleven fit next to the open one
     expect(files().filter(numbers => numbers.length > 12)).to.deep.equal([])
     // five minutes for a rank, or one for a record, would take far longer
     expect(cluster.timeline.nowMs).to.be.below(90_000)

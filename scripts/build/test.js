@@ -14,8 +14,17 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 /** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
 const SUITES = {
   '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege'],
-  // each of these takes minutes of CPU time
-  '--long': ['simulation/node/mistakes.test.ts', 'end-to-end/learning-pages.test.ts', 'faults/feature-pairs.test.ts'],
+  // each of these takes a minute of CPU time or more
+  '--long': [
+    'simulation/node/mistakes.test.ts',
+    'powercut/unsynced.test.ts',
+    'end-to-end/disaster.test.ts',
+    'end-to-end/learning-pages.test.ts',
+    'faults/feature-pairs.test.ts',
+    'faults/large-cluster.test.ts',
+    'faults/partition-growth.test.ts',
+    'faults/restoring-streams.test.ts'
+  ],
   '--checkout': ['checkout']
 }
 /** These folders take longest. They begin first, so that nothing is left alone at the end. */

@@ -32,6 +32,9 @@ export class RateLimiter {
   /** Takes `amount` from the key's bucket. Returns what is left, which is negative if it was too much. */
   use (key: string, amount = 1): number {
     const used = this.#usedBy(key) + amount
+    if (!this.#used.has(key)) {
+      this.#forgetRefilled()
+    }
     this.#used.set(key, { used, atMs: this.#clock.nowMs() })
 
     return this.#most - used
@@ -40,6 +43,18 @@ export class RateLimiter {
   /** Returns how long it takes until the key's bucket is no longer empty, in ms. */
   backInMs (key: string): number {
     return Math.max(0, Math.ceil((this.#usedBy(key) - this.#most) / this.#perMs))
+  }
+
+  /** how many keys are remembered */
+  get size (): number {
+    return this.#used.size
+  }
+
+  /** Forgets the least recently used buckets that are full again, and so equal to new ones. */
+  #forgetRefilled (): void {
+    while (this.#used.size > 0 && this.#usedBy(this.#used.rkeys().next().value!) === 0) {
+      this.#used.pop()
+    }
   }
 
   #usedBy (key: string): number {

@@ -15,6 +15,8 @@ const ROOT = '/'
 
 /** most keys that are also kept in memory: libp2p looks a peer up several times for each stream, known or not */
 const CACHED_MAX = 1024
+/** small, because nearly every write replaces a value */
+const WRITE_BUFFER_BYTES = 256 * 1024
 
 /** Doesn't sync writes: everything stored here can be learned again. */
 export class LevelDatastore extends BaseDatastore {
@@ -36,7 +38,7 @@ export class LevelDatastore extends BaseDatastore {
    */
   static async open (folder: string, dataFolder: string): Promise<LevelDatastore> {
     const open = async (): Promise<LevelKeyValues> =>
-      await LevelKeyValues.open(folder, dataFolder, { make: true, loose: ROOT })
+      await LevelKeyValues.open(folder, dataFolder, { make: true, loose: ROOT, writeBufferBytes: WRITE_BUFFER_BYTES })
 
     return new LevelDatastore(
       await open().catch(async (err: unknown) => {

@@ -45,6 +45,26 @@ describe('the list of segments', () => {
     await storage.close()
   })
 
+  it('keeps one trimmed segment, however often the stream is trimmed', async () => {
+    const storage = await MemoryStorage.make()
+    const ids = [0, 1, 2, 3, 4, 5].map(byte => hashToId(Buffer.alloc(32, byte + 1)))
+    const list = new SegmentList(storage)
+    for (let number = 2; number < ids.length; number++) {
+      const descriptorBytes = encodeDescriptor({
+        ...laterDescriptor,
+        streamId: ids[0]!,
+        number,
+        predecessor: ids[number - 1],
+        baseHeight: number * 10,
+        firstKept: { number: number - 1, id: ids[number - 1]!, height: number * 10 - 10 }
+      })
+      await list.learn([{ stream: ids[0]!, segment: ids[number]!, number, descriptorBytes }])
+    }
+    await storage.close()
+
+    expect(ids.flatMap(id => list.get(id)?.number ?? [])).to.deep.equal([3, 4, 5])
+  })
+
   it('lists a segment once that two concurrent calls learn', async () => {
     const storage = await MemoryStorage.make()
     const stream = hashToId(Buffer.alloc(32, 1))

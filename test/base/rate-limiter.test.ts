@@ -17,6 +17,17 @@ describe('a rate limiter', () => {
     expect(allowance.use('a')).to.equal(2)
   })
 
+  it('forgets the keys whose buckets are full again', async () => {
+    const clock = new ManualClock()
+    const allowance = new RateLimiter({ clock, perSecond: 1, most: 1 })
+    allowance.use('a')
+    allowance.use('b', 3)
+    await clock.advance(1000)
+    allowance.use('c')
+
+    expect([allowance.size, allowance.backInMs('b')]).to.deep.equal([2, 1000])
+  })
+
   it('evicts the least recently used key first', () => {
     const allowance = new RateLimiter({ clock: new ManualClock(), perSecond: 1, most: 1, keysMax: 2 })
     for (const key of ['a', 'b', 'a', 'c']) {

@@ -19,7 +19,8 @@ export async function measureProcess (probes: string, pid: number, request: Prob
     ...await json(socket) as ProbeAnswer,
     resident: (await memoryOf(pid)).residentBytes,
     descriptors: (await readdir(`/proc/${pid}/fd`)).length,
-    maps: (await readFile(`/proc/${pid}/maps`, 'utf8')).trimEnd().split('\n').length
+    // the others are mostly the pages of V8's heap, which the resident memory includes
+    maps: (await readFile(`/proc/${pid}/maps`, 'utf8')).split('\n').filter(line => line.includes(' /')).length
   }
 }
 

@@ -30,6 +30,9 @@ const COLLECTIONS = 2
 const NUMBER_BYTES = 8
 
 setFlagsFromString('--expose-gc')
+// at these rates V8 would go on optimizing for hours, and what it keeps for each function would look like a leak
+setFlagsFromString('--max-optimized-bytecode-size=0')
+setFlagsFromString('--no-maglev')
 const collect = runInNewContext('gc') as () => void
 const leaked: number[][] = []
 let [leakedSoFar, ownCpuMs] = [0, 0]

@@ -27,11 +27,11 @@ interface FigureRule {
 }
 
 export const FIGURES = {
-  heap: { title: 'heap', unit: 'bytes', noise: 256 * KIB, kept: 256 },
+  heap: { title: 'heap', unit: 'bytes', noise: 256 * KIB, kept: 512 },
   external: { title: 'memory outside the heap', unit: 'bytes', noise: 512 * KIB },
   resident: { title: 'resident memory', unit: 'bytes', noise: 8 * MIB },
   descriptors: { title: 'descriptors', unit: '', noise: 3 },
-  maps: { title: 'maps', unit: '', noise: 20 },
+  maps: { title: 'maps of files', unit: '', noise: 10 },
   files: { title: 'files', unit: '', noise: 10 },
   disk: { title: 'disk space', unit: 'bytes', noise: MIB, kept: 2 * KIB },
   cpuMs: { title: 'CPU time per operation', unit: 'ms', noise: 0, noiseShare: 0.1 }

@@ -38,10 +38,15 @@ export const activeSegmentIdField: FieldType<Uint8Array, ActiveSegmentId> = {
   }
 }
 
+/** Forgets all ids. Those of segments that are still active are converted once more. */
+export function forgetActiveSegments (): void {
+  byId.clear()
+  byPrefix.clear()
+}
+
 function remember (id: SegmentId): KnownId {
   if (byId.size === ACTIVE_SEGMENTS_MAX) {
-    byId.clear()
-    byPrefix.clear()
+    forgetActiveSegments()
   }
   const known = { id, hash: segmentIdField.encode(id) }
   byId.set(id, known)

@@ -31,6 +31,11 @@ export interface LevelOptions {
    * false: nothing is read when it is opened. Damaged values are detected on reading, missing ones never @default true
    */
   readonly isCounted?: boolean
+  /**
+   * bytes of writes that become one table. Overwritten and deleted values stay on the disk until about six tables are
+   * merged. @default 4 MiB
+   */
+  readonly writeBufferBytes?: number
 }
 
 /** accessible only to its owner */
@@ -93,7 +98,7 @@ export class LevelKeyValues implements KeyValues {
   static async open (folder: string, dataFolder: string, options: LevelOptions): Promise<LevelKeyValues> {
     const { level, tally } = await openWhole(folder, dataFolder, options)
     try {
-      const lock = await openLevel(join(folder, LOCK_FOLDER), dataFolder, true)
+      const lock = await openLevel(join(folder, LOCK_FOLDER), dataFolder, { make: true })
 
       return new LevelKeyValues(folder, dataFolder, options, level, lock, tally)
     } catch (err) {
@@ -339,12 +344,13 @@ async function countAll (level: Level, loose: string | undefined, seen: SeenTall
 async function openWhole (
   folder: string,
   dataFolder: string,
-  { make, loose, isCounted = true }: LevelOptions
+  options: LevelOptions
 ): Promise<{ level: Level, tally: Tally }> {
+  const { loose, isCounted = true } = options
   if (!isCounted) {
     return {
-      level: await openLevel(folder, dataFolder, make).catch(async err =>
-        await openRepaired(folder, dataFolder, make, err)
+      level: await openLevel(folder, dataFolder, options).catch(async err =>
+        await openRepaired(folder, dataFolder, options, err)
       ),
       tally: newTally()
     }
@@ -357,7 +363,7 @@ async function openWhole (
   } catch (err) {
     throw refusal(folder, err)
   }
-  const level = await openLevel(folder, dataFolder, make)
+  const level = await openLevel(folder, dataFolder, options)
   try {
     return { level, tally: await countAll(level, loose, seen) }
   } catch (err) {
@@ -375,13 +381,13 @@ function isDamage (err: unknown): boolean {
  * Opens what LevelDB can repair of a damaged database. Each value's checksum shows whether it is intact. @throws
  * {unknown} the original error, if it isn't about damage
  */
-async function openRepaired (folder: string, dataFolder: string, make: boolean, err: unknown): Promise<Level> {
+async function openRepaired (folder: string, dataFolder: string, options: LevelOptions, err: unknown): Promise<Level> {
   if (!isDamage(err)) {
     throw err
   }
   await ClassicLevel.repair(folder)
 
-  return await openLevel(folder, dataFolder, make)
+  return await openLevel(folder, dataFolder, options)
 }
 
 /**
@@ -403,14 +409,16 @@ async function closeToOthers (folder: string, make: boolean): Promise<void> {
   }
 }
 
-async function openLevel (folder: string, dataFolder: string, make: boolean): Promise<Level> {
+async function openLevel (folder: string, dataFolder: string, options: LevelOptions): Promise<Level> {
+  const { make, writeBufferBytes } = options
   await closeToOthers(folder, make)
   // not compressed, because tallies have to be visible in the files. The constructor starts opening
   const level = new ClassicLevel<string, Uint8Array>(folder, {
     keyEncoding: 'utf8',
     valueEncoding: 'view',
     createIfMissing: make,
-    compression: false
+    compression: false,
+    writeBufferSize: writeBufferBytes
   })
   try {
     await level.open()

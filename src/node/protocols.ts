@@ -40,6 +40,7 @@ export interface ProtocolsOptions {
   readonly host: HostPorts
   readonly network: Network
   readonly traffic: ShardTraffic
+  readonly shards: { readonly count: number }
   readonly admission: Admission
   readonly gate: Gate
   readonly hub: ReplicateHub
@@ -70,17 +71,18 @@ export function createGate ({ host, members, admission, clock, log }: ProtocolsO
 }
 
 /** Creates the streams between this node and the others. */
-export function createHub (
-  { self, cluster, startId, listeners, storage: { incarnation }, generations, members, network, traffic, clock, log }:
-    ProtocolsOptions
-): ReplicateHub {
+export function createHub (options: ProtocolsOptions): ReplicateHub {
+  const { self, cluster, startId, listeners, storage, generations, members, network, traffic, shards, clock, log } =
+    options
+
   return new ReplicateHub({
     self,
-    hello: { cluster, incarnation, startId, kafka: listeners },
+    hello: { cluster, incarnation: storage.incarnation, startId, kafka: listeners },
     generations,
     members,
     network,
     service: traffic,
+    shards,
     clock,
     onError: (err, peer) => {
       // the component that dials members already logs that they are unreachable

@@ -9,7 +9,7 @@ function gracesAfter (gapsMs: readonly number[], patience = new Patience()): num
 }
 
 describe('the patience with another node', () => {
-  it('is none while its messages are punctual', () => {
+  it('gives no grace while its messages are punctual', () => {
     expect(gracesAfter([100, 150, 0])).to.deep.equal([0, 0, 0])
   })
 
@@ -18,12 +18,22 @@ describe('the patience with another node', () => {
     expect(gracesAfter(Array<number>(5).fill(3_600_000))).to.deep.equal([1_200, 4_800, 9_400, 9_400, 9_400])
   })
 
+  it('expects stalls of a node with more than 1,000 shards', () => {
+    const graces = [1_000, 4_000, 1e6].map(shards => {
+      const patience = new Patience()
+      patience.decay(shards)
+      return patience.graceMs
+    })
+
+    expect(graces).to.deep.equal([0, 1_800, 9_400])
+  })
+
   it('is gone after 280 heartbeats without a late message', () => {
     const patience = new Patience()
     gracesAfter([Infinity, Infinity, Infinity], patience)
     let beats = 0
     for (; patience.graceMs > 0; beats++) {
-      patience.decay()
+      patience.decay(0)
     }
 
     expect(beats).to.equal(280)

@@ -7,6 +7,10 @@ export class OpenShards implements Iterable<SegmentOwner> {
   readonly #owners = new Map<SegmentId, SegmentOwner>()
   readonly #tails = new Map<StreamId, SegmentOwner>()
 
+  get size (): number {
+    return this.#owners.size
+  }
+
   get (segment: SegmentId): SegmentOwner | undefined {
     return this.#owners.get(segment)
   }

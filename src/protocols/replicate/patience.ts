@@ -14,6 +14,11 @@ const GAPS_TOLERATED = 4
 const GROWTH_MAX = 3
 /** The gap shrinks by this factor with each heartbeat, which halves it in seven seconds. */
 const DECAY = 0.99
+/**
+ * the gap that is expected for each open shard, in ms. Collections and periodic checks stall a node with thousands of
+ * shards without warning. The other nodes have about as many as this one.
+ */
+const GAP_MS_PER_SHARD = 0.15
 
 export class Patience {
   #gapMs = USUAL_GAP_MS
@@ -28,8 +33,8 @@ export class Patience {
     this.#gapMs = Math.max(this.#gapMs, Math.min(gapMs, GROWTH_MAX * this.#gapMs, GAP_MS_MAX))
   }
 
-  /** Call this once per heartbeat. */
-  decay (): void {
-    this.#gapMs = Math.max(USUAL_GAP_MS, this.#gapMs * DECAY)
+  /** Call this once per heartbeat, with the number of this node's open shards. */
+  decay (shards: number): void {
+    this.#gapMs = Math.max(USUAL_GAP_MS, this.#gapMs * DECAY, Math.min(GAP_MS_MAX, shards * GAP_MS_PER_SHARD))
   }
 }

@@ -7,8 +7,8 @@ const ENGINE = new URL('../../src/cli/v8-flags.js', import.meta.url).href
 /** Makes V8 start a full mark on its own, by allocating more external memory than it tolerates. */
 const MARKED_ONCE = `
   import { setTimeout } from 'node:timers/promises'
-  import { raiseHeapLimit } from '${ENGINE}'
-  raiseHeapLimit()
+  import { tuneCollector } from '${ENGINE}'
+  tuneCollector()
   for (let piece = 0; piece < 4; piece++) {
     Buffer.allocUnsafeSlow(128 * 1024 * 1024)
     await setTimeout(1)

@@ -25,7 +25,7 @@ describe('the patience with another node', () => {
       return patience.graceMs
     })
 
-    expect(graces).to.deep.equal([0, 1_800, 9_400])
+    expect(graces).to.deep.equal([0, 6_000, 9_400])
   })
 
   it('is gone after 280 heartbeats without a late message', () => {

@@ -1,4 +1,4 @@
-import { raiseHeapLimit } from '../../../src/cli/v8-flags.js'
+import { tuneCollector } from '../../../src/cli/v8-flags.js'
 import { connect } from '../../../src/api/connect.js'
 import { folder, publish } from '../../../src/features/publish/index.js'
 import type { Stream } from '../../../src/api/surface.js'
@@ -6,7 +6,7 @@ import type { Connection, OnRecord, OpenConnection } from '../load/connection.js
 import type { CatenaryMode, CatenaryTarget } from './catenary.js'
 
 // as the commands that append and read do, and as docs/reference/performance.md recommends to users of the client
-raiseHeapLimit()
+tuneCollector()
 
 /** a tenth of the default, so that a publisher works during the whole of a short run */
 const CHECKPOINT_EVERY_MS = 1_000

@@ -15,10 +15,10 @@ const GROWTH_MAX = 3
 /** The gap shrinks by this factor with each heartbeat, which halves it in seven seconds. */
 const DECAY = 0.99
 /**
- * the gap that is expected for each open shard, in ms. Collections and periodic checks stall a node with thousands of
- * shards without warning. The other nodes have about as many as this one.
+ * Each open shard beyond this number lengthens the expected gap by so many ms: collections and periodic checks stall a
+ * node with thousands of shards without warning. The other nodes have about as many as this one.
  */
-const GAP_MS_PER_SHARD = 0.15
+const [FEW_SHARDS, GAP_MS_PER_SHARD] = [1_000, 0.5]
 
 export class Patience {
   #gapMs = USUAL_GAP_MS
@@ -35,6 +35,7 @@ export class Patience {
 
   /** Call this once per heartbeat, with the number of this node's open shards. */
   decay (shards: number): void {
-    this.#gapMs = Math.max(USUAL_GAP_MS, this.#gapMs * DECAY, Math.min(GAP_MS_MAX, shards * GAP_MS_PER_SHARD))
+    const expectedMs = USUAL_GAP_MS + Math.max(0, shards - FEW_SHARDS) * GAP_MS_PER_SHARD
+    this.#gapMs = Math.max(Math.min(expectedMs, GAP_MS_MAX), this.#gapMs * DECAY)
   }
 }

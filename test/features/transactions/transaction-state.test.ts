@@ -189,6 +189,23 @@ describe('the state of a coordinator of transactions', () => {
     expect(refusalOf(() => state.end(request, 'commit', now))).to.equal('fenced')
   })
 
+  it('counts a quarter of a time of overload, unless the timeout is short', () => {
+    open('short')
+    state.add(
+      { id: 'long', producer: state.init({ id: 'long', peer: 'peer', timeoutMs: 10_000 }, now) },
+      [A],
+      undefined,
+      now
+    )
+    const expired = [1_000, 38_000, 1_000].map(ms => {
+      pass(ms)
+      state.excuse(ms)
+      return state.expire(now, () => false)
+    })
+
+    expect(expired).to.deep.equal([['short'], [], ['long']])
+  })
+
   it('closes a target permanently: open transactions are aborted, and decided ones returned', () => {
     const [aborted, decided, unrelated] = [open(), open('decided'), init('unrelated')]
     state.add(unrelated, [B], undefined, now)

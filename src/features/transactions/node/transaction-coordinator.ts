@@ -15,6 +15,7 @@ import { ReservedBlocks } from './reserved-blocks.js'
 import { TargetWriter } from './target-writer.js'
 import type { StorageQuota } from '../../../actors/lifecycle/stream-accounts.js'
 import type { Clock } from '../../../base/clock.js'
+import type { Pressure } from '../../../base/pressure.js'
 import type { Logger } from '../../../base/log.js'
 import type { Counter } from '../../../base/meter.js'
 import type { Height, StreamId } from '../../../chain/index.js'
@@ -48,6 +49,7 @@ export interface TransactionCoordinatorOptions {
   /** returns the stream that has a name now */
   readonly findStream: (name: string) => Promise<StreamId | undefined>
   readonly counters: Readonly<Record<'committed' | 'aborted' | 'dropped', Counter>>
+  readonly pressure: Pick<Pressure, 'overloadedMs'>
   readonly clock: Clock
   readonly logger: Logger
 }
@@ -88,6 +90,8 @@ export class TransactionCoordinator implements Coordinating {
   #dispatched: Promise<unknown> = Promise.resolve()
   #written: Promise<void> = Promise.resolve()
   #countedAborts = 0
+  /** when timeouts were last checked */
+  #expiredMs: number
   readonly #stopExpiring: () => void
 
   constructor (options: TransactionCoordinatorOptions) {
@@ -119,6 +123,7 @@ export class TransactionCoordinator implements Coordinating {
     for (const transaction of decided.sort((a, b) => firstOf(a) - firstOf(b))) {
       this.complete(transaction)
     }
+    this.#expiredMs = clock.nowMs()
     this.#stopExpiring = clock.every(EXPIRE_EVERY_MS, () => {
       this.#expire()
     })
@@ -392,7 +397,9 @@ export class TransactionCoordinator implements Coordinating {
   }
 
   #expire (): void {
-    const { catalog, logger } = this.#options
+    const { catalog, pressure, clock, logger } = this.#options
+    this.state.excuse(Math.min(pressure.overloadedMs ?? 0, clock.nowMs() - this.#expiredMs))
+    this.#expiredMs = clock.nowMs()
     for (const id of this.state.expire(this.now, stream => catalog.whyGone(stream)?.until === 0)) {
       logger('aborted the transaction of %s, because it has timed out', id)
     }

@@ -86,6 +86,7 @@ export type NodeTransactionServiceOptions = NativeCommitOptions & CoordinatorTri
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>,
   readonly shards: Pick<ShardManager, 'isLocked' | 'accounts'>,
   readonly quota: TransactionCoordinatorOptions['quota'],
+  readonly pressure: TransactionCoordinatorOptions['pressure'],
   readonly services: { readonly group: Pick<NodeGroupService, 'checkUnhandled' | 'acknowledgeBlocks'> },
   /** finds a stream's master on behalf of a peer */
   readonly findMaster: (stream: StreamId, peer: string) => Promise<PeerAddresses | undefined>,
@@ -466,6 +467,7 @@ export class NodeTransactionService implements TransactionService {
       client,
       catalog,
       quota: this.#options.quota,
+      pressure: this.#options.pressure,
       confirm: async () => {
         await this.#coordinators.confirm(stream, log)
       },

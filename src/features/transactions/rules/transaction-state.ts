@@ -31,6 +31,8 @@ const ID_KEPT_MS_MIN = 3_600_000
 const LOADED_KEPT_MS = 600_000
 
 const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
+/** the share of a time of overload that doesn't count towards a timeout, unless its producer wants a shorter one */
+const [EXCUSED_SHARE, EXCUSED_TIMEOUT_MS_MIN] = [3 / 4, 10_000]
 const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
 
 export type KeyChange = readonly [key: string, value: Uint8Array | undefined]
@@ -429,6 +431,18 @@ export class TransactionState {
     return [...this.#unfinished.values()].filter(({ key }) =>
       this.get(key)!.phase === 'decided' && this.get(key)!.targets.some(isPartition)
     )
+  }
+
+  /**
+   * Doesn't count most of a time of overload against the open transactions, whose producers have waited for the
+   * cluster. They block no reader, and repeating them would add to the overload.
+   */
+  excuse (overloadedMs: number): void {
+    for (const transaction of this.#unfinished.values()) {
+      if (this.get(transaction.key)!.timeoutMs >= EXCUSED_TIMEOUT_MS_MIN) {
+        transaction.sinceMs += overloadedMs * EXCUSED_SHARE
+      }
+    }
   }
 
   /** Aborts the transactions whose time is over, and deletes what is no longer needed. Returns the aborted ids. */

@@ -41,9 +41,9 @@ export class Unfinished {
 
   /**
    * @param payer - the peer for whose shares it counts
-   * @param sinceMs - when this coordinator has begun or loaded it, by a monotonic clock
+   * @param sinceMs - when its timeout began, by a monotonic clock: at first, when it was begun or loaded
    */
-  constructor (readonly key: string, readonly number: number, readonly payer: string, readonly sinceMs: number) {}
+  constructor (readonly key: string, readonly number: number, readonly payer: string, public sinceMs: number) {}
 
   get batches (): StagedBatch[] {
     return [...this.byTarget.values()].flatMap(({ batches }) => batches)

@@ -62,6 +62,24 @@ describe('a node under pressure', () => {
     expect([pressure.delayMs, pressure.isOverloaded]).to.deep.equal([15, false])
   })
 
+  it('begins no request while connections arrive, up to a limit', async () => {
+    await fill()
+    await finish(16)
+    const turns: Array<() => void> = []
+    clock.defer = call => {
+      turns.push(call)
+      return () => {}
+    }
+    let accepted = 0
+    for (; begun.length === 0; accepted++) {
+      admission.accepted()
+      ask(new Lane(), 'waiting', accepted === 0 ? 1 : 0)
+      turns.splice(0).forEach(call => call())
+    }
+
+    expect(accepted).to.equal(65)
+  })
+
   it('reports overload once it has lasted, and no longer soon after its end', async () => {
     await fill()
     expect([pressure.isOverloaded, pressure.overloadedMs]).to.deep.equal([true, undefined])

@@ -24,6 +24,8 @@ export interface AcceptorOptions {
   readonly certificate: CertificateFiles | undefined
   /** @param isPrivate - no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void
+  /** is called for each TCP connection */
+  readonly onAccepted?: () => void
   readonly clock: Clock
   readonly log: Logger
 }
@@ -110,8 +112,9 @@ export class Acceptor {
   }
 
   #accept (socket: Socket): void {
-    const { certificate, log } = this.#options
+    const { certificate, onAccepted, log } = this.#options
     const endpoint = endpointOf(socket)
+    onAccepted?.()
     this.#sockets.add(socket)
     this.#opening.add(socket)
     socket.on('error', err => {

@@ -50,6 +50,7 @@ const FILE_WITH_VALUES = /^\d+\.(?:log|ldb)$/
 const TALLY_KEY = '\u{10ffff}tally'
 /** created to check for free space, and removed before anything else is written */
 const ROOM_FILE = 'room'
+const WRITE_BUFFER_BYTES = 4 * 1024 * 1024
 const ROOM_PIECE_BYTES = 1024 * 1024
 
 /**
@@ -410,7 +411,8 @@ async function closeToOthers (folder: string, make: boolean): Promise<void> {
 }
 
 async function openLevel (folder: string, dataFolder: string, options: LevelOptions): Promise<Level> {
-  const { make, writeBufferBytes } = options
+  // classic-level 3.0.0 takes an undefined size for an arbitrary number, not for its default
+  const { make, writeBufferBytes = WRITE_BUFFER_BYTES } = options
   await closeToOthers(folder, make)
   // not compressed, because tallies have to be visible in the files. The constructor starts opening
   const level = new ClassicLevel<string, Uint8Array>(folder, {

@@ -1,6 +1,8 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
+import { systemClock } from '../../src/base/clock.js'
+import { withDeadline } from '../../src/base/deadline.js'
 import {
   CompactedError,
   InvalidArgumentError,
@@ -31,6 +33,8 @@ import { holdCompaction } from '../../src/features/tables/client/compaction.js'
 import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
+/** so that a test that hangs says where */
+const STEP_MS = 150_000
 
 /** Returns a record as `key=value`, and a tombstone as its key. */
 function textOf (block: StreamBlock): string {
@@ -435,15 +439,21 @@ describe('a compacted stream', () => {
       const stream = await create({ tombstoneMs: 0 })
       await stream.append({ key: 'a', value: '1' }, { ack: 'all' })
       const { peerId } = cluster.node(2)
-      await cluster.stopNode(2)
-      await write(stream, 'a', 'b=1')
-      await stream.compact()
-      await stream.compact()
-      await cluster.startNode(2)
-      await cluster.stopNode(0)
-      await write(stream, 'c=1')
-      await stream.compact()
-      expect(await texts(stream, { node: peerId })).to.deep.equal(['b=1', 'c=1'])
+      const steps: Array<() => Promise<unknown>> = [
+        async () => await cluster.stopNode(2),
+        async () => await write(stream, 'a', 'b=1'),
+        async () => await stream.compact(),
+        async () => await stream.compact(),
+        async () => await cluster.startNode(2),
+        async () => await cluster.stopNode(0),
+        async () => await write(stream, 'c=1'),
+        async () => await stream.compact(),
+        async () => expect(await texts(stream, { node: peerId })).to.deep.equal(['b=1', 'c=1'])
+      ]
+      for (const [index, step] of steps.entries()) {
+        const late = (): Error => new Error(`step ${index + 1} has not ended: ${String(step)}`)
+        await withDeadline(systemClock, STEP_MS, { late }, step)
+      }
     })
   })
 })

@@ -21,6 +21,7 @@ export { verifySignature } from '../transport/signatures.js'
 export type {
   Block,
   Certificate,
+  Compression,
   Content,
   Descriptor,
   Durability,

@@ -9,13 +9,15 @@ import { companionName, groupStreamName, kindOf } from './stream-kinds.js'
 
 export { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX }
 export type { Compact, Retention, Settings } from './pb/descriptor.pb.js'
-export type { Content, Durability } from './pb/field-types.js'
+export type { Compression, Content, Durability } from './pb/field-types.js'
 
 export const SEGMENT_BYTES_MIN = 64 * 1024
 export const SEGMENT_BYTES_MAX = 1024 * 1024 * 1024
 export const SEGMENT_BYTES_DEFAULT = 64 * 1024 * 1024
 /** the lowest `compact.minLagMs`: a writer's retry must still find its blocks */
 export const COMPACT_LAG_MS_MIN = 120_000
+/** the values of the setting `compression`. The first is the default */
+export const COMPRESSIONS = ['producer', 'zstd', 'none'] as const
 /** most bytes of a stream's name */
 export const STREAM_NAME_BYTES_MAX = 255
 
@@ -159,6 +161,9 @@ export function checkSettings (settings: Settings): void {
   }
   if (settings.content != null && settings.content !== 'bytes' && settings.content !== 'records') {
     throw new InvalidDescriptorError(`content ${String(settings.content)} is neither bytes nor records`)
+  }
+  if (settings.compression != null && !COMPRESSIONS.includes(settings.compression)) {
+    throw new InvalidDescriptorError(`compression ${settings.compression} is none of ${COMPRESSIONS.join(', ')}`)
   }
   if (settings.erasable === true && kindOf(settings.name).holds === 'state') {
     throw new InvalidDescriptorError(

@@ -34,6 +34,7 @@ function comparable (settings: Settings): Record<string, string> {
     segmentBytes,
     frameBytesMax,
     durability,
+    compression: settings.compression ?? 'producer',
     keyIndex: settings.keyIndex === true,
     placedKeys: settings.placedKeys === true,
     compact: compact != null,

@@ -4,6 +4,7 @@ import {
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
   compareNames,
+  COMPRESSIONS,
   isHashId,
   isPeerId,
   isStreamName,
@@ -65,6 +66,10 @@ const peers = (describe: string): { array: true, value: string, describe: string
 })
 const partitionsOption = (describe: string): ReturnType<typeof numberOption> =>
   numberOption({ min: 1, max: PARTITIONS_MAX, whole: true }, describe)
+const compression = {
+  choices: COMPRESSIONS,
+  describe: 'which data is stored compressed. producer: what arrives compressed; zstd: all of it'
+}
 const retention = {
   type: 'string' as const,
   array: true as const,
@@ -108,6 +113,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             default: 'sync' as const,
             describe: 'sync: an ack waits for the disks; interval: they follow within 50 ms'
           })
+          .option('compression', { ...compression, default: 'producer' as const })
           .option('content', {
             choices: ['bytes', 'records'] as const,
             describe:
@@ -137,6 +143,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           segmentSize,
           frameSize,
           durability,
+          compression,
           content,
           keyIndex,
           erasable,
@@ -156,6 +163,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           segmentBytes: segmentSize,
           frameBytesMax: frameSize,
           durability,
+          compression,
           content,
           keyIndex,
           erasable,
@@ -236,6 +244,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             choices: ['sync', 'interval'] as const,
             describe: 'sync: an ack waits for the disks; interval: they follow within 50 ms'
           })
+          .option('compression', compression)
           .option('erasable', {
             type: 'boolean',
             describe: 'the data of single blocks in new segments may be erased, or with --no-erasable not'
@@ -265,6 +274,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             segmentSize,
             frameSize,
             durability,
+            compression,
             erasable,
             keyIndex,
             writers,
@@ -286,6 +296,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             segmentBytes: segmentSize,
             frameBytesMax: frameSize,
             durability,
+            compression,
             erasable,
             keyIndex,
             writers,
@@ -696,6 +707,7 @@ function settingsRows (
     replication,
     segmentBytes,
     durability,
+    compression = 'producer',
     content = 'bytes',
     keyIndex,
     placedKeys,
@@ -713,6 +725,7 @@ function settingsRows (
     { replication },
     { 'segment size': formatSize(segmentBytes) },
     { durability },
+    { compression },
     { content },
     ...keyIndex === true ? [{ 'key index': placedKeys === true || partitions == null ? 'yes' : 'for views only' }] : [],
     ...compact == null ? [] : [{ compact: describeCompact(compact) }],

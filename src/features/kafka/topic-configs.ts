@@ -4,7 +4,7 @@ import { checkConfigsSize } from '../../cluster/state/kafka-configs.js'
 import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from './errors.js'
 import { resolveCompact } from '../../client/options.js'
-import type { Compact, Settings } from '../../chain/index.js'
+import type { Compact, Compression, Settings } from '../../chain/index.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 import type { RetentionOptions } from '../../client/options.js'
 import type { KafkaDefaults } from '../../protocols/admin/service.js'
@@ -21,6 +21,12 @@ export const COMPACT_CONFIGS: readonly string[] = [
   'max.compaction.lag.ms',
   'min.compaction.lag.ms'
 ]
+/** the setting `compression` for each value of `compression.type` that nodes can honour */
+const COMPRESSION_OF = new Map<string | undefined, Compression>([
+  ['producer', 'producer'],
+  ['uncompressed', 'none'],
+  ['zstd', 'zstd']
+])
 const OFFSETS_RETENTION_MINUTES = 7 * 24 * 60
 
 /** The values of the configs that are set on a topic, by name. */
@@ -42,7 +48,12 @@ export function storedConfigs (configs: Configs): KafkaConfigs {
   return { entries: [...configs].map(([name, value]) => ({ name, value })) }
 }
 
-/** Returns configs without the spaces around their values. @throws {KafkaError} naming the invalid config */
+/**
+ * Returns configs without the spaces around their values. A codec to which nodes don't convert becomes `producer`: zstd
+ * in its place would break the consumers that lack it.
+ *
+ * @throws {KafkaError} naming the invalid config
+ */
 export function checkConfigs (given: ReadonlyArray<{ readonly name: string, readonly value: string | null }>): Configs {
   const configs = new Map(given.map(({ name, value }) => {
     const definition = TOPIC_CONFIGS.get(name)
@@ -52,7 +63,7 @@ export function checkConfigs (given: ReadonlyArray<{ readonly name: string, read
     if (value == null || !definition.isValid(value.trim())) {
       throw new KafkaError(KAFKA.invalidConfig, `${name} must be ${definition.expected}, but is ${value}`)
     }
-    return [name, value.trim()]
+    return [name, name === 'compression.type' && !COMPRESSION_OF.has(value.trim()) ? 'producer' : value.trim()]
   }))
   const tooLarge = checkConfigsSize(storedConfigs(configs))
   if (tooLarge != null) {
@@ -70,7 +81,7 @@ export function cleanupOf (configs: Configs): string[] {
 /** Returns the settings of a topic's streams. As in Kafka, a retention only applies with the policy `delete`. */
 export function settingsFor (
   configs: Configs
-): { retention: RetentionOptions, segmentBytes: number, compact: Compact | false } {
+): { retention: RetentionOptions, segmentBytes: number, compact: Compact | false, compression: Compression } {
   const limit = (name: string): number | undefined => {
     const value = Number(configs.get(name))
     return cleanupOf(configs).includes('delete') && Number.isSafeInteger(value) && value >= 0
@@ -81,7 +92,8 @@ export function settingsFor (
   return {
     retention: { ageMs: limit('retention.ms'), bytes: limit('retention.bytes') },
     segmentBytes: Math.min(SEGMENT_BYTES_MAX, Number(configs.get('segment.bytes') ?? SEGMENT_BYTES_DEFAULT)),
-    compact: cleanupOf(configs).includes('compact') && compactFor(configs)
+    compact: cleanupOf(configs).includes('compact') && compactFor(configs),
+    compression: COMPRESSION_OF.get(configs.get('compression.type')) ?? 'producer'
   }
 }
 
@@ -100,7 +112,10 @@ function compactFor (configs: Configs): Compact {
 }
 
 /** Returns the configs that a stream's settings contradict, with their true values. Native clients change settings. */
-export function overriddenBy (configs: Configs, { retention, segmentBytes, compact }: Settings): Configs {
+export function overriddenBy (
+  configs: Configs,
+  { retention, segmentBytes, compact, compression = 'producer' }: Settings
+): Configs {
   const wanted = settingsFor(configs)
   const overridden = new Map<string, string>()
   for (
@@ -113,6 +128,9 @@ export function overriddenBy (configs: Configs, { retention, segmentBytes, compa
     if (actual !== expected) {
       overridden.set(name, `${actual === 0 ? -1 : actual}`)
     }
+  }
+  if (compression !== wanted.compression) {
+    overridden.set('compression.type', compression === 'none' ? 'uncompressed' : compression)
   }
   const lags = compactFor(configs)
   for (

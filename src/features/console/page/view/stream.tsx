@@ -319,6 +319,7 @@ function SettingsOf (
           Content: content,
           Copies: count(replication),
           Durability: durability,
+          Compression: settings.compression ?? 'producer',
           Keeps: keptBy(settings),
           ...compact == null ? {} : { Compacted: `tombstones stay for ${duration(compact.tombstoneMs)}` },
           ...whole == null && compacted &&

@@ -24,7 +24,7 @@ export interface CompanionOptions {
 }
 
 /** Returns the settings of a stream's companion, whose frames are large enough for any survivor. */
-export function companionSettings ({ name, replication, segmentBytes }: Settings): Settings {
+export function companionSettings ({ name, replication, segmentBytes, compression }: Settings): Settings {
   return {
     name: companionName(name),
     replication,
@@ -32,6 +32,7 @@ export function companionSettings ({ name, replication, segmentBytes }: Settings
     segmentBytes: Math.max(FIRST_SEGMENT_BYTES, Math.floor(segmentBytes / 4)),
     frameBytesMax: FRAME_BYTES_MAX,
     durability: 'sync',
+    ...compression == null ? {} : { compression },
     erasable: true,
     writers: [],
     readers: [],

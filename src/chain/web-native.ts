@@ -1,8 +1,10 @@
 /** Replaces `native.ts` in browsers and on other platforms without Node: no addon, and plain arrays. */
+import { ecb } from '@noble/ciphers/aes.js'
+import checksum from 'crc-32/crc32c.js'
 import { base16 } from 'multiformats/bases/base16'
 import { base64pad, base64url } from 'multiformats/bases/base64'
 import { concat as concatArrays } from 'uint8arrays/concat'
-import type { FrameChain } from './native.js'
+import type { FrameChain, NativeCodecs, NativePacks, PlatformZstd } from './native.js'
 
 export { equals as bytesEqual } from 'uint8arrays/equals'
 
@@ -10,6 +12,17 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 export const nativeChain: FrameChain | undefined = undefined
+export const nativePacks: NativePacks | undefined = undefined
+export const nativeCodecs: NativeCodecs | undefined = undefined
+export const platformZstd: PlatformZstd | undefined = undefined
+
+export function crc32c (bytes: Uint8Array, before = 0): number {
+  return checksum.buf(bytes, before) >>> 0
+}
+
+export function encryptBlocks (key: Uint8Array, blocks: Uint8Array): Uint8Array {
+  return ecb(key, { disablePadding: true }).encrypt(blocks)
+}
 
 export function quickBytes (bytes: Uint8Array): Uint8Array {
   return bytes

@@ -146,10 +146,11 @@ export function unplacedFrame (
   blocks: readonly (Uint8Array | readonly [Uint8Array, number])[],
   options?: FrameBuilderOptions
 ): Frame {
-  const builder = new FrameBuilder({ clock: new NumberedSalts(), ...options })
+  const [builder, salts] = [new FrameBuilder(options), new NumberedSalts()]
+  const isNumbered = options?.clock == null && (options?.kind ?? BlockKind.data) === BlockKind.data
   for (const block of blocks) {
     const [data, sequence] = block instanceof Uint8Array ? [block] : block
-    if (!builder.add(data, sequence)) {
+    if (!builder.add(data, sequence, isNumbered ? salts.saltFor(data) : undefined)) {
       throw new RangeError(`a block of ${data.length} bytes doesn't fit`)
     }
   }

@@ -24,14 +24,8 @@ function framed (...parts: readonly Uint8Array[]): string {
 }
 
 describe('the worked example in docs/reference/protocol.md', () => {
-  const builder = new FrameBuilder({
-    clock: {
-      fillRandom: (target, from, to) => {
-        target.fill(0x5a, from, to)
-      }
-    }
-  })
-  builder.add(Buffer.from('hello'))
+  const builder = new FrameBuilder()
+  builder.add(Buffer.from('hello'), 0, Buffer.alloc(27, 0x5a))
   const frame = builder.finish()
 
   it('has the bytes that a client sends', () => {

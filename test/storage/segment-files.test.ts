@@ -5,7 +5,7 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
-import { BlockKind, FRAME_BYTES_MAX, idToHash } from '../../src/chain/index.js'
+import { BlockKind, fillFrame, FRAME_BYTES_MAX, idToHash } from '../../src/chain/index.js'
 import { CorruptSegmentError, InvariantError, NoRoomError, StorageError } from '../../src/base/errors.js'
 import { DiskStorage } from '../../src/storage/disk-storage.js'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
@@ -14,7 +14,8 @@ import { initFolder, openFileStorage, openState } from '../../src/storage/file-s
 import { WINDOW_BYTES } from '../../src/storage/segments/mapped-data.js'
 import { needs } from '../needs.js'
 import { eachMaps } from './each-maps.js'
-import { append, appendSeal, frameAfter, segmentHeader, texts, tipAfter, tipBefore } from './frames.js'
+import { unplacedFrame } from '../chain/examples.js'
+import { append, appendSeal, frameAfter, segmentHeader, texts, tipAfter, tipBefore, tipOf } from './frames.js'
 import type { Frame } from '../../src/chain/index.js'
 import type { FinishIndex } from '../../src/storage/segments/finish-index.js'
 import type { Maps } from '../../src/storage/disk/maps.js'
@@ -160,8 +161,12 @@ eachMaps(maps => {
 
     it('keep their format', async () => {
       const store = await storage.create(header)
-      append(store, 'one', 'two')
-      append(store, 'three')
+      for (const blocks of [['one', 'two'], ['three']]) {
+        const frame = unplacedFrame(blocks.map(text => Buffer.from(text)))
+        const tip = tipOf(store)
+        fillFrame(frame, { height: tip.end, timestamp: tip.timestamp + 10, prevHash: tip.lastHash })
+        store.append(frame)
+      }
       appendSeal(store)
       await store.seal()
       expect((await readFile(pathOf('data'))).toString('hex')).to.equal(

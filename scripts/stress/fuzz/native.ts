@@ -4,7 +4,7 @@ import { addon } from '../../../src/base/addon.js'
 import { nativeChain } from '../../../src/chain/native.js'
 import { pureChain } from '../../../src/chain/pure-chain.js'
 import { nativeBatches, parseBatch, toFramesEach, toFramesNatively } from '../../../src/features/kafka/batch.js'
-import { unpack } from '../../../src/features/kafka/compression.js'
+import { decompressRecords } from '../../../src/features/kafka/compression.js'
 import { KafkaError } from '../../../src/features/kafka/errors.js'
 import { nativeIndex } from '../../../src/storage/segments/native.js'
 import { mutated } from '../../../test/fuzz/mutate.js'
@@ -18,7 +18,7 @@ if (nativeChain == null || nativeIndex == null) {
 }
 
 const { codec, records: packed } = parseBatch(Buffer.from(LIBRDKAFKA_BATCHES.gzip, 'hex'))
-const kafkaRecords = Buffer.from(unpack(codec, packed))
+const kafkaRecords = Buffer.from(decompressRecords(codec, packed))
 const { samples } = TARGETS.find(({ name }) => name === 'frames')!
 const endsAtMs = performance.now() + seconds * 1000
 let inputs = 0

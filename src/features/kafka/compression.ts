@@ -1,9 +1,10 @@
 /** Decompresses record batches. Each decoder stops at a limit, since a few bytes can stand for gigabytes. */
 import { gunzipSync } from 'node:zlib'
-import { decompress } from 'fzstd'
 import { snappyUncompressor } from 'hysnappy'
-import { concat } from '../../chain/index.js'
+import { decompressZstd, nativeLz4, zstdWindowWork } from '../../chain/codecs.js'
+import { Codec, concat } from '../../chain/index.js'
 import { KAFKA, KafkaError } from './errors.js'
+import type { Decompressed } from '../../chain/native.js'
 
 /** most bytes of a batch's records */
 export const UNPACKED_BYTES_MAX = 8 * 1024 * 1024
@@ -12,15 +13,10 @@ const CODECS: ReadonlyArray<((bytes: Uint8Array) => Uint8Array) | undefined> = [
   bytes => bytes,
   gunzip,
   snappy,
-  lz4,
-  zstd
+  bytes => nativeLz4 == null ? lz4(bytes) : checked('lz4', nativeLz4.decompress(bytes, UNPACKED_BYTES_MAX)),
+  bytes => checked('zstd', decompressZstd(bytes, UNPACKED_BYTES_MAX))
 ]
 
-const ZSTD_MAGIC = 0xfd2fb528
-const ZSTD_BLOCK_BYTES_MAX = 128 * 1024
-const ZSTD_WINDOW_BITS_MIN = 10
-/** 8 MiB of records in blocks of 128 KiB, with the largest window */
-const ZSTD_MOVED_BYTES_MAX = 64 * UNPACKED_BYTES_MAX
 /** the Java client's snappy format: this, two versions, and then blocks, each after its length */
 const SNAPPY_BLOCKS = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0])
 const SNAPPY_HEADER_BYTES = 16
@@ -37,7 +33,7 @@ let uncompressSnappy: ReturnType<typeof snappyUncompressor> | undefined
  *
  * @throws {KafkaError} if the data is damaged, or larger than `UNPACKED_BYTES_MAX`
  */
-export function unpack (codec: number, bytes: Uint8Array): Uint8Array {
+export function decompressRecords (codec: number, bytes: Uint8Array): Uint8Array {
   const decode = CODECS[codec]
   if (decode == null) {
     throw new KafkaError(KAFKA.invalidRecord, `Compression ${codec} is unknown`)
@@ -52,10 +48,23 @@ export function unpack (codec: number, bytes: Uint8Array): Uint8Array {
 
 /**
  * Returns the work of decompressing valid data that its size doesn't show, as the number of decompressed bytes that
- * take about as long. Only zstd has such work: a small block can move a large window.
+ * take about as long. Only zstd in JavaScript has such work: a small block can move a large window.
  */
 export function windowWork (codec: number, bytes: Uint8Array): number {
-  return CODECS[codec] === zstd ? checkZstd(bytes).moved / ZSTD_MOVED_BYTES_MAX * UNPACKED_BYTES_MAX : 0
+  return codec === Codec.zstd as number ? zstdWindowWork(bytes, UNPACKED_BYTES_MAX) : 0
+}
+
+/** Returns the bytes as one LZ4 frame; undefined without the addon. */
+export function compressLz4 (bytes: Uint8Array): Uint8Array | undefined {
+  return nativeLz4?.compress(bytes)
+}
+
+function checked (codec: string, result: Decompressed): Uint8Array {
+  if (typeof result === 'string') {
+    throw result === 'too large' ? tooLarge() : damaged(codec)
+  }
+
+  return result
 }
 
 function tooLarge (): KafkaError {
@@ -75,64 +84,6 @@ function gunzip (bytes: Uint8Array): Uint8Array {
   } catch (err) {
     throw (err as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE' ? tooLarge() : damaged('gzip')
   }
-}
-
-function zstd (bytes: Uint8Array): Uint8Array {
-  const { windows } = checkZstd(bytes)
-  const narrowed = windows.size === 0 ? bytes : new Uint8Array(bytes)
-  windows.forEach((descriptor, at) => narrowed.set([descriptor], at))
-  try {
-    return decompress(narrowed)
-  } catch {
-    throw damaged('zstd')
-  }
-}
-
-/**
- * Walks through the frames and their blocks, without decoding them: the decoder allocates whatever a frame announces,
- * and moves the frame's window with each block. Java's producer announces megabytes for any batch, so `windows` has
- * descriptors that are just large enough, by their positions. `moved` is the number of bytes moved with these.
- */
-function checkZstd (bytes: Uint8Array): { moved: number, windows: Map<number, number> } {
-  const windows = new Map<number, number>()
-  let [at, moved, plainBytes] = [0, 0, 0]
-  while (at < bytes.length) {
-    const [flags, windowAt] = [bytes[at + 4]!, at + 5]
-    if (littleEndian(bytes, at, 4) !== ZSTD_MAGIC) {
-      throw damaged('zstd')
-    }
-    const isWhole = (flags & 0x20) !== 0
-    at += 5 + (isWhole ? 0 : 1) + [0, 1, 2, 4][flags & 3]!
-    const sizeBytes = [isWhole ? 1 : 0, 2, 4, 8][flags >>> 6]!
-    const size = littleEndian(bytes, at, sizeBytes)
-    at += sizeBytes
-    let [blocks, bytesMax] = [0, 0]
-    for (let isLast = false; !isLast; blocks++) {
-      const block = littleEndian(bytes, at, 3)
-      const isCompressed = (block & 6) === 4
-      isLast = (block & 1) !== 0
-      at += 3 + ((block & 6) === 2 ? 1 : block >>> 3)
-      bytesMax += isCompressed ? ZSTD_BLOCK_BYTES_MAX : block >>> 3
-      plainBytes += isCompressed ? 0 : block >>> 3
-      if (at > bytes.length) {
-        throw damaged('zstd')
-      }
-    }
-    at += (flags & 4) !== 0 ? 4 : 0
-
-    const enough = Math.max(0, Math.ceil(Math.log2(Math.min(bytesMax, UNPACKED_BYTES_MAX))) - ZSTD_WINDOW_BITS_MIN) << 3
-    const descriptor = Math.min(enough, bytes[windowAt]!)
-    if (!isWhole && descriptor < bytes[windowAt]!) {
-      windows.set(windowAt, descriptor)
-    }
-    const window = isWhole ? 0 : 2 ** (ZSTD_WINDOW_BITS_MIN + (descriptor >>> 3)) * (1 + (descriptor & 7) / 8)
-    moved += blocks * Math.max(window, size)
-    if (Math.max(size, plainBytes) > UNPACKED_BYTES_MAX || moved > ZSTD_MOVED_BYTES_MAX) {
-      throw tooLarge()
-    }
-  }
-
-  return { moved, windows }
 }
 
 function snappy (bytes: Uint8Array): Uint8Array {
@@ -186,7 +137,7 @@ function snappyBlock (bytes: Uint8Array, bytesMax: number): Uint8Array {
  * Decodes one or more LZ4 frames. Their checksums aren't verified, because the batch has its own. This decoder is our
  * own, because `lz4js` returns wrong bytes for some frames, and `lz4-napi` can't limit its output.
  */
-function lz4 (bytes: Uint8Array): Uint8Array {
+export function lz4 (bytes: Uint8Array): Uint8Array {
   const view = viewOf(bytes)
   const output = new Output()
   let at = 0
@@ -238,7 +189,7 @@ function lz4Block (bytes: Uint8Array, output: Output): void {
     output.add(bytes, at, literals)
     at += literals
     if (at < bytes.length) {
-      const distance = littleEndian(bytes, at, 2)
+      const distance = bytes[at]! + 0x100 * (bytes[at + 1] ?? 0)
       at += 2
       output.repeat(distance, extended(token & 15) + LZ4_MATCH_MIN)
     }
@@ -291,15 +242,6 @@ class Output {
     grown.set(this.#bytes.subarray(0, this.#at))
     this.#bytes = grown
   }
-}
-
-function littleEndian (bytes: Uint8Array, at: number, size: number): number {
-  let value = 0
-  for (let index = 0; index < size; index++) {
-    value += (bytes[at + index] ?? 0) * 2 ** (8 * index)
-  }
-
-  return value
 }
 
 function viewOf (bytes: Uint8Array): DataView {

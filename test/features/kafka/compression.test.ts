@@ -1,7 +1,7 @@
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
-import { fromHex, toText } from '../../../src/chain/index.js'
-import { unpack, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
+import { canPack, fromHex, toText } from '../../../src/chain/index.js'
+import { decompressRecords, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import type { KafkaError } from '../../../src/features/kafka/errors.js'
 
@@ -9,7 +9,7 @@ const [GZIP, SNAPPY, LZ4, ZSTD] = [1, 2, 3, 4] as const
 
 function codeOf (codec: number, bytes: Uint8Array): number | undefined {
   try {
-    unpack(codec, bytes)
+    decompressRecords(codec, bytes)
     return undefined
   } catch (err) {
     return (err as KafkaError).code
@@ -42,7 +42,7 @@ describe('a compressed batch', () => {
     for (const window of ['00', '58', '78']) { // 1 KiB, 2 MiB and 32 MiB
       const frame = fromHex(`28b52ffd00${window}180000616263010000`)
 
-      expect([toText(unpack(ZSTD, frame)), windowWork(ZSTD, frame)]).to.deep.equal(['abc', 32])
+      expect([toText(decompressRecords(ZSTD, frame)), windowWork(ZSTD, frame)]).to.deep.equal(['abc', canPack ? 0 : 32])
       expect(frame[5]).to.equal(parseInt(window, 16))
     }
   })
@@ -52,12 +52,12 @@ describe('a compressed batch', () => {
       `000000${(text.length + 2).toString(16).padStart(2, '0')}${text.length.toString(16).padStart(2, '0')}${
         ((text.length - 1) << 2).toString(16).padStart(2, '0')
       }${Buffer.from(text).toString('hex')}`
-    expect(toText(unpack(SNAPPY, fromHex(`82534e41505059000000000100000001${block('Hello, ')}${block('world')}`)))).to
+    expect(toText(decompressRecords(SNAPPY, fromHex(`82534e41505059000000000100000001${block('Hello, ')}${block('world')}`)))).to
       .equal('Hello, world')
   })
 
   it('is rejected if a snappy block has another length than it announces, and shows nothing of the one before', () => {
-    expect(toText(unpack(SNAPPY, fromHex('0614736563726574')))).to.equal('secret')
+    expect(toText(decompressRecords(SNAPPY, fromHex('0614736563726574')))).to.equal('secret')
     // one byte where six are announced, six where one is, a copy from before the start, and lengths that don't end
     for (const block of ['060061', '0114736563726574', '0500610106', '', '80', 'ffffffffff00']) {
       expect(codeOf(SNAPPY, fromHex(block)), block).to.equal(KAFKA.corruptMessage)
@@ -68,7 +68,7 @@ describe('a compressed batch', () => {
     // the first has a checksum per block and for its content, the second is stored as it is
     const first = `04224d1874408205000000${'40'}${Buffer.from('ping').toString('hex')}0000000000000000${'00000000'}`
     const second = `04224d1860408204000080${Buffer.from('pong').toString('hex')}00000000`
-    expect(toText(unpack(LZ4, fromHex(first + second)))).to.equal('pingpong')
+    expect(toText(decompressRecords(LZ4, fromHex(first + second)))).to.equal('pingpong')
   })
 
   it('is rejected if it is cut off, or of an unknown kind', () => {

@@ -4,7 +4,6 @@
  */
 import { systemClock } from '../../../src/base/clock.js'
 import { CompactionError } from '../../../src/base/errors.js'
-import { FrameBuilder } from '../../../src/chain/index.js'
 import { isRetryable } from '../../../src/client/routing/attempts.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
@@ -186,16 +185,13 @@ export class ProducerSimulation extends RaceCluster {
   }
 }
 
-/** Makes the gateway's salts the same in each run, until the returned function is called. The addon draws its own. */
+/** Makes the gateway's salts the same in each run, until the returned function is called. */
 function numberSalts (): () => void {
-  const { addWritten } = Object.getOwnPropertyDescriptors(FrameBuilder.prototype)
   const { fillRandom } = Object.getOwnPropertyDescriptors(systemClock)
   const salts = new NumberedSalts()
-  FrameBuilder.prototype.addWritten = () => false
   systemClock.fillRandom = (target, from, to) => salts.fillRandom(target, from, to)
 
   return () => {
-    Object.defineProperties(FrameBuilder.prototype, { addWritten })
     Object.defineProperties(systemClock, { fillRandom })
   }
 }

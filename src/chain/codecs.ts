@@ -1,0 +1,190 @@
+/**
+ * The codecs of packs and of Kafka's batches. zstd comes from the addon, or else from `node:zlib`. Without both, `fzstd`
+ * decodes it, and nothing encodes it. Each decoder stops at a limit, since a few bytes can stand for gigabytes, and none
+ * allocates the window that a frame announces.
+ */
+import { Decompress } from 'fzstd'
+import { allocate, concat, nativeCodecs, platformZstd } from './native.js'
+import type { Decompressed, NativeCodecs } from './native.js'
+
+/** How a producer has compressed its records. The numbers are Kafka's. */
+export enum Codec {
+  none = 0,
+  gzip = 1,
+  snappy = 2,
+  lz4 = 3,
+  zstd = 4
+}
+
+/** True if this platform can encode zstd, and so make packs. All platforms can unpack. */
+export const canPack = nativeCodecs != null || platformZstd != null
+
+const ZSTD_MAGIC = 0xfd2fb528
+const BLOCK_BYTES_MAX = 128 * 1024
+const WINDOW_BITS_MIN = 10
+/** the largest window that every decoder should support (RFC 8878, section 3.1.1.1.2) */
+const WINDOW_BYTES_MAX = 8 * 1024 * 1024
+/** `fzstd` moves its window with each block. Moving this many bytes takes as long as decoding one. */
+const MOVED_PER_BYTE = 64
+
+/** receives the addon's output, whose length isn't known before */
+let scratch: Uint8Array = new Uint8Array(0)
+
+/** lz4 frames by the addon; undefined without it */
+export const nativeLz4 = nativeCodecs && {
+  compress: (bytes: Uint8Array): Uint8Array => compressNatively('lz4', bytes),
+  decompress: (bytes: Uint8Array, bytesMax: number): Decompressed => natively('unlz4', bytes, bytesMax)
+}
+
+/** Returns the bytes as one zstd frame of level 1; undefined unless {@link canPack}. */
+export function compressZstd (bytes: Uint8Array): Uint8Array | undefined {
+  return nativeCodecs == null ? platformZstd?.compress(bytes) : compressNatively('zstd', bytes)
+}
+
+/** Decodes any number of zstd frames, to at most `bytesMax` bytes. */
+export function decompressZstd (bytes: Uint8Array, bytesMax: number): Decompressed {
+  return nativeCodecs == null ? decompressWithoutAddon(bytes, bytesMax) : natively('unzstd', bytes, bytesMax)
+}
+
+/** Like `decompressZstd`, with the platform's decoder or else with `fzstd`. */
+export function decompressWithoutAddon (
+  bytes: Uint8Array,
+  bytesMax: number,
+  decode = platformZstd?.decompress ?? decodeInJavaScript
+): Decompressed {
+  const frames = zstdFramesOf(bytes, bytesMax)
+  if (frames == null) {
+    return 'damaged'
+  }
+  if (workOf(frames) > Math.max(bytesMax, WINDOW_BYTES_MAX)) {
+    return 'too large'
+  }
+  const parts: Uint8Array[] = []
+  let left = bytesMax
+  for (const { from, to, size = 0, enough } of frames) {
+    const frame = concat([bytes.subarray(from, to)])
+    if (enough != null) {
+      frame[5] = enough
+    }
+    const part = size > left ? 'too large' : decode(frame, left)
+    if (typeof part === 'string' || (left -= part.length) < 0) {
+      return typeof part === 'string' ? part : 'too large'
+    }
+    parts.push(part)
+  }
+
+  return parts.length === 1 ? parts[0]! : concat(parts)
+}
+
+/** Returns the work that valid zstd data causes here beyond its size, as the number of bytes that take as long. */
+export function zstdWindowWork (bytes: Uint8Array, bytesMax: number): number {
+  return canPack ? 0 : workOf(zstdFramesOf(bytes, bytesMax) ?? [])
+}
+
+/**
+ * Returns true if the bytes are one zstd frame that all decoders read alike, given that it has at most `bytesMax`
+ * bytes: it needs no dictionary, and its window covers all of them without being too large for a consumer.
+ */
+export function isPortableZstd (bytes: Uint8Array, bytesMax: number): boolean {
+  const frame = zstdFrameAt(bytes, 0, bytesMax)
+
+  return frame?.to === bytes.length && (bytes[4]! & 3) === 0 && frame.window <= WINDOW_BYTES_MAX &&
+    frame.window >= (frame.size ?? bytesMax)
+}
+
+/** Decodes one frame with `fzstd`. */
+export function decodeInJavaScript (frame: Uint8Array, bytesMax: number): Decompressed {
+  const blocks: Uint8Array[] = []
+  let left = bytesMax
+  try {
+    new Decompress(block => {
+      if ((left -= block.length) < 0) {
+        throw new RangeError('The limit is reached')
+      }
+      blocks.push(block)
+    }).push(frame, true)
+  } catch {
+    return left < 0 ? 'too large' : 'damaged'
+  }
+
+  return concat(blocks)
+}
+
+function natively (codec: keyof NativeCodecs, bytes: Uint8Array, bytesMax: number): Decompressed {
+  if (scratch.length < bytesMax) {
+    scratch = allocate(bytesMax)
+  }
+  const length = nativeCodecs![codec](bytes, scratch.subarray(0, bytesMax))
+
+  return length === -1 ? 'damaged' : length < 0 ? 'too large' : concat([scratch.subarray(0, length)])
+}
+
+function compressNatively (codec: 'zstd' | 'lz4', bytes: Uint8Array): Uint8Array {
+  // both store what they can't compress, with a few bytes for each block
+  return natively(codec, bytes, bytes.length + (bytes.length >>> 7) + 1024) as Uint8Array
+}
+
+interface ZstdFrame {
+  readonly from: number
+  readonly to: number
+  /** bytes of its content, if it states them */
+  readonly size: number | undefined
+  readonly window: number
+  /** A window descriptor that is just large enough, if its own is larger: Java announces megabytes for any batch. */
+  readonly enough: number | undefined
+  /** bytes that `fzstd` moves with that window */
+  readonly moved: number
+}
+
+function workOf (frames: readonly ZstdFrame[]): number {
+  return frames.reduce((sum, { moved }) => sum + moved, 0) / MOVED_PER_BYTE
+}
+
+function zstdFramesOf (bytes: Uint8Array, bytesMax: number): ZstdFrame[] | undefined {
+  const frames: ZstdFrame[] = []
+  for (let at = 0; at < bytes.length; at = frames.at(-1)!.to) {
+    const frame = zstdFrameAt(bytes, at, bytesMax)
+    if (frame == null) {
+      return undefined
+    }
+    frames.push(frame)
+  }
+
+  return frames
+}
+
+/** Walks through a frame's blocks without decoding them. Returns undefined if there is no whole frame. */
+function zstdFrameAt (bytes: Uint8Array, from: number, bytesMax: number): ZstdFrame | undefined {
+  if (littleEndian(bytes, from, 4) !== ZSTD_MAGIC) {
+    return undefined
+  }
+  const [flags, descriptor] = [bytes[from + 4]!, bytes[from + 5]!]
+  const isWhole = (flags & 0x20) !== 0
+  const sizeAt = from + 5 + (isWhole ? 0 : 1) + [0, 1, 2, 4][flags & 3]!
+  const sizeBytes = [isWhole ? 1 : 0, 2, 4, 8][flags >>> 6]!
+  const size = sizeBytes === 0 ? undefined : littleEndian(bytes, sizeAt, sizeBytes) + (sizeBytes === 2 ? 256 : 0)
+  let [at, blocks, contentMax] = [sizeAt + sizeBytes, 0, 0]
+  for (let isLast = false; !isLast && at <= bytes.length; blocks++) {
+    const block = littleEndian(bytes, at, 3)
+    isLast = (block & 1) !== 0
+    at += 3 + ((block & 6) === 2 ? 1 : block >>> 3)
+    contentMax += (block & 6) === 4 ? BLOCK_BYTES_MAX : block >>> 3
+  }
+  const to = at + ((flags & 4) !== 0 ? 4 : 0)
+  const needed = Math.max(0, Math.ceil(Math.log2(Math.min(contentMax, bytesMax))) - WINDOW_BITS_MIN) << 3
+  const enough = !isWhole && needed < descriptor ? needed : undefined
+  const windowOf = (bits: number): number => isWhole ? size! : 2 ** (WINDOW_BITS_MIN + (bits >>> 3)) * (1 + (bits & 7) / 8)
+
+  return to > bytes.length
+    ? undefined
+    : { from, to, size, window: windowOf(descriptor), enough, moved: blocks * windowOf(enough ?? descriptor) }
+}
+
+function littleEndian (bytes: Uint8Array, at: number, size: number): number {
+  let value = 0
+  for (let index = size - 1; index >= 0; index--) {
+    value = value * 0x100 + (bytes[at + index] ?? 0)
+  }
+
+  return value
+}

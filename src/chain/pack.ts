@@ -1,0 +1,312 @@
+/**
+ * A pack is a lossless encoding of consecutive frames (`docs/reference/formats.md`): a header, the frames' headers and
+ * seeds, and their blocks as one of Kafka's record batches with zstd. Frames that don't fit this form are compressed as
+ * they are. Hashes don't cover packs: the frames that come out of one are parsed and verified like any others.
+ */
+import { invariant } from '../base/errors.js'
+import { bytesEqual, concat } from './bytes.js'
+import { canPack, Codec, compressZstd, decompressZstd, isPortableZstd } from './codecs.js'
+import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
+import { frameLengthAt, parseFrame } from './frame-parser.js'
+import { headersOf } from './frames.js'
+import { BATCH_HEADER_BYTES, finishBatch } from './kafka-records.js'
+import { allocate, allocateShared, crc32c, nativePacks, quickBytes } from './native.js'
+import { readUint64, writeUint64 } from './numbers.js'
+import { FORMS, invalidPack, PACK_AT, PACK_HEADER_BYTES, PACK_MAGIC, recordsBytesMax } from './pack-layout.js'
+import { ENTRY_AT, fieldsOf, HAS_TIMES, join, split } from './pure-pack.js'
+import type { Frame } from './frame.js'
+import type { Height } from './numbers.js'
+import type { Content } from './settings.js'
+
+export { PACK_HEADER_BYTES } from './pack-layout.js'
+export { fitsBatch } from './pure-pack.js'
+
+/** most bytes of the frames in a pack */
+export const PACK_FRAMES_BYTES_MAX = FRAME_BYTES_MAX
+
+export class Pack {
+  /** always shorter than its frames, so every limit for frames also holds for packs */
+  readonly bytes: Uint8Array
+  /** height of the first block */
+  readonly height: Height
+  /** number of blocks */
+  readonly count: number
+  /** bytes of the frames */
+  readonly framesBytes: number
+  /** how the producer had compressed the records */
+  readonly codec: Codec
+  /** what the blocks are in its batch; undefined if it has no batch */
+  readonly content: Content | undefined
+
+  /** Doesn't check `bytes`: use `parsePack` for untrusted bytes. */
+  constructor (bytes: Uint8Array) {
+    const view = viewOf(bytes)
+    this.bytes = quickBytes(bytes)
+    this.height = readUint64(view, PACK_AT.height)
+    this.count = view.getUint32(PACK_AT.count, true)
+    this.framesBytes = view.getUint32(PACK_AT.framesBytes, true)
+    this.codec = bytes[PACK_AT.codec]!
+    this.content = FORMS[bytes[PACK_AT.form]!]
+  }
+
+  /** bytes of the pack, including its header */
+  get length (): number {
+    return this.bytes.length
+  }
+
+  /** height after the last block */
+  get end (): Height {
+    return this.height + this.count
+  }
+}
+
+export interface PackOptions {
+  /** that of the stream; without it, the pack has no batch */
+  readonly content: Content | undefined
+  /** @default Codec.zstd */
+  readonly codec?: Codec
+  /** The records that a producer sent, decompressed and as they came. If the frames give the same, they are reused. */
+  readonly sent?: { readonly plain: Uint8Array, readonly zstd: Uint8Array } | undefined
+}
+
+/** receives a pack from the addon */
+let scratch: Uint8Array | undefined
+
+/**
+ * Packs valid, consecutive frames of at most 1 MiB into new memory. Returns undefined if the pack wouldn't be smaller
+ * than they are, or if this platform can't pack.
+ */
+export function packFrames (frames: Uint8Array, options: PackOptions): Pack | undefined {
+  return packWith(nativePacks, frames, options)
+}
+
+/** Like `packFrames`, with or without the addon. */
+export function packWith (native: typeof nativePacks, frames: Uint8Array, options: PackOptions): Pack | undefined {
+  const { content, codec = Codec.zstd } = options
+  const range = rangeOf(frames)
+  invariant(range != null && frames.length <= PACK_FRAMES_BYTES_MAX, () => `${frames.length} bytes aren't consecutive frames of at most 1 MiB`)
+  if (!canPack) {
+    return undefined
+  }
+  const isReusable = options.sent != null && isPortableZstd(options.sent.zstd, recordsBytesMax(frames.length))
+  const sent = isReusable ? options.sent : undefined
+  const assemble = (form: Content | undefined, isCompressed: boolean, side: Uint8Array, batch?: Uint8Array) => {
+    const bytes = concat([new Uint8Array(PACK_HEADER_BYTES), side, batch ?? new Uint8Array(0)])
+    const view = viewOf(bytes)
+    view.setUint32(0, PACK_MAGIC, true)
+    bytes.set([FORMS.indexOf(form), codec, Number(isCompressed)], PACK_AT.form)
+    view.setUint32(PACK_AT.length, bytes.length, true)
+    view.setUint32(PACK_AT.count, range.end - range.height, true)
+    writeUint64(view, PACK_AT.height, range.height)
+    view.setUint32(PACK_AT.framesBytes, frames.length, true)
+    view.setUint32(PACK_AT.sideBytes, side.length, true)
+    return bytes.length < frames.length ? finish(bytes) : undefined
+  }
+
+  if (content != null && native != null) {
+    scratch ??= allocate(recordsBytesMax(PACK_FRAMES_BYTES_MAX))
+    const length = native.pack(frames, content === 'records', scratch, sent?.plain, sent?.zstd)
+    if (length !== 0) {
+      scratch[PACK_AT.codec] = codec
+      return length > 0 && length < frames.length ? finish(concat([scratch.subarray(0, length)])) : undefined
+    }
+  }
+  const parts = content == null || native != null ? undefined : split(frames, content)
+  if (parts == null) {
+    return assemble(undefined, true, compressZstd(frames)!)
+  }
+  const zstd = sent != null && bytesEqual(sent.plain, parts.records) ? sent.zstd : compressZstd(parts.records)!
+
+  return assemble(content, range.isMerged, range.isMerged ? compressZstd(parts.side)! : parts.side, parts.batchOf(zstd))
+}
+
+/**
+ * Returns the pack of a frame that `fillFrame` has placed, in new memory, given its pack from before. The frame's
+ * blocks and salts must not have changed. A pack with a batch isn't compressed again.
+ */
+export function placePack (pack: Pack, frame: Frame): Pack | undefined {
+  invariant(pack.count === frame.count && pack.framesBytes === frame.length, () => `the frame at height ${frame.height} isn't that of its pack`)
+  if (pack.bytes[PACK_AT.isSideCompressed] !== 0) {
+    return packFrames(frame.bytes, pack)
+  }
+  const bytes = concat([pack.bytes])
+  const { side, batch } = sectionsOf(bytes)
+  writeUint64(viewOf(bytes), PACK_AT.height, frame.height)
+  side.set(fieldsOf(frame), ENTRY_AT.fields)
+  viewOf(batch).setBigInt64(0, BigInt(frame.height))
+  if ((side[ENTRY_AT.flags]! & HAS_TIMES) === 0) {
+    for (const at of [27, 35]) { // the first and the latest time
+      viewOf(batch).setBigInt64(at, BigInt(Math.floor(frame.timestamp / 1000)))
+    }
+    finishBatch(batch, Codec.zstd)
+  }
+
+  return finish(bytes)
+}
+
+/** Returns true if the bytes at `at` begin like a pack, and not like a frame. */
+export function isPack (bytes: Uint8Array, at = 0): boolean {
+  return (bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24) === PACK_MAGIC
+}
+
+/**
+ * Parses the pack at the start of `bytes`, which it aliases; bytes after it are ignored. Checks its header and its
+ * checksum, and decompresses nothing.
+ *
+ * @throws {InvalidFrameError} with the offset of the error
+ */
+export function parsePack (bytes: Uint8Array): Pack {
+  if (bytes.length < PACK_HEADER_BYTES || !isPack(bytes)) {
+    throw invalidPack('has no whole header', 0)
+  }
+  const view = viewOf(bytes)
+  const [length, sideBytes] = [view.getUint32(PACK_AT.length, true), view.getUint32(PACK_AT.sideBytes, true)]
+  if (length < PACK_HEADER_BYTES || length > bytes.length) {
+    throw invalidPack(`states a length of ${length}, and there are ${bytes.length} bytes`, PACK_AT.length)
+  }
+  const pack = new Pack(bytes.subarray(0, length))
+  const { framesBytes, count } = pack
+  if (framesBytes <= length || framesBytes < FRAME_HEADER_BYTES || framesBytes > PACK_FRAMES_BYTES_MAX) {
+    throw invalidPack(`of ${length} bytes can't have ${framesBytes} bytes of frames`, PACK_AT.framesBytes)
+  }
+  if (checksumOf(pack.bytes) !== view.getUint32(PACK_AT.checksum, true)) {
+    throw invalidPack('is damaged: the checksum is wrong', PACK_AT.checksum)
+  }
+  const isCompressed = bytes[PACK_AT.isSideCompressed]!
+  if (bytes[PACK_AT.form]! >= FORMS.length || pack.codec > Codec.zstd || isCompressed > 1 || bytes[PACK_AT.reserved] !== 0) {
+    throw invalidPack('has an unknown form, codec or flag', PACK_AT.form)
+  }
+  if (count < 1 || count > framesBytes || !Number.isSafeInteger(pack.end)) {
+    throw invalidPack(`can't have ${count} blocks at height ${pack.height}`, PACK_AT.count)
+  }
+  const batchBytes = length - PACK_HEADER_BYTES - sideBytes
+  if (pack.content == null ? batchBytes !== 0 || isCompressed === 0 : batchBytes < BATCH_HEADER_BYTES) {
+    throw invalidPack(`of ${length} bytes can't have a side of ${sideBytes}`, PACK_AT.sideBytes)
+  }
+
+  return pack
+}
+
+/**
+ * Returns the frames of a parsed pack: `pack.framesBytes` bytes, at the start of `into` or in new memory. Checks that
+ * they have the pack's heights, and that its batch is exactly theirs. Parse and verify them like any others.
+ *
+ * @throws {InvalidFrameError}
+ */
+export function unpackFrames (pack: Pack, into?: Uint8Array): Uint8Array {
+  return unpackWith(nativePacks, pack, into)
+}
+
+/** Like `unpackFrames`, with or without the addon. */
+export function unpackWith (native: typeof nativePacks, pack: Pack, into?: Uint8Array): Uint8Array {
+  const { bytes, content, height, framesBytes } = pack
+  invariant(into == null || into.length >= framesBytes, () => `${framesBytes} bytes of frames don't fit ${into?.length}`)
+  const frames = into?.subarray(0, framesBytes) ?? allocateShared(framesBytes)
+  const { side, batch } = sectionsOf(bytes)
+  const [zstd, recordsMax] = [batch.subarray(BATCH_HEADER_BYTES), recordsBytesMax(framesBytes)]
+  const isCompressed = bytes[PACK_AT.isSideCompressed] !== 0
+  if ((isCompressed && !isPortableZstd(side, framesBytes)) || (content != null && !isPortableZstd(zstd, recordsMax))) {
+    throw invalidPack("has a part that isn't one zstd frame with a fitting window", PACK_HEADER_BYTES)
+  }
+  if (content == null) {
+    const plain = decompressed(side, framesBytes)
+    if (plain.length !== framesBytes) {
+      throw invalidPack(`has ${plain.length} bytes of frames, not the stated ${framesBytes}`, PACK_HEADER_BYTES)
+    }
+    frames.set(plain)
+  } else if (native?.unpack(bytes, frames) !== true) { // then this names the error
+    const plain = isCompressed ? decompressed(side, framesBytes) : side
+    join({ content, height, side: plain, batch, records: decompressed(zstd, recordsMax) }, frames)
+  }
+  const range = rangeOf(frames)
+  if (range?.height !== height || range.end !== pack.end) {
+    throw invalidPack(`doesn't have consecutive frames from height ${height} to ${pack.end}`, PACK_AT.count)
+  }
+
+  return frames
+}
+
+/** Parses the packs and frames in `bytes`, which they alias. @throws {InvalidFrameError} */
+export function* partsOf (bytes: Uint8Array): Generator<Pack | Frame, void, undefined> {
+  for (let at = 0; at < bytes.length;) {
+    const part = isPack(bytes, at) ? parsePack(bytes.subarray(at)) : parseFrame(bytes.subarray(at))
+    at += part.length
+    yield part
+  }
+}
+
+/**
+ * Returns a run of packs and frames as frames, to parse and verify like any others: `bytes` itself if it has no pack.
+ *
+ * @throws {InvalidFrameError} also if it has a pack and more than `bytesMax` bytes of frames, before it allocates them
+ */
+export function unpackAll (bytes: Uint8Array, bytesMax: number): Uint8Array {
+  let at = 0
+  for (let length = 1; length > 0 && at < bytes.length; at += length) {
+    length = frameLengthAt(bytes, at)
+  }
+  if (!isPack(bytes, at)) {
+    return bytes
+  }
+  const parts = [...partsOf(bytes)]
+  const length = parts.reduce((sum, part) => sum + (part instanceof Pack ? part.framesBytes : part.length), 0)
+  if (length > bytesMax) {
+    throw invalidPack(`and the others with it have ${length} bytes of frames, over the limit of ${bytesMax}`, at)
+  }
+  const frames = allocateShared(length)
+  at = 0
+  for (const part of parts) {
+    if (part instanceof Pack) {
+      at += unpackFrames(part, frames.subarray(at)).length
+    } else {
+      frames.set(part.bytes, at)
+      at += part.length
+    }
+  }
+
+  return frames
+}
+
+/** Returns the pack's record batch with zstd, which aliases it; undefined if it has none for a stream of this content. */
+export function batchOfPack (pack: Pack, content: Content): Uint8Array | undefined {
+  return pack.content === content ? sectionsOf(pack.bytes).batch : undefined
+}
+
+function sectionsOf (pack: Uint8Array): { side: Uint8Array, batch: Uint8Array } {
+  const batchAt = PACK_HEADER_BYTES + viewOf(pack).getUint32(PACK_AT.sideBytes, true)
+
+  return { side: pack.subarray(PACK_HEADER_BYTES, batchAt), batch: pack.subarray(batchAt) }
+}
+
+/** Returns undefined unless there are frames, and each begins where the one before ends. @throws {InvalidFrameError} */
+function rangeOf (bytes: Uint8Array): { height: Height, end: Height, isMerged: boolean } | undefined {
+  const frames = [...headersOf(bytes)]
+
+  return frames.length > 0 && frames.every(({ height }, index) => index === 0 || height === frames[index - 1]!.end)
+    ? { height: frames[0]!.height, end: frames.at(-1)!.end, isMerged: frames.length > 1 }
+    : undefined
+}
+
+function decompressed (zstd: Uint8Array, bytesMax: number): Uint8Array {
+  const result = decompressZstd(zstd, bytesMax)
+  if (typeof result === 'string') {
+    const what = result === 'damaged' ? 'damaged zstd data' : `a part of more than the ${bytesMax} bytes that it allows`
+    throw invalidPack(`has ${what}`, PACK_HEADER_BYTES)
+  }
+
+  return result
+}
+
+function finish (bytes: Uint8Array): Pack {
+  viewOf(bytes).setUint32(PACK_AT.checksum, checksumOf(bytes), true)
+
+  return new Pack(bytes)
+}
+
+function checksumOf (pack: Uint8Array): number {
+  return crc32c(pack.subarray(PACK_HEADER_BYTES), crc32c(pack.subarray(0, PACK_AT.checksum)))
+}
+
+function viewOf (bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}

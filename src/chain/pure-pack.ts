@@ -1,0 +1,183 @@
+/**
+ * Splits frames into Kafka's records and the rest, the side, and joins them again. `native/pack.c` does the same.
+ *
+ * The side has an entry for each frame: its count (2 bytes), flags (1), time, producer and sequence (32), previous and
+ * last hash (64), and its seed or all its salts (16 each). Time to previous hash are stored as their XOR with those of
+ * the frame before, whose last hash stands in for its previous one.
+ */
+import { MalformedRecordError } from '../base/errors.js'
+import { bytesEqual, concat, isZero } from './bytes.js'
+import { BlockCursor, BlockKind, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES } from './frame.js'
+import { AT, MAGIC, padded, saltBytesOf } from './frame-layout.js'
+import { headersOf } from './frames.js'
+import { addRecord, BATCH_HEADER_BYTES, endBatch, RecordReader, Scratch, TIME_SPAN_MS_MAX } from './kafka-records.js'
+import { writeUint64 } from './numbers.js'
+import { invalidPack, PACK_HEADER_BYTES } from './pack-layout.js'
+import { checkRecord, timeOfRecord } from './records.js'
+import { saltsOf, SEED_BYTES, seedOf, spreadSalts } from './salts.js'
+import { Codec } from './codecs.js'
+import type { Frame } from './frame.js'
+import type { Height } from './numbers.js'
+import type { Content } from './settings.js'
+
+/** flags of an entry: it has a seed instead of salts, and its records have their own times */
+const HAS_SEED = 1
+export const HAS_TIMES = 2
+export const ENTRY_AT = { flags: 2, fields: 3, salts: 99 } as const
+
+export interface Split {
+  readonly side: Uint8Array
+  /** uncompressed */
+  readonly records: Uint8Array
+  /** Returns the batch around the compressed records. */
+  readonly batchOf: (zstd: Uint8Array) => Uint8Array
+}
+
+/** Returns true if a frame's header allows a pack with a batch: it has data, no erased block and no own sequences. */
+export function fitsBatch (frame: Frame): boolean {
+  return frame.kind === BlockKind.data && !frame.hasErased && !frame.sequences
+}
+
+/** Returns the fields of a frame's header that its entry stores. */
+export function fieldsOf ({ bytes }: Frame): Uint8Array {
+  return concat([bytes.subarray(AT.timestamp, AT.reserved2), bytes.subarray(AT.prevHash, FRAME_HEADER_BYTES)])
+}
+
+/** Encodes or decodes an entry's fields, given those of the frame before. */
+function masked (fields: Uint8Array, before: Uint8Array | undefined): Uint8Array {
+  return fields.map((byte, at) => before == null || at >= 64 ? byte : byte ^ before[at < 32 ? at : at + 32]!)
+}
+
+/** Returns undefined if the frames don't fit a batch. @param areChecked - the blocks are known to be records */
+export function split (bytes: Uint8Array, content: Content, areChecked = false): Split | undefined {
+  const [side, records] = [[] as Uint8Array[], new Scratch()]
+  const batch = { start: 0, offset: 0, count: 0, base: 0, earliest: Infinity, latest: 0 }
+  let before: Uint8Array | undefined
+  records.reserve(bytes.length)
+  for (const frame of headersOf(bytes)) {
+    if (!fitsBatch(frame)) {
+      return undefined
+    }
+    const salts = new Uint8Array(SEED_BYTES * frame.count)
+    let timed = 0
+    for (const cursor = new BlockCursor(frame); cursor.next(); batch.count++) {
+      const { data, salt } = cursor
+      if (!isZero(salt, SEED_BYTES) || (content === 'records' && !areChecked && !isRecord(data))) {
+        return undefined
+      }
+      salts.set(salt.subarray(0, SEED_BYTES), SEED_BYTES * cursor.index)
+      const own = content === 'records' ? timeOfRecord(data) : undefined
+      const time = own ?? Math.floor(frame.timestamp / 1000)
+      if (batch.count === 0) {
+        Object.assign(batch, { offset: frame.height, base: time })
+      }
+      timed += own == null ? 0 : 1
+      batch.earliest = Math.min(batch.earliest, time)
+      batch.latest = Math.max(batch.latest, time)
+      addRecord(records, data, content, time - batch.base, batch.count)
+    }
+    if (timed % frame.count !== 0 || Number.isNaN(frame.timestamp) || batch.latest - batch.earliest > TIME_SPAN_MS_MAX) {
+      return undefined
+    }
+    const [seed, fields] = [seedOf(frame), fieldsOf(frame)]
+    const hasSeed = bytesEqual(saltsOf(seed, frame.count), salts)
+    const flags = (hasSeed ? HAS_SEED : 0) | (timed > 0 ? HAS_TIMES : 0)
+    side.push(Uint8Array.of(frame.count, frame.count >>> 8, flags), masked(fields, before), hasSeed ? seed : salts)
+    before = fields
+  }
+
+  return {
+    side: concat(side),
+    records: records.bytes.subarray(0, records.at),
+    batchOf: zstd => {
+      const whole = concat([new Uint8Array(BATCH_HEADER_BYTES), zstd])
+      endBatch({ bytes: whole, at: whole.length }, batch, batch.offset + batch.count, Codec.zstd)
+      return whole
+    }
+  }
+}
+
+export interface Joined {
+  readonly content: Content
+  readonly height: Height
+  readonly side: Uint8Array
+  readonly batch: Uint8Array
+  /** those of the batch, uncompressed */
+  readonly records: Uint8Array
+}
+
+/**
+ * Fills `frames` completely. No hash covers the batch, and Kafka's consumers receive it as it is. So it must be, byte
+ * for byte, the one that these frames give.
+ *
+ * @throws {InvalidFrameError}
+ */
+export function join ({ content, height, side, batch, records }: Joined, frames: Uint8Array): void {
+  const invalid = (what: string): Error => invalidPack(what, PACK_HEADER_BYTES)
+  const reader = new RecordReader(records, what => invalid(`has an invalid batch: ${what}`))
+  const baseTime = Number(new DataView(batch.buffer, batch.byteOffset).getBigInt64(27))
+  const [view, scratch] = [new DataView(frames.buffer, frames.byteOffset, frames.length), new Scratch()]
+  let [at, index] = [0, 0]
+  const reserve = (bytes: number): number => {
+    if ((at += bytes) > frames.length) {
+      throw invalid(`has more than the stated ${frames.length} bytes of frames`)
+    }
+    return at - bytes
+  }
+  let fields: Uint8Array | undefined
+  frames.fill(0)
+  for (let rest = side; rest.length > 0;) {
+    const [count, flags] = [rest[0]! | rest[1]! << 8, rest[ENTRY_AT.flags]!]
+    const end = ENTRY_AT.salts + SEED_BYTES * ((flags & HAS_SEED) !== 0 ? 1 : count)
+    const flagsMax = content === 'records' ? HAS_SEED | HAS_TIMES : HAS_SEED
+    if (end > rest.length || count < 1 || count > FRAME_BLOCKS_MAX || flags > flagsMax) {
+      throw invalid('has an invalid entry for a frame')
+    }
+    const start = reserve(FRAME_HEADER_BYTES)
+    fields = masked(rest.subarray(ENTRY_AT.fields, ENTRY_AT.salts), fields)
+    view.setUint32(start, MAGIC, true)
+    frames[start + AT.kind] = BlockKind.data
+    view.setUint32(start + AT.count, count, true)
+    writeUint64(view, start + AT.height, height + index)
+    frames.set(fields.subarray(0, 32), start + AT.timestamp)
+    frames.set(fields.subarray(32), start + AT.prevHash)
+    for (const last = index + count; index < last; index++) {
+      reader.read(index, baseTime)
+      if ((flags & HAS_TIMES) === 0) {
+        reader.time = undefined
+      } else if (reader.time == null) {
+        throw invalid(`has no time for record ${index}`)
+      }
+      const data = content === 'records' ? scratch.recordOf(reader) : reader.onlyValue(index)
+      view.setUint32(reserve(4 + saltBytesOf(data.length) + data.length), data.length, true)
+      frames.set(data, at - data.length)
+    }
+    const stored = rest.subarray(ENTRY_AT.salts, end)
+    spreadSalts(frames, start + FRAME_HEADER_BYTES, 4, (flags & HAS_SEED) !== 0 ? saltsOf(stored, count) : stored)
+    reserve(padded(at) - at)
+    view.setUint32(start + AT.length, at - start, true)
+    rest = rest.subarray(end)
+  }
+  if (at !== frames.length) {
+    throw invalid(`has ${at} bytes of frames, not the stated ${frames.length}`)
+  }
+  const expected = split(frames, content, true)
+  if (
+    expected == null || !bytesEqual(expected.records, records) ||
+    !bytesEqual(expected.batchOf(batch.subarray(BATCH_HEADER_BYTES)), batch)
+  ) {
+    throw invalid("has a batch that doesn't match its frames")
+  }
+}
+
+function isRecord (data: Uint8Array): boolean {
+  try {
+    checkRecord(data)
+    return true
+  } catch (err) {
+    if (!(err instanceof MalformedRecordError)) {
+      throw err
+    }
+    return false
+  }
+}

@@ -1,0 +1,77 @@
+/**
+ * Salts that sum to their seed (`docs/reference/formats.md`). All salts of a frame give the seed, so a pack stores only
+ * that. With one salt missing, the others give neither the seed nor that salt, so an erasure destroys both.
+ */
+import { InvariantError } from '../base/errors.js'
+import { BlockCursor } from './frame.js'
+import { SALT_BYTES_MIN, saltBytesOf } from './frame-layout.js'
+import { allocate, encryptBlocks, nativePacks } from './native.js'
+import type { Clock } from '../base/clock.js'
+import type { Frame } from './frame.js'
+
+export const SEED_BYTES = SALT_BYTES_MIN
+
+const drawn = allocate(SEED_BYTES)
+
+/** Returns `count` salts of 16 bytes: AES-128(seed, index), except for the last, which makes their XOR the seed. */
+export function saltsOf (seed: Uint8Array, count: number): Uint8Array {
+  const salts = new Uint8Array(SEED_BYTES * count)
+  const lastAt = salts.length - SEED_BYTES
+  for (let index = 0; index < count - 1; index++) {
+    salts[SEED_BYTES * index] = index
+    salts[SEED_BYTES * index + 1] = index >>> 8
+  }
+  if (count > 1) {
+    salts.set(encryptBlocks(seed, salts.subarray(0, lastAt)))
+  }
+  salts.set(seed, lastAt)
+  for (let at = 0; at < lastAt; at++) {
+    salts[lastAt + at % SEED_BYTES]! ^= salts[at]!
+  }
+
+  return salts
+}
+
+/** Returns the XOR of the first 16 bytes of a frame's salts: their seed, if a `FrameBuilder` drew all of them. */
+export function seedOf (frame: Frame): Uint8Array {
+  const seed = new Uint8Array(SEED_BYTES)
+  for (const cursor = new BlockCursor(frame); cursor.next();) {
+    const { salt } = cursor
+    for (let at = 0; at < SEED_BYTES; at++) {
+      seed[at]! ^= salt[at] ?? 0
+    }
+  }
+
+  return seed
+}
+
+/** Draws a seed, and writes its salts into `count` blocks from `at` on, which have `perBlock` bytes before the salt. */
+export function drawSalts (
+  frame: Uint8Array,
+  at: number,
+  count: number,
+  perBlock: number,
+  clock: Pick<Clock, 'fillRandom'>
+): void {
+  clock.fillRandom(drawn, 0, SEED_BYTES)
+  if (nativePacks == null || count === 1) {
+    spreadSalts(frame, at, perBlock, count === 1 ? drawn : saltsOf(drawn, count))
+  } else if (!nativePacks.salt(frame, at, count, perBlock, drawn)) {
+    throw new InvariantError(`the salts of ${count} blocks could not be drawn`)
+  }
+  for (let index = 0; index < SEED_BYTES; index++) {
+    drawn[index] = 0 // the seed isn't kept
+  }
+}
+
+/** Writes one salt of 16 bytes into each block from `from` on. Longer salts end in zeros. */
+export function spreadSalts (frame: Uint8Array, from: number, perBlock: number, salts: Uint8Array): void {
+  for (let at = from, saltAt = 0; saltAt < salts.length; saltAt += SEED_BYTES) {
+    const size = frame[at]! | frame[at + 1]! << 8 | frame[at + 2]! << 16
+    at += perBlock
+    for (let index = 0, length = saltBytesOf(size); index < length; index++) {
+      frame[at++] = index < SEED_BYTES ? salts[saltAt + index]! : 0
+    }
+    at += size
+  }
+}

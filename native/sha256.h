@@ -5,6 +5,8 @@
 #ifndef CATENARY_SHA256_H
 #define CATENARY_SHA256_H
 
+#include "lent.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -18,15 +20,6 @@ typedef struct {
   uint32_t data[16];
   unsigned int waiting, digest_bytes;
 } sha256_state;
-
-#if defined(_WIN32)
-/* Windows has no weak imports: without these functions, the addon doesn't load. */
-#define LENT
-#elif defined(__APPLE__)
-#define LENT __attribute__((weak_import))
-#else
-#define LENT __attribute__((weak))
-#endif
 
 /* The address of each is NULL where this Node hasn't got it. */
 extern int SHA256_Init(sha256_state *state) LENT;

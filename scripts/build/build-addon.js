@@ -1,6 +1,6 @@
-// Builds the native part with a C compiler and nothing else: the headers are the package `node-api-headers`, and one
-// binary serves every version of Node. Without a compiler it prints a notice and succeeds: Catenary works without the
-// native part, but more slowly.
+// Builds the native part with a C compiler and nothing else: the headers are the package `node-api-headers`, libzstd's
+// source is in `zstd-napi`, and one binary serves every version of Node. Without a compiler it prints a notice and
+// succeeds: Catenary works without the native part, but more slowly.
 //
 //   node scripts/build/build-addon.js [--if-changed]   for this checkout: build/Release/catenary.node
 //   node scripts/build/build-addon.js --prebuilds      for a package: prebuilds/<platform>-<arch>/catenary.node
@@ -12,6 +12,8 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, st
 import { createRequire } from 'node:module'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { BuildError, compileAll, run } from './compiler.js'
+import { libzstd } from './libzstd.js'
 import { PREBUILDS } from './prebuilds.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -25,60 +27,63 @@ const ZIG = process.env.ZIG ?? 'zig'
 
 const COMMON = ['-std=c11', '-O3', '-Wall', '-Wextra', '-fPIC', '-fvisibility=hidden', '-U_FORTIFY_SOURCE']
 /** A missing symbol is noticed when the addon is loaded, not when it is first called. */
-const ELF = ['-z', 'now', '-z', 'relro', '-s']
+const ELF = ['-z', 'now', '-z', 'relro', '--gc-sections', '-s']
+/** the functions of Node's OpenSSL that the addon calls */
+const LENT = [
+  ...['SHA256_Init', 'SHA256_Update', 'SHA256_Final'],
+  ...['EVP_CIPHER_CTX_new', 'EVP_CIPHER_CTX_free', 'EVP_aes_128_ecb', 'EVP_EncryptInit_ex', 'EVP_EncryptUpdate']
+]
 const LINKING = {
   // names no C library, so that glibc and musl both work: Node has loaded the functions that the addon calls
   linux: ['-shared', '-nostdlib', `-Wl,${ELF.join()}`],
   darwin: ['-shared', '-undefined', 'dynamic_lookup']
 }
 
-/** The reason why the addon can't be built on this machine. */
-class BuildError extends Error {}
-
 if (process.argv.includes('--prebuilds')) {
-  buildPrebuilds()
+  await buildPrebuilds()
 } else {
-  buildHere()
+  await buildHere()
 }
 
-function buildHere () {
+async function buildHere () {
   const output = join(root, 'build/Release/catenary.node')
   if (process.argv.includes('--if-changed') && isUpToDate(output)) {
     return
   }
 
-  const problem = build(process.platform === 'win32' ? withZig : withCc, here, output)
+  const problem = await build(process.platform === 'win32' ? withZig : withCc, here, output)
   if (problem != null) {
     console.warn(`catenary: the native part was not built, hashing will be several times slower (${problem})`)
   }
 }
 
-function buildPrebuilds () {
+async function buildPrebuilds () {
   rmSync(join(root, 'prebuilds'), { recursive: true, force: true })
   const hasZig = spawnSync(ZIG, ['version']).status === 0
   for (const target of new Set([...Object.keys(PREBUILDS), here])) {
     const usesCc = target === here && !(hasZig && target in PREBUILDS)
-    const problem = build(usesCc ? withCc : withZig, target, join(root, 'prebuilds', target, 'catenary.node'))
+    const problem = await build(usesCc ? withCc : withZig, target, join(root, 'prebuilds', target, 'catenary.node'))
     const result = problem == null ? `built by ${usesCc ? CC : ZIG}` : `left out (${problem})`
     console.warn(`catenary: prebuilds/${target} ${result}`)
   }
 }
 
 function isUpToDate (output) {
-  const changed = Math.max(...[...sources, fileURLToPath(import.meta.url)].map(path => statSync(path).mtimeMs))
+  const scripts = ['build-addon.js', 'libzstd.js'].map(name => join(root, 'scripts/build', name))
+  const changed = Math.max(...[...sources, ...scripts].map(path => statSync(path).mtimeMs))
 
   return existsSync(output) && changed < statSync(output).mtimeMs
 }
 
 /** Returns why it couldn't be built, undefined if it was. */
-function build (compile, target, output) {
+async function build (compile, target, output) {
   const folder = dirname(output)
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder, { recursive: true })
   // no process must load half a file, and compilers leave other files next to it
   const scratch = mkdtempSync(join(folder, 'new-'))
   try {
-    compile(target, join(scratch, basename(output)))
+    await compile(target, join(scratch, basename(output)))
     renameSync(join(scratch, basename(output)), output)
     rmSync(scratch, { recursive: true })
   } catch (err) {
@@ -90,53 +95,48 @@ function build (compile, target, output) {
   }
 }
 
-function withCc (target, output) {
+async function withCc (target, output) {
   const linking = LINKING[target.split('-')[0]]
   if (linking == null) {
     throw new BuildError(`it is untested on ${target}`)
   }
-  run([...CC.split(' '), ...COMMON, `-I${nodeApi().include_dir}`, ...linking, '-o', output, ...units])
+  await run([...CC.split(' '), ...linking, '-o', output, ...await objectsOf(CC.split(' '), units, dirname(output))])
 }
 
-function withZig (target, output) {
+async function withZig (target, output) {
   if (!(target in PREBUILDS)) {
     throw new BuildError(`it is untested on ${target}`)
   }
-  const cc = [ZIG, 'cc', '-target', PREBUILDS[target], ...COMMON, '-g0', `-I${nodeApi().include_dir}`]
+  const cc = [ZIG, 'cc', '-target', PREBUILDS[target], '-g0']
   const scratch = dirname(output)
+  const portable = target.startsWith('win32') ? units.filter(unit => basename(unit) !== 'map.c') : units
+  const objects = await objectsOf(cc, portable, scratch)
 
   if (target.startsWith('linux')) {
-    // in two steps, because zig's `-nostdlib` also removes the C library's headers
-    const objects = units.map(unit => join(scratch, `${basename(unit)}.o`))
-    units.forEach((unit, index) => run([...cc, '-c', '-o', objects[index], unit]))
-    run([ZIG, 'ld.lld', '-shared', ...ELF, '-o', output, ...objects])
+    await run([ZIG, 'ld.lld', '-shared', ...ELF, '-o', output, ...objects])
   } else if (target.startsWith('darwin')) {
-    run([...cc, ...LINKING.darwin, '-o', output, ...units])
+    await run([...cc, ...LINKING.darwin, '-o', output, ...objects])
   } else {
-    const portable = units.filter(unit => basename(unit) !== 'map.c')
-    run([...cc, '-shared', '-s', '-o', output, ...portable, importLibrary(scratch)])
+    await run([...cc, '-O3', '-shared', '-s', '-o', output, ...objects, await importLibrary(scratch)])
   }
+}
+
+/** Compiles these sources into the folder, and libzstd unless it was compiled before. Returns all object files. */
+async function objectsOf (cc, files, folder) {
+  const zstd = await libzstd(cc)
+  const own = await compileAll([...cc, ...COMMON, `-I${nodeApi().include_dir}`, ...zstd.flags], files, folder)
+
+  return [...own, ...zstd.objects]
 }
 
 /** Creates the library that tells Windows' linker which functions come from node.exe, and returns its path. */
-function importLibrary (folder) {
+async function importLibrary (folder) {
   const [definitions, library] = [join(folder, 'node.def'), join(folder, 'node.lib')]
-  const names = [...Object.values(nodeApi().symbols.v8).flat(), 'SHA256_Init', 'SHA256_Update', 'SHA256_Final']
+  const names = [...Object.values(nodeApi().symbols.v8).flat(), ...LENT]
   writeFileSync(definitions, ['LIBRARY node.exe', 'EXPORTS', ...names, ''].join('\n'))
-  run([ZIG, 'dlltool', '-m', 'i386:x86-64', '-d', definitions, '-l', library])
+  await run([ZIG, 'dlltool', '-m', 'i386:x86-64', '-d', definitions, '-l', library])
 
   return library
-}
-
-function run ([command, ...args]) {
-  const { error, status, signal, stderr } = spawnSync(command, args, { encoding: 'utf8' })
-  if (error != null) {
-    // a missing program is reported as EACCES if the user may not search some folder of PATH
-    throw new BuildError(['ENOENT', 'EACCES'].includes(error.code) ? `there is no ${command}` : error.message)
-  }
-  if (status !== 0) {
-    throw new BuildError(`${command} ended with ${status ?? signal}: ${stderr.trim().split('\n', 1)[0]}`)
-  }
 }
 
 function nodeApi () {

@@ -18,6 +18,7 @@ import { basename, dirname, join, relative, sep } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { build } from 'esbuild'
 import { writeBom } from './bundled.js'
+import { LIBZSTD, libzstdVersion } from './libzstd.js'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 // as deep as any module of ours: what finds its files from its own place finds them from here, too
@@ -305,6 +306,8 @@ function licensesOf (inputs) {
     inputs.flatMap(input => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(withSlashes(input)) ?? [])
   )
 
+  const inAddon = `libzstd ${libzstdVersion()}, BSD-3-Clause\n\n${readFileSync(join(LIBZSTD, 'LICENSE'), 'utf8').trim()}\n`
+
   return [...folders].sort().map(folder => {
     const { name, version, license } = JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))
     const texts = readdirSync(join(root, folder)).filter(file => /^(licen[cs]e|notice|copying)/i.test(file)).sort().map(
@@ -317,5 +320,5 @@ function licensesOf (inputs) {
     return `${name} ${version}, ${license}\n\n${
       texts.length === 0 ? 'Apache License, Version 2.0: see LICENSE-APACHE' : texts.join('\n\n')
     }\n`
-  }).join(`\n${'-'.repeat(120)}\n\n`)
+  }).concat(inAddon).join(`\n${'-'.repeat(120)}\n\n`)
 }

@@ -97,6 +97,7 @@ describe('what is quick to start', () => {
     )
     const named = texts.map(text => /^(\S+) \d+\.\S+, (.+)\n\n./.exec(text)?.slice(1) ?? [text])
     expect(named).to.deep.include(['libp2p', 'Apache-2.0 OR MIT']).and.to.deep.include(['commander', 'MIT'])
+    expect(named).to.deep.include(['libzstd', 'BSD-3-Clause'])
     expect(named.every(found => found.length === 2)).to.equal(true)
   })
 

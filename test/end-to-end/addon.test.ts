@@ -27,8 +27,9 @@ describe('the native addon', () => {
   /** Returns the output of the build in a checkout with this compiler. */
   async function build (compiler: string, ...options: string[]): Promise<string> {
     cpSync(join(root, 'native'), join(folder, 'native'), { recursive: true })
-    for (const script of ['scripts/build/build-addon.js', 'scripts/build/prebuilds.js']) {
-      cpSync(join(root, script), join(folder, script))
+    cpSync(join(root, 'scripts/build'), join(folder, 'scripts/build'), { recursive: true })
+    if (existsSync(join(root, 'build/libzstd'))) {
+      cpSync(join(root, 'build/libzstd'), join(folder, 'build/libzstd'), { recursive: true })
     }
     await writeFile(join(folder, 'package.json'), '{ "type": "module" }')
     symlinkSync(join(root, 'node_modules'), join(folder, 'node_modules'))
@@ -47,6 +48,8 @@ describe('the native addon', () => {
       ...process.platform === 'linux' ? ['fileSystem'] : [],
       ...['x64', 'arm64'].includes(process.arch) ? ['checksums'] : [],
       ...process.arch === 'x64' ? ['kafka'] : [],
+      'codecs',
+      ...['x64', 'arm64'].includes(process.arch) ? ['packs'] : [],
       'chain',
       'index'
     ]

@@ -134,8 +134,9 @@ function snappyBlock (bytes: Uint8Array, bytesMax: number): Uint8Array {
 }
 
 /**
- * Decodes one or more LZ4 frames. Their checksums aren't verified, because the batch has its own. This decoder is our
- * own, because `lz4js` returns wrong bytes for some frames, and `lz4-napi` can't limit its output.
+ * Decodes one or more LZ4 frames, as `native/lz4.c` does. Their checksums aren't verified, because the batch has its
+ * own. This decoder is our own, because `lz4js` returns wrong bytes for some frames, and `lz4-napi` can't limit its
+ * output.
  */
 export function lz4 (bytes: Uint8Array): Uint8Array {
   const view = viewOf(bytes)

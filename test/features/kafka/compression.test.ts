@@ -1,8 +1,10 @@
+import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { canPack, fromHex, toText } from '../../../src/chain/index.js'
-import { decompressRecords, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
+import { compressLz4, decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { lacks } from '../../needs.js'
 import type { KafkaError } from '../../../src/features/kafka/errors.js'
 
 const [GZIP, SNAPPY, LZ4, ZSTD] = [1, 2, 3, 4] as const
@@ -32,10 +34,9 @@ describe('a compressed batch', () => {
     )
   })
 
-  it('is rejected if its zstd frames would take much memory or time', () => {
-    // 65 times 128 KiB of one byte, and a thousand compressed blocks with a window of 8 MiB
+  it('is rejected if its zstd frames would take much memory', () => {
+    // 65 times 128 KiB of one byte
     expect(codeOf(ZSTD, fromHex(`28b52ffd0038${'02001061'.repeat(64)}03001061`))).to.equal(KAFKA.messageTooLarge)
-    expect(codeOf(ZSTD, fromHex(`28b52ffd0068${'1400000000'.repeat(1_000)}010000`))).to.equal(KAFKA.messageTooLarge)
   })
 
   it('costs no more if its zstd frame announces a larger window than its data needs', () => {
@@ -69,6 +70,18 @@ describe('a compressed batch', () => {
     const first = `04224d1874408205000000${'40'}${Buffer.from('ping').toString('hex')}0000000000000000${'00000000'}`
     const second = `04224d1860408204000080${Buffer.from('pong').toString('hex')}00000000`
     expect(toText(decompressRecords(LZ4, fromHex(first + second)))).to.equal('pingpong')
+  })
+
+  it("is the same after the addon's lz4, for both decoders", function () {
+    const text = Buffer.from(Array.from({ length: 9_000 }, (_, index) => `{"order":${index},"item":"book"}`).join())
+    const noise = createHash('shake128', { outputLength: 70_000 }).digest()
+    const short = Array.from({ length: 40 }, (_, length) => Buffer.alloc(length, 'ab'))
+    for (const plain of [text, noise, Buffer.concat([noise.subarray(0, 600), Buffer.alloc(70_000)]), ...short]) {
+      const compressed = compressLz4(plain) ?? lacks(this, 'the addon')
+
+      expect([plain.equals(decompressRecords(LZ4, compressed)), plain.equals(lz4(compressed))]).to.deep.equal([true, true])
+    }
+    expect(compressLz4(text)!.length).to.be.lessThan(text.length / 5)
   })
 
   it('is rejected if it is cut off, or of an unknown kind', () => {

@@ -1,11 +1,12 @@
 """Verifies segment files of Catenary and prints their data, one line of JSON for each block.
 
-    python3 examples/read_segment.py DATA-DIRECTORY/streams/*/*.data
+    python3 examples/read_segment.py $(ls DATA-DIRECTORY/streams/STREAM/*.{data,packed})
 
-Needs only Python's standard library. Written from docs/reference/formats.md, as a reader in any other
-language could be.
+Needs only Python's standard library, and for packs either Python 3.14 or the program zstd. Written from
+docs/reference/formats.md, as a reader in any other language could be.
 """
 import json
+import subprocess
 import sys
 from hashlib import sha256
 from struct import error as StructError, pack, unpack_from
@@ -88,6 +89,121 @@ def blocks(frame, prev_hash):
     check(len(frame) - at < 8 and not any(frame[at:]), "wrong padding")
 
 
+def unzstd(data):
+    try:
+        from compression.zstd import decompress
+        return decompress(data)
+    except ImportError:
+        done = subprocess.run(["zstd", "-d"], input=data, capture_output=True)
+        check(done.returncode == 0, "a pack is damaged")
+        return done.stdout
+
+
+def xor(a, b):
+    return bytes(x ^ y for x, y in zip(a, b))
+
+
+def double(byte):
+    """The product with 2 in AES's field."""
+    return byte << 1 ^ (0x11B if byte & 128 else 0)
+
+
+POWERS = [1]
+while len(POWERS) < 255:
+    POWERS.append(POWERS[-1] ^ double(POWERS[-1]))
+INVERSES = {0: 0, **{power: POWERS[-exponent] for exponent, power in enumerate(POWERS)}}
+SBOX = [(y ^ y >> 8 ^ 0x63) & 255 for y in (x ^ x << 1 ^ x << 2 ^ x << 3 ^ x << 4 for _, x in sorted(INVERSES.items()))]
+
+
+def aes(key, block):
+    """AES-128 of one block (FIPS 197), which the standard library lacks."""
+    state, constant = xor(key, block), 1
+    for last in [False] * 9 + [True]:
+        key = [*xor(key, [SBOX[key[13]] ^ constant, SBOX[key[14]], SBOX[key[15]], SBOX[key[12]]]), *key[4:]]
+        for at in range(4, 16):
+            key[at] ^= key[at - 4]
+        s = [SBOX[state[5 * at % 16]] for at in range(16)]
+        column = [[s[at & 12 | at + step & 3] for step in range(4)] for at in range(16)]
+        state = xor(key, s if last else [double(a ^ b) ^ b ^ c ^ d for a, b, c, d in column])
+        constant = double(constant)
+    return state
+
+
+def salts(seed, count):
+    found, last = [aes(seed, index.to_bytes(16, "little")) for index in range(count - 1)], seed
+    for salt in found:
+        last = xor(last, salt)
+    return found + [last]
+
+
+def encoded(value):
+    return bytes([value]) if value < 128 else bytes([value & 127 | 128]) + encoded(value >> 7)
+
+
+def kafka_records(data):
+    """The time's delta, the key, the value and the headers of each record of a batch."""
+    at = 0
+
+    def number():
+        nonlocal at
+        value, at = varint(data, at)
+        return value >> 1 ^ -(value & 1)
+
+    def field():
+        nonlocal at
+        length = number()
+        at += max(0, length)
+        return None if length < 0 else data[at - length:at]
+
+    while at < len(data):
+        _length, _attributes, delta, _offset = number(), number(), number(), number()
+        yield delta, field(), field(), [(field(), field()) for _ in range(number())]
+
+
+def as_record(time, key, value, headers):
+    def nullable(data):
+        return b"\0" if data is None else encoded(len(data) + 1) + data
+
+    return b"".join([
+        bytes([(value is None) | (time is not None) << 1]), b"" if time is None else time.to_bytes(6, "little"),
+        nullable(key), encoded(len(headers)), *(encoded(len(name)) + name + nullable(own) for name, own in headers),
+        value or b""
+    ])
+
+
+def unpacked(stored):
+    """The frames of a pack. Their hashes are checked later, so its checksum isn't."""
+    form, _codec, is_compressed = stored[4:7]
+    height, _, side_bytes = unpack_from("<QII", stored, 16)
+    side, batch = stored[36:36 + side_bytes], stored[36 + side_bytes:]
+    side = unzstd(side) if is_compressed else side
+    if form == 0:
+        return side
+    base_time, = unpack_from(">q", batch, 27)
+    records, frames, before, at = kafka_records(unzstd(batch[61:])), [], bytes(96), 0
+    while at < len(side):
+        count, flags = unpack_from("<HB", side, at)
+        own = xor(side[at + 3:at + 99], before[:32] + before[64:] + bytes(32))
+        at += 99 + 16 * (1 if flags & 1 else count)
+        body = bytearray()
+        for salt in salts(side[at - 16:at], count) if flags & 1 else [side[at - 16 * n:][:16] for n in range(count, 0, -1)]:
+            delta, key, value, headers = next(records, (0, None, b"", []))
+            data = value if form == 1 else as_record(base_time + delta if flags & 2 else None, key, value, headers)
+            body += pack("<I", len(data)) + salt.ljust(32 - len(data), b"\0") + data
+        body += bytes(-len(body) % 8)
+        frames.append(pack("<4sB3xIIQ", b"CTN2", DATA, 128 + len(body), count, height) + own[:32] + bytes(8) + own[32:] + body)
+        before, height = own, height + count
+    return b"".join(frames)
+
+
+def frames_of(content, at):
+    while any(content[at:at + 8]):
+        check(content[at:at + 4] in (b"CTN2", b"CTNP"), f"no frame at {at}")
+        stored = content[at:at + unpack_from("<I", content, at + 8)[0]]
+        yield from frames_of(unpacked(stored), 0) if stored[:4] == b"CTNP" else [stored]
+        at += len(stored)
+
+
 def read(path, last_hash):
     """Prints the data of a file, and returns the hash of its last block: the id of the next segment."""
     with open(path, "rb") as file:
@@ -98,14 +214,11 @@ def read(path, last_hash):
     end = 112 + descriptor_bytes
     check(sha256(content[:end]).digest() == content[end:end + 32], "the header is damaged")
     settings = fields(fields(content[112:end])[10])
-    segment, at = content[48:80], header_bytes
+    segment = content[48:80]
     height, hash_ = unpack_from("<Q", content, 88)[0], segment
     check(last_hash is None or last_hash == segment, "doesn't follow the previous file")
 
-    frame = bytes(8)
-    while frame[4] != SEAL and any(content[at:at + 8]):  # in an archive, more follows the seal
-        check(content[at:at + 4] == b"CTN2", f"no frame at {at}")
-        frame = content[at:at + unpack_from("<I", content, at + 8)[0]]
+    for frame in frames_of(content, header_bytes):
         check(unpack_from("<Q", frame, 16)[0] == height and frame[64:96] == hash_, f"a gap at height {height}")
         found = list(blocks(frame, hash_))
         check(found[-1][2] == frame[96:128], f"the chain is broken at height {height}")
@@ -113,8 +226,10 @@ def read(path, last_hash):
             if frame[4] == DATA:
                 shown = record(data) if data and settings.get(10) == b"records" else {"data": text(data)}
                 print(json.dumps({"height": height, "time": unpack_from("<Q", frame, 24)[0], **shown}, ensure_ascii=False))
-        height, at = height + 1, at + len(frame)
-    return hash_ if frame[4] == SEAL else None
+        if frame[4] == SEAL:  # in a packed file and in an archive, more follows
+            return hash_
+        height += 1
+    return None
 
 
 last_hash = None
@@ -123,5 +238,5 @@ for path in sys.argv[1:]:
         last_hash = read(path, last_hash)
     except ValueError as error:
         sys.exit(f"{path}: {error}")
-    except StructError:
+    except (StructError, IndexError):
         sys.exit(f"{path}: a length points beyond the end of the data")

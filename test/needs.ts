@@ -23,7 +23,8 @@ const TOOLS = {
   rclone: CONDA,
   SeaweedFS: CONDA,
   'the addon': 'apt-get install gcc && npm run build',
-  zsh: 'apt-get install zsh'
+  zsh: 'apt-get install zsh',
+  zstd: 'apt-get install zstd'
 }
 
 /** Tools that only a check of their own provides. */
@@ -46,6 +47,7 @@ const CHECKS = {
   OpenSSL: () => spawnSync('openssl', ['version']).status === 0,
   Python: () => printsVersion('python3', 'Python'),
   zsh: () => printsVersion('zsh', 'zsh'),
+  zstd: () => spawnSync('zstd', ['-V']).status === 0,
   'a Unix shell': () => !IS_WINDOWS,
   'Unix signals': () => !IS_WINDOWS,
   'Unix error numbers': () => !IS_WINDOWS,

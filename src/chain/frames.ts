@@ -53,6 +53,31 @@ export function endOfFrames (bytes: Uint8Array): Height {
   return new Frame(bytes.subarray(last)).end
 }
 
+/**
+ * Returns the frames in `bytes` from the one that contains `from` to the last one that ends at or before `to`, as far
+ * as they fit `maxBytes`. With `needsOne`, the first one may exceed that.
+ */
+export function framesWithin (
+  bytes: Uint8Array,
+  from: Height,
+  to: Height,
+  maxBytes: number,
+  needsOne = true
+): Uint8Array {
+  let [start, length] = [0, 0]
+  for (const frame of headersOf(bytes)) {
+    if (frame.end <= from) {
+      start += frame.length
+    } else if (frame.end > to || ((length > 0 || !needsOne) && length + frame.length > maxBytes)) {
+      break
+    } else {
+      length += frame.length
+    }
+  }
+
+  return bytes.subarray(start, start + length)
+}
+
 /** bytes of one frame's entry in a list of `frameHashesOf` */
 export const FRAME_HASH_BYTES = 8 + HASH_BYTES
 

@@ -59,16 +59,16 @@ export class HashTree {
 
   /** Returns the root over the first `count` leaves. */
   root (count = this.count): Uint8Array {
-    return count === 0 ? sha256(new Uint8Array(0)) : this.#hashOf(0, count)
+    return count === 0 ? sha256(new Uint8Array(0)) : this.hashOf(0, count)
   }
 
   /** Returns the hashes that lead from a leaf to the root over the first `count` leaves, the lowest first. */
   path (index: number, count = this.count): Uint8Array[] {
-    return siblingsOf(index, count).map(([from, to]) => this.#hashOf(from, to))
+    return siblingsOf(index, count).map(([from, to]) => this.hashOf(from, to))
   }
 
   /** Returns the hash of a subtree, which begins at a multiple of its size rounded up to a power of two. */
-  #hashOf (from: number, to: number): Uint8Array {
+  hashOf (from: number, to: number): Uint8Array {
     const size = to - from
     const level = Math.log2(size)
     if (Number.isInteger(level)) {
@@ -78,7 +78,7 @@ export class HashTree {
     }
     const middle = from + splitOf(size)
 
-    return nodeOf(this.#hashOf(from, middle), this.#hashOf(middle, to))
+    return nodeOf(this.hashOf(from, middle), this.hashOf(middle, to))
   }
 
   /** Returns the memory for these entries of a level. */
@@ -102,6 +102,7 @@ export class HashTree {
 export class PartialTree {
   readonly #runs: Array<{ readonly from: number, readonly hashes: Uint8Array }> = []
   readonly #subtrees = new Map<string, Uint8Array>()
+  #upper: { readonly leaves: number, readonly tree: HashTree } | undefined
 
   /** Adds leaves, starting at an index: block hashes, side by side. */
   addLeaves (from: number, hashes: Uint8Array): void {
@@ -115,6 +116,11 @@ export class PartialTree {
     })
   }
 
+  /** Adds the rows of the tree over `count` leaves, starting with row `lowest`, side by side. */
+  addRows (lowest: number, rows: Uint8Array, count: number): void {
+    this.#upper = { leaves: 2 ** lowest, tree: HashTree.of(rows, count >> lowest) }
+  }
+
   /** Like the method of `HashTree`. Returns undefined if a hash is missing. */
   path (index: number, count: number): Uint8Array[] | undefined {
     const path = siblingsOf(index, count).map(([from, to]) => this.#hashOf(from, to))
@@ -123,6 +129,10 @@ export class PartialTree {
   }
 
   #hashOf (from: number, to: number): Uint8Array | undefined {
+    const { leaves = NaN, tree: upper } = this.#upper ?? {}
+    if (from % leaves === 0 && to % leaves === 0) {
+      return upper!.hashOf(from / leaves, to / leaves)
+    }
     const run = this.#runs.find(run => run.from <= from && to <= run.from + run.hashes.length / HASH_BYTES)
     if (run != null) {
       const tree = new HashTree()

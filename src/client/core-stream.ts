@@ -364,6 +364,18 @@ export class CoreStream {
     return sizes.reduce((a, b) => ({ blocks: a.blocks + b.blocks, bytes: a.bytes + b.bytes }))
   }
 
+  /**
+   * Returns the bytes that one copy of the stream's segments takes on the disks of its nodes, with their indexes. This
+   * is less than `size` reports if segments are packed. The nodes' answers aren't verified. Segments that no reachable
+   * node has, such as archived ones, don't count, nor do the survivors of compactions.
+   */
+  async storedBytes (options?: CallOptions): Promise<number> {
+    const { signal } = CALL_OPTIONS.storedBytes.of(options)
+    const all = await this.parts.eachCurrent(signal, async (stream, signal) => stream.storedBytes(signal))
+
+    return all.reduce((sum, bytes) => sum + bytes)
+  }
+
   /** Returns the stream's recoveries, the oldest first, as its seals prove them. */
   async recoveries (options?: CallOptions): Promise<Recovery[]> {
     return await this.parts.single('recoveries: a recovery').recoveries(options)

@@ -1,4 +1,5 @@
 /** Computes what a partition keeps from the totals in its descriptors, so it doesn't matter where its segments are. */
+import { SEGMENTS_PER_LOOKUP } from './routing/segment-listing.js'
 import type { Descriptor, Height } from '../chain/index.js'
 import type { ClientContext } from './client-context.js'
 import type { StreamOf } from './read/proven-segments.js'
@@ -48,6 +49,38 @@ export async function newestSegment (
   }
 
   throw metadata.unavailable(stream)
+}
+
+/**
+ * Returns the disk space of one copy of a partition's segments, as the nodes with files of them report it. It asks
+ * further nodes only for segments that the first ones lack.
+ */
+export async function storedBytesOf ({ metadata, stream }: SizeContext, signal: AbortSignal): Promise<number> {
+  const { master, tail } = await metadata.newest(stream, signal)
+  const peers = new Set([master ?? [], tail.shards].flat().map(({ peerId }) => peerId))
+  const stored = new Map<number, number | undefined>()
+  for (const peerId of peers) {
+    for (let fromNumber = 0; fromNumber <= tail.number;) {
+      const answer = await metadata.ask(metadata.peer(peerId), {
+        key: { stream },
+        fromNumber,
+        limit: SEGMENTS_PER_LOOKUP
+      }, signal)
+        .catch(() => signal.throwIfAborted()) // try the next node
+      for (const { number, storedBytes, shards, archived } of answer?.segments ?? []) {
+        stored.set(number, stored.get(number) ?? storedBytes ?? (archived === true ? 0 : undefined))
+        for (const shard of stored.get(number) == null ? shards : []) {
+          peers.add(shard.peerId)
+        }
+      }
+      fromNumber = Math.max(fromNumber, answer?.segments.at(-1)?.number ?? Infinity) + 1
+    }
+    if (stored.size > 0 && ![...stored.values()].includes(undefined)) {
+      break
+    }
+  }
+
+  return [...stored.values()].reduce((sum: number, bytes = 0) => sum + bytes, 0)
 }
 
 function gapsBefore ({ lastRecovery }: Descriptor): number {

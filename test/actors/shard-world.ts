@@ -400,11 +400,14 @@ export class ShardWorld {
   /** Returns a node's answer about a stream, as `directory/1` would. */
   async lookedUp (peer: string, request: LookupRequest): Promise<LookupAnswer> {
     const lie = this.listLies.get(peer) ?? (answer => answer)
-    const { runtime: { shards, segments, sealHistory } } = this.nodes.find(node => node.peerId === peer && node.isUp)!
+    const { runtime: { shards, segments, sealHistory, storage } } = this.nodes.find(node =>
+      node.peerId === peer && node.isUp
+    )!
     const service = new NodeDirectoryService({
       cluster: hashToId(new Uint8Array(32)),
       shards,
       segments,
+      storage,
       sealHistory,
       access: { check: async () => {} },
       catalog: {

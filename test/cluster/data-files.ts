@@ -1,33 +1,82 @@
 import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
+import { InvalidFrameError } from '../../src/base/errors.js'
+import { BlockKind, headersOf, parsePack, partsOf, seedOf, unpackFrames } from '../../src/chain/index.js'
+import { framesIn } from '../../src/storage/segments/packed-format.js'
 
-/** SHA-256 of each of a stream's data files on a node with a number below `before`, by name. */
+/** Returns the result of `hashOfSegmentFile` for a stream's segments on a node with a number below `before`, by name. */
 export async function dataFiles (data: string, stream: string, before: number): Promise<Map<string, string>> {
   const folder = join(data, 'streams', stream)
   const hashes = new Map<string, string>()
 
   for (const name of (await readdir(folder)).sort()) {
-    if (name.endsWith('.data') && Number(name.split('-')[0]) < before) {
-      const hash = createHash('sha256')
-      await pipeline(createReadStream(join(folder, name)), hash)
-      hashes.set(name, hash.digest('hex'))
+    if (/\.(?:data|packed)$/.test(name) && Number(name.split('-')[0]) < before) {
+      hashes.set(name, await hashOfSegmentFile(join(folder, name)))
     }
   }
 
   return hashes
 }
 
-/** Returns the paths of all files below a directory that contain a text. */
-export async function filesWith (directory: string, text: string): Promise<string[]> {
+/** Returns the SHA-256 of a data file. Copies of a packed one differ, so that is of the data file that it replaces. */
+export async function hashOfSegmentFile (path: string): Promise<string> {
+  const file = await readFile(path)
+
+  return createHash('sha256').update(path.endsWith('.packed') ? asDataFile(file) : file).digest('hex')
+}
+
+/** Returns the data file that a packed file replaces; the file itself if it is damaged. */
+function asDataFile (file: Buffer): Buffer {
+  const pieces: Uint8Array[] = [file.subarray(0, file.readUInt32LE(8))]
+  try {
+    for (const part of partsOf(file.subarray(pieces[0]!.length))) {
+      pieces.push(framesIn(part))
+      if ([...headersOf(pieces.at(-1)!)].at(-1)!.kind === BlockKind.seal) {
+        break
+      }
+    }
+  } catch (err) {
+    ignoreInvalid(err)
+    return file
+  }
+  const length = pieces.reduce((sum, { length }) => sum + length, 0)
+
+  return Buffer.concat(pieces, Math.ceil(length / 4096) * 4096)
+}
+
+/** Returns true if bytes contain a text, also in any pack among them: in its frames, or in its compressed seeds. */
+export function contains (bytes: Buffer, text: string | Uint8Array): boolean {
+  const wanted = Buffer.from(text)
+  for (let at = bytes.indexOf('CTNP'); at !== -1; at = bytes.indexOf('CTNP', at + 1)) {
+    try {
+      const frames = Buffer.from(unpackFrames(parsePack(bytes.subarray(at))))
+      const seeds = [...headersOf(frames)].flatMap(frame => frame.kind === BlockKind.data ? seedOf(frame) : [])
+      if (Buffer.concat([frames, ...seeds]).includes(wanted)) {
+        return true
+      }
+    } catch (err) {
+      ignoreInvalid(err)
+    }
+  }
+
+  return bytes.includes(wanted)
+}
+
+function ignoreInvalid (err: unknown): void {
+  if (!(err instanceof InvalidFrameError)) {
+    throw err
+  }
+}
+
+/** Returns the paths of all files below a directory that contain a text, also after unpacking. */
+export async function filesWith (directory: string, text: string | Uint8Array): Promise<string[]> {
   const files = (await readdir(directory, { recursive: true, withFileTypes: true })).filter(entry => entry.isFile())
   const found: string[] = []
   for (const { parentPath, name } of files) {
     const path = join(parentPath, name)
     // a file may be removed meanwhile
-    if ((await readFile(path).catch(() => Buffer.alloc(0))).includes(text)) {
+    if (contains(await readFile(path).catch(() => Buffer.alloc(0)), text)) {
       found.push(path)
     }
   }

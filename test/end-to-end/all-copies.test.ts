@@ -1,11 +1,11 @@
 /**
  * Holds the list "Copies of a block's data" in `docs/architecture.md`. A capability that copies data adds itself here.
  */
-import { open, readdir, readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { open, readdir, readFile, writeFile } from 'node:fs/promises'
+import { extname, join, relative } from 'node:path'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
-import { hashOfKey } from '../../src/chain/index.js'
+import { framesOf, hashOfKey, parsePack, seedOf, unpackFrames } from '../../src/chain/index.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
@@ -67,6 +67,22 @@ describe('erasing a record', () => {
 
   const COPIERS: Record<string, Copier> = {
     'segment files': { read: async () => await inFiles(/streams.*\.data$/) },
+    'packed files': {
+      copy: async () => {
+        await catenary('stream create parcels --content records --compression zstd --segment-size 1MiB')
+        const parcels = await client.openStream('parcels')
+        // the first segment is packed, and the open one has its second file
+        for (let count = 0; count < 14; count++) {
+          await parcels.append({ key: 'alan', value: 'x'.repeat(100_000) }, { ack: 'all' })
+          await (count % 10 === 0 ? parcels.append({ key: 'ada', value: MARKER }, { ack: 'all' }) : undefined)
+        }
+        await eventually(
+          'both have it',
+          async () => await inFiles(/\.packed$/) !== '' && await inFiles(/\.packing$/) !== ''
+        )
+      },
+      read: async () => await inFiles(/\.pack(?:ed|ing)$/)
+    },
     'the journal': {
       // a node uses it for small writes while others are in flight
       copy: async () => {
@@ -247,11 +263,14 @@ describe('erasing a record', () => {
     }
 
     await catenary('stream erase orders --record-key ada --derived --now --no-tombstone')
+    await catenary('stream erase parcels --record-key ada --now --no-tombstone')
     await catenary('stream erase users --record-key ada --now')
     await catenary('stream erase letters --record-key ada --now')
-    await Promise.all(['orders', 'users', 'letters', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
-      await catenary(`stream erasures ${name} --wait`)
-    }))
+    await Promise.all(
+      ['orders', 'parcels', 'users', 'letters', 'invoices', 'orders.dead', 'old/orders'].map(async name => {
+        await catenary(`stream erasures ${name} --wait`)
+      })
+    )
     await catenary('backup backup')
 
     for (const [name, { read }] of Object.entries(COPIERS)) {
@@ -267,5 +286,48 @@ describe('erasing a record', () => {
       const { groups } = JSON.parse(await readFile(manifest, 'utf8')) as { groups: Array<{ state: string }> }
       expect(groups.filter(({ state }) => Buffer.from(state, 'base64').includes(MARKER))).to.deep.equal([])
     }
+  })
+
+  it('removes the text and the seed from a packed, archived and backed-up segment, whose proofs still verify', async () => {
+    const secret = 'grace@example.org'
+    const stream = await client.createStream('visits', { compression: 'zstd', ...SMALL })
+    const results = await Promise.all(
+      ['before', secret, 'after'].map(async text => await stream.append(text.padEnd(200)))
+    )
+    for (let count = 0; count < 10; count++) {
+      await stream.append('x'.repeat(SEGMENT_BYTES / 10))
+    }
+    const kinds = async (text: string | Uint8Array): Promise<string[]> =>
+      (await filesWith(cluster.dir, text)).filter(path => !path.endsWith('journal'))
+        .map(path => `${/node|archive|backup/.exec(relative(cluster.dir, path))![0]}${extname(path)}`).sort()
+    await eventually(
+      'it is packed and archived',
+      async () => (await kinds(secret)).join() === 'archive.segment,node.packed,node.packed,node.packed'
+    )
+    await catenary('backup backup')
+    const files = await Promise.all(
+      (await filesWith(cluster.dir, secret)).filter(path => !path.endsWith('journal'))
+        .map(async path => await readFile(path))
+    )
+    const packs = files.map(file => parsePack(file.subarray(file.readUInt32LE(8))))
+    const frame = [...framesOf(unpackFrames(packs[0]!))].find(({ end }) => end > results[1]!.height)!
+    expect([packs.length, frame.count, await kinds(seedOf(frame))]).to.deep.equal([5, 3, await kinds(secret)])
+
+    await stream.erase([results[1]!], { delayMs: 0 })
+    await catenary('stream erasures visits --wait')
+    await catenary('backup backup')
+
+    expect([await filesWith(cluster.dir, secret), await filesWith(cluster.dir, seedOf(frame))]).to.deep.equal([[], []])
+    for (const { token } of [results[0]!, results[2]!]) {
+      for (const source of ['', ' --from-archive archive', ' --from-archive backup']) {
+        await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${token}${source}`))
+        await catenary(`verify-proof proof.json --stream ${stream.id}`)
+      }
+    }
+    const { size, storedBytes } = JSON.parse(await catenary('stream info visits --json')) as {
+      size: { bytes: number },
+      storedBytes: number
+    }
+    expect(storedBytes).to.be.within(4_096, size.bytes / 3)
   })
 })

@@ -3,11 +3,13 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { BlockKind, encodeRecord } from '../../src/chain/index.js'
+import { BlockKind, Codec, concat, encodeRecord, Pack } from '../../src/chain/index.js'
+import { toParts } from '../../src/storage/segments/packed-format.js'
 import { encodeSegmentHeader } from '../../src/storage/segments/segment-header.js'
 import { withErased } from '../chain/examples.js'
 import { frameAfter, segmentHeader, tipAfter, tipBefore } from '../storage/frames.js'
 import { needs } from '../needs.js'
+import type { Frame } from '../../src/chain/index.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 
@@ -41,6 +43,37 @@ describe('examples/read_segment.py, a reader written from formats.md (where Pyth
   it("reads the golden object of an archive's segment", () => {
     expect(read(join(ROOT, 'test/fixtures/segment-object.bin')).at(-1)).to.include({ height: 20, data: 'last' })
   })
+
+  for (const content of ['bytes', 'records'] as const) {
+    it(`reads packs of ${content} like their frames`, function () {
+      needs(this, 'zstd')
+      const header = segmentHeader({ content })
+      const headers = [{ name: 'é', value: Buffer.from('1') }, { name: 'none' }]
+      const blocksOf = (time?: number): Uint8Array[] => Array.from({ length: 20 }, (_, index) => encodeRecord({
+        ...index % 3 === 0 ? {} : { key: Buffer.from('k'.repeat(10 * index)) },
+        ...index % 4 === 0 ? {} : { value: Buffer.from('v'.repeat(index)) },
+        ...time == null ? {} : { time: time - index },
+        headers: headers.slice(0, index % 3)
+      }))
+      const frames: Frame[] = []
+      for (const blocks of [blocksOf(), blocksOf(1_000), blocksOf().slice(0, 1), blocksOf(), blocksOf()]) {
+        frames.push(frameAfter(frames.length === 0 ? tipBefore(header) : tipAfter(frames.at(-1)!), blocks))
+      }
+      frames[3] = withErased(frames[3]!, 1)
+      const bytes = concat(frames.map(({ bytes }) => bytes))
+      const parts = toParts(bytes, header.descriptor.settings, Codec.zstd)
+      const [plain, packed] = [[{ bytes }], parts].map((each, index) => {
+        writeFileSync(
+          join(folder, `${index}`),
+          concat([encodeSegmentHeader(header), ...each.map(({ bytes }) => bytes)])
+        )
+        return read(join(folder, `${index}`))
+      })
+
+      expect(parts.map(part => part instanceof Pack && part.content)).to.deep.equal([content, undefined, content])
+      expect(packed).to.have.length(81).and.deep.equal(plain)
+    })
+  }
 
   it('reads records and erased blocks, and follows a stream from file to file', () => {
     const header = segmentHeader({ content: 'records' })

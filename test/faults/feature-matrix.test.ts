@@ -166,6 +166,17 @@ describe('the matrix of features', () => {
     await model.delete(0)
   }
 
+  async function archive (model: Model): Promise<void> {
+    await operator.cluster.archive.configureStream(model.stream.id, { keepLocalMs: 0 })
+    await model.write(5)
+    for (let node = 0; node < NODES; node++) {
+      await eventually(
+        'only the archive has the first segments',
+        async () => await dataFiles(cluster.data(node), model.stream.id, 2).then(({ size }) => size === 0, () => false)
+      )
+    }
+  }
+
   /** Loses the stream, and brings it back from a backup that lacks its last records. */
   async function recover (model: Model): Promise<void> {
     const { name } = model.stream
@@ -215,17 +226,15 @@ describe('the matrix of features', () => {
         await model.erase(0, 5, 6, 20, -1)
       }
     },
-    archived: {
+    archived: { build: archive },
+    packed: { compression: 'zstd', build: async model => await model.write(3) },
+    'packed-compacted': { compression: 'zstd', compact: true, build: compact },
+    'packed-erased-archived': {
+      compression: 'zstd',
       async build (model) {
-        await operator.cluster.archive.configureStream(model.stream.id, { keepLocalMs: 0 })
-        await model.write(5)
-        for (let node = 0; node < NODES; node++) {
-          await eventually(
-            'only the archive has the first segments',
-            async () =>
-              await dataFiles(cluster.data(node), model.stream.id, 2).then(({ size }) => size === 0, () => false)
-          )
-        }
+        await model.write(3)
+        await model.erase(0, 5, 6, 20, -1)
+        await archive(model)
       }
     },
     'grown-trimmed': {

@@ -9,7 +9,8 @@ import {
   streamIdOf
 } from '../../src/chain/index.js'
 import { NumberedSalts } from '../salts.js'
-import type { Content, Descriptor, Durability, Frame } from '../../src/chain/index.js'
+import type { Clock } from '../../src/base/clock.js'
+import type { Compression, Content, Descriptor, Durability, Frame } from '../../src/chain/index.js'
 import type { SegmentHeader, SegmentStore } from '../../src/storage/segment-store.js'
 
 const PEER = '12D3KooWGzxzKZYveHXtpG6AsrUJBcWxHBFS2HsEoGTxrMLvKXtf'
@@ -23,21 +24,34 @@ export interface SegmentShape {
   readonly durability?: Durability
   readonly content?: Content
   readonly erasable?: boolean
+  readonly compression?: Compression
 }
 
 /** What a segment's file is made from. Without a number: the first segment of a stream. */
 export function segmentHeader (
-  { number = 0, baseHeight = 0, capacity = 64 * 1024, name = 'orders', durability = 'sync', content, erasable }:
-    SegmentShape = {}
+  {
+    number = 0,
+    baseHeight = 0,
+    capacity = 64 * 1024,
+    name = 'orders',
+    durability = 'sync',
+    content,
+    erasable,
+    compression
+  }: SegmentShape = {}
 ): SegmentHeader {
-  const genesis = describe({ number: 0, baseHeight: 0, capacity, name, durability, content, erasable })
+  const genesis = describe({ number: 0, baseHeight: 0, capacity, name, durability, content, erasable, compression })
   const stream = streamIdOf(genesis.descriptorBytes)
   if (number === 0) {
     return { stream, segment: stream, ...genesis }
   }
   const segment = hashToId(sha256(Buffer.from(`${name} seals ${number - 1}`)))
 
-  return { stream, segment, ...describe({ number, baseHeight, capacity, name, durability, content, erasable, stream }) }
+  return {
+    stream,
+    segment,
+    ...describe({ number, baseHeight, capacity, name, durability, content, erasable, compression, stream })
+  }
 }
 
 function describe (
@@ -49,6 +63,7 @@ function describe (
     durability: Durability,
     content: Content | undefined,
     erasable: boolean | undefined,
+    compression: Compression | undefined,
     stream?: string
   }
 ): { descriptor: Descriptor, descriptorBytes: Uint8Array } {
@@ -70,6 +85,7 @@ function describe (
       durability: shape.durability,
       content: shape.content,
       erasable: shape.erasable,
+      compression: shape.compression,
       writers: ['*'],
       readers: ['*'],
       admins: []
@@ -105,8 +121,13 @@ export function tipBefore (header: SegmentHeader): Tip {
 }
 
 /** A frame in its place, ten microseconds after the one before. */
-export function frameAfter (tip: Tip, blocks: ReadonlyArray<string | Uint8Array>, kind = BlockKind.data): Frame {
-  const builder = new FrameBuilder({ kind, clock: new NumberedSalts() })
+export function frameAfter (
+  tip: Tip,
+  blocks: ReadonlyArray<string | Uint8Array>,
+  kind = BlockKind.data,
+  clock: Pick<Clock, 'fillRandom'> = new NumberedSalts()
+): Frame {
+  const builder = new FrameBuilder({ kind, clock })
   for (const block of blocks) {
     if (!builder.add(typeof block === 'string' ? Buffer.from(block) : block)) {
       throw new Error('the frame is full')

@@ -121,6 +121,12 @@ export class MemoryDisk implements Disk {
     return this.#content(path).memory.subarray(from, to)
   }
 
+  readNow (path: string, from: number, to: number): Buffer {
+    const { memory, size } = this.#content(path)
+
+    return Buffer.from(memory.subarray(from, Math.min(to, size)))
+  }
+
   isInMemory (): boolean {
     return true
   }
@@ -206,7 +212,7 @@ class MemoryFile implements DiskFile {
   }
 
   async read (target: Uint8Array, at: number): Promise<number> {
-    return this.content.memory.copy(target, 0, at, Math.min(this.content.size, at + target.length))
+    return this.content.memory.subarray(at, Math.min(this.content.size, at + target.length)).copy(target)
   }
 
   async truncate (bytes: number): Promise<void> {

@@ -11,6 +11,7 @@ import { loadMaps } from '../../src/storage/disk/maps.js'
 import { initFolder, openState } from '../../src/storage/file-storage.js'
 import { eachMaps } from './each-maps.js'
 import { append, appendSeal, segmentHeader, texts } from './frames.js'
+import type { Certificate } from '../../src/chain/index.js'
 import type { DiskFile, DiskMode } from '../../src/storage/disk/disk.js'
 import type { Handle } from '../../src/storage/disk/file-disk.js'
 
@@ -144,7 +145,7 @@ describe('files on each platform', () => {
         append(store, ...Array.from({ length: 2000 }, (_, index) => `block ${index}`))
         appendSeal(store)
         await store.seal()
-        await store.hashTree()
+        await store.pathOf(1, { end: store.end } as Certificate)
 
         expect([...offsets]).to.deep.equal(maps.copies ? [] : [0])
       } finally {

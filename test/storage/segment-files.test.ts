@@ -16,7 +16,7 @@ import { needs } from '../needs.js'
 import { eachMaps } from './each-maps.js'
 import { unplacedFrame } from '../chain/examples.js'
 import { append, appendSeal, frameAfter, segmentHeader, texts, tipAfter, tipBefore, tipOf } from './frames.js'
-import type { Frame } from '../../src/chain/index.js'
+import type { Certificate, Frame } from '../../src/chain/index.js'
 import type { FinishIndex } from '../../src/storage/segments/finish-index.js'
 import type { Maps } from '../../src/storage/disk/maps.js'
 import type { DiskFile, DiskMode } from '../../src/storage/disk/disk.js'
@@ -359,7 +359,9 @@ eachMaps(maps => {
       for (let block = 0; block < 100; block++) {
         append(store, 'a')
       }
-      const { root, path } = { root: store.rootBelow(100), path: (await store.hashTree()).path(4) }
+      const receipt = { end: 100 } as Certificate
+      const path = await store.pathOf(70, receipt)
+      expect(path).to.have.length(2)
       appendSeal(store)
       await store.seal()
 
@@ -370,9 +372,7 @@ eachMaps(maps => {
           store = await storage.open(header.segment)
         }
         disk.read.length = 0
-        const tree = await store.hashTree()
-        expect(tree.root()).to.deep.equal(root)
-        expect(tree.path(4)).to.deep.equal(path)
+        expect(await store.pathOf(70, receipt)).to.deep.equal(path)
         expect(disk.mappedBytes).to.deep.equal([])
         expect(disk.read.filter(name => name.endsWith('.data'))).to.deep.equal([])
       }

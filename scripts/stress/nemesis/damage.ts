@@ -77,12 +77,14 @@ async function flipBits (files: readonly string[], dice: Dice): Promise<void> {
   }
 }
 
-/** Those with an index: it is made when a segment is sealed. */
+/** Returns true for a packed file, and for a data file with an index: both are made when a segment is sealed. */
+export function isSealedFile (name: string, all: ReadonlySet<string>): boolean {
+  return name.endsWith('.packed') || (name.endsWith('.data') && all.has(name.replace(/data$/, 'index')))
+}
+
 async function sealedFiles (folder: string): Promise<string[]> {
   const names = (await readdir(folder, { recursive: true })).sort()
   const all = new Set(names)
 
-  return names.filter(name => name.endsWith('.data') && all.has(name.replace(/data$/, 'index'))).map(name =>
-    join(folder, name)
-  )
+  return names.filter(name => isSealedFile(name, all)).map(name => join(folder, name))
 }

@@ -128,8 +128,13 @@ async function withClient (
   const dice = new Dice(options.seed)
   const file = join(options.folder, 'acknowledged.log')
   const streams = await Promise.all(
-    STREAMS.map(async ({ name, replication }) =>
-      await client.createStream(name, { replication, segmentBytes: SEGMENT_BYTES })
+    // every second stream is packed
+    STREAMS.map(async ({ name, replication }, index) =>
+      await client.createStream(name, {
+        replication,
+        segmentBytes: SEGMENT_BYTES,
+        compression: index % 2 === 1 ? 'zstd' : undefined
+      })
     )
   )
   const watcher = new Watcher(asking, victims, [...streams, await asking.openStream(testnet.cluster)])

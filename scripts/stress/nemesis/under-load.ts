@@ -66,7 +66,10 @@ export async function underLoad (
   await untilWhole(cluster, signal)
   const streams: Stream[] = []
   for (const { name } of STREAMS) {
-    streams.push(await operator.createStream(name, { replication: REPLICATION, segmentBytes: SEGMENT_BYTES }))
+    const compression = name === 'events' ? 'zstd' : undefined
+    streams.push(
+      await operator.createStream(name, { replication: REPLICATION, segmentBytes: SEGMENT_BYTES, compression })
+    )
   }
   const file = join(folder, 'acknowledged.log')
   const { cluster: id } = (await operator.status()).flatMap(({ status }) => status ?? [])[0]!
@@ -194,10 +197,10 @@ async function whyNotHeld (
   stream: string,
   below: number
 ): Promise<string | undefined> {
-  // the numbers of each node's sealed segments: an index exists once a segment is sealed, and its name begins with it
+  // the numbers of each node's sealed segments: an index or a packed file exists once a segment is sealed
   const sealed = await Promise.all(nodes.map(async ({ data }) => {
     const files = await readdir(join(data, 'streams', stream)).catch((): string[] => [])
-    return new Set(files.filter(file => file.endsWith('.index')).map(file => Number.parseInt(file, 10)))
+    return new Set(files.filter(file => /\.(?:index|packed)$/.test(file)).map(file => Number.parseInt(file, 10)))
   }))
   for (let number = 0; number < below; number++) {
     const copies = sealed.filter(numbers => numbers.has(number)).length

@@ -1,11 +1,10 @@
 /** Looks at the cluster from outside: what its nodes say of themselves, and what lies in their folders. */
-import { createHash } from 'node:crypto'
-import { createReadStream } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pipeline } from 'node:stream/promises'
 import { setTimeout as delay } from 'node:timers/promises'
 import { orIfMissing } from '../../../src/storage/disk/disk.js'
+import { hashOfSegmentFile } from '../../../test/cluster/data-files.js'
+import { isSealedFile } from './damage.js'
 import type { Client, NodeReport, ScrubReport, Stream } from '../../../src/api/surface.js'
 import type { ShardStatus } from '../../../src/protocols/admin/service.js'
 import type { Victim } from './victims.js'
@@ -102,14 +101,14 @@ export class Watcher {
 
     for (const { id, name } of this.#streams) {
       const { number } = newest(shards.filter(({ stream }) => stream === id))
-      for (const [file, folders] of await this.#sealedFiles(id, number)) {
+      for (const [segment, paths] of await this.#sealedFiles(id, number)) {
         // a node may delete its copy meanwhile, if the segment has more than it needs
         const found = await Promise.all(
-          folders.map(async folder => await hashOf(join(folder, file)).catch(orIfMissing(undefined)))
+          paths.map(async path => await hashOfSegmentFile(path).catch(orIfMissing(undefined)))
         )
         const hashes = new Set(found.filter(hash => hash != null))
         if (hashes.size > 1) {
-          wrong.push(`${file} of ${name} has ${hashes.size} contents on ${folders.length} nodes`)
+          wrong.push(`segment ${segment} of ${name} has ${hashes.size} contents on ${paths.length} nodes`)
         }
       }
     }
@@ -175,8 +174,7 @@ export class Watcher {
   /** Every sealed segment must be on all nodes that its descriptor names. */
   async #whyNotHeld (stream: Stream, below: number): Promise<string | undefined> {
     const { segments } = await stream.info()
-    const files = await this.#sealedFiles(stream.id, below)
-    const held = new Map([...files].map(([file, folders]) => [Number(file.split('-')[0]), folders]))
+    const held = await this.#sealedFiles(stream.id, below)
 
     for (let number = 0; number < below; number++) {
       const listed = segments.find(segment => segment.number === number)
@@ -185,7 +183,7 @@ export class Watcher {
       }
       for (const { peerId } of listed.shards) {
         const data = this.#victims.find(victim => victim.peerId === peerId)?.data ?? ''
-        if (held.get(number)?.some(folder => folder.startsWith(`${data}/`)) !== true) {
+        if (held.get(number)?.some(path => path.startsWith(`${data}/`)) !== true) {
           return `${this.#nameOf(peerId)} doesn't have segment ${number} of ${stream.name}`
         }
       }
@@ -194,15 +192,16 @@ export class Watcher {
     return undefined
   }
 
-  /** Names of the data files of sealed segments below a number, and the folders that have them with their index. */
-  async #sealedFiles (stream: string, below: number): Promise<Map<string, string[]>> {
-    const files = new Map<string, string[]>()
+  /** Returns the paths of the files of each sealed segment below a number. */
+  async #sealedFiles (stream: string, below: number): Promise<Map<number, string[]>> {
+    const files = new Map<number, string[]>()
     for (const { data } of this.#victims) {
       const folder = join(data, 'streams', stream)
       const names = new Set(await filesOf(folder))
       for (const name of names) {
-        if (name.endsWith('.data') && Number(name.split('-')[0]) < below && names.has(name.replace(/data$/, 'index'))) {
-          files.set(name, [...files.get(name) ?? [], folder])
+        const number = Number.parseInt(name, 10)
+        if (isSealedFile(name, names) && number < below) {
+          files.set(number, [...files.get(number) ?? [], join(folder, name)])
         }
       }
     }
@@ -230,11 +229,4 @@ function newest (shards: readonly ShardStatus[]): { number: number, epoch: numbe
 
 async function filesOf (folder: string): Promise<string[]> {
   return await readdir(folder).catch(orIfMissing<string[]>([]))
-}
-
-async function hashOf (file: string): Promise<string> {
-  const hash = createHash('sha256')
-  await pipeline(createReadStream(file), hash)
-
-  return hash.digest('hex')
 }

@@ -24,10 +24,12 @@ const NODES = 3
 /** small, so that the power fails while segments are sealed and opened */
 const SEGMENT_BYTES = 256 * 1024
 const LARGE_SEGMENT_BYTES = 4 * 1024 * 1024
-const STREAMS: readonly LoadedStream[] = [
+const STREAMS: ReadonlyArray<LoadedStream & { readonly isPacked?: boolean }> = [
   { name: 'lines', writers: 2, conditional: false },
   { name: 'tails', writers: 1, conditional: true },
   { name: 'large', writers: 1, conditional: false, hasLargeLines: true },
+  { name: 'packed', writers: 2, conditional: false, isPacked: true },
+  { name: 'large-packed', writers: 1, conditional: false, hasLargeLines: true, isPacked: true },
   // as many as make nodes write to their journals
   ...Array.from({ length: 12 }, (_, index) => ({ name: `many-${index + 1}`, writers: 1, conditional: false }))
 ]
@@ -120,12 +122,13 @@ async function withClient (
   const file = join(folder, 'acknowledged.log')
   const victims = victimsOf(testnet)
   const dice = new Dice(seed)
-  const loaded = [...STREAMS, ...slowStreams(options.streams)]
+  const loaded: typeof STREAMS = [...STREAMS, ...slowStreams(options.streams)]
   const streams = await Promise.all(
-    loaded.map(async ({ name, hasLargeLines = false }) =>
+    loaded.map(async ({ name, hasLargeLines = false, isPacked = false }) =>
       await client.createStream(name, {
         replication: NODES,
-        segmentBytes: hasLargeLines ? LARGE_SEGMENT_BYTES : SEGMENT_BYTES
+        segmentBytes: hasLargeLines ? LARGE_SEGMENT_BYTES : SEGMENT_BYTES,
+        compression: isPacked ? 'zstd' : undefined
       })
     )
   )
@@ -148,7 +151,7 @@ async function withClient (
       await recovered({ streams: loaded.map(({ name }) => name), acked, signal })
       await delay(dice.between(0, CALM_MS_MAX), undefined, { signal })
       const some = dice.next() < 0.5 ? victims : dice.shuffled(victims).slice(0, 2)
-      const secret = await secrets.append()
+      const secret = await secrets.append(signal)
       const isAimed = (report.cuts + 1) % AIMED_EVERY === 0
       const aim = isAimed
         ? untilRewriting(some[0]!.data, AbortSignal.any([signal, AbortSignal.timeout(AIM_MS_MAX)]))

@@ -51,7 +51,10 @@ export class Secrets {
   }
 
   /** Appends some records, and returns the one to erase. */
-  async append (): Promise<AppendResult> {
+  async append (signal: AbortSignal): Promise<AppendResult> {
+    // the setting applies from the next segment on, so plain and packed ones take turns
+    const compression = this.erased % 2 === 0 ? 'zstd' : 'none'
+    await untilTaken('altering', async () => await this.#stream.alter({ compression }), signal)
     const [secret] = await Promise.all(Array.from(
       { length: RECORDS_PER_ROUND },
       async (_, index) =>

@@ -1,5 +1,5 @@
 /** The port through which a node reads archived segments. */
-import type { Anchor, Certificate, CertifiedSeal, DescribedSegment, Height, Timestamp } from '../../chain/index.js'
+import type { Anchor, CertifiedSeal, DescribedSegment, Height, Timestamp } from '../../chain/index.js'
 import type { ReadableStore } from '../../storage/segment-store.js'
 
 export interface SealedSegment extends DescribedSegment {
@@ -20,8 +20,6 @@ export interface ColdStore extends ReadableStore {
   readonly isCold: true
   /** Returns the height of the first block at or after a time; undefined if there is none. */
   findTime(time: Timestamp): Promise<Height | undefined>
-  /** Returns the path of the anchor of the block below `end`, to the seal's certificate or an earlier receipt. */
-  pathOf(end: Height, receipt: Certificate): Promise<Uint8Array[]>
   /** Returns the anchor of the frame that ends at a height. */
   anchorOf(end: Height): Promise<Anchor>
 }

@@ -619,13 +619,15 @@ async function showPartitions (
     ...differenceOf(all[index]?.settings ?? settings, settings)
   }))
   const locked = all.every(info => info?.locked === true)
+  const storedBytes = all.includes(undefined) ? undefined : await whole.storedBytes({ signal })
   if (output.isJson) {
-    await output.result({ name, stream, settings, locked, partitions }, '')
+    await output.result({ name, stream, settings, locked, storedBytes, partitions }, '')
     return
   }
 
   const facts = makeTable()
-  facts.push({ name }, { stream }, { state: locked ? 'locked' : 'open' }, ...settingsRows(settings))
+  facts.push({ name }, { stream }, { state: locked ? 'locked' : 'open' })
+  facts.push(...storedBytes == null ? [] : [{ stored: formatSize(storedBytes) }], ...settingsRows(settings))
   const table = makeTable(['partition', 'master', ...COLUMNS])
   partitions.forEach((listed, partition) => {
     table.push([partition, listed.master == null ? '' : nodeInTable(listed.master, output), ...cellsOf(listed)])
@@ -664,10 +666,11 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   // the newest end would require a majority, and a recent one is enough here
   const tail = await stream.tail({ fresh: false, signal })
   const size = await stream.size({ signal })
+  const storedBytes = await stream.storedBytes({ signal })
   const recoveries = await stream.recoveries({ signal })
   const compaction = info.settings.content === 'records' ? await stream.compaction({ signal }) : undefined
   if (output.isJson) {
-    await output.result({ ...info, tail, size, compaction, recoveries: recoveries.map(recoveryJson) }, '')
+    await output.result({ ...info, tail, size, storedBytes, compaction, recoveries: recoveries.map(recoveryJson) }, '')
     return
   }
 
@@ -680,6 +683,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     { master: info.locked ? '' : info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output) },
     { epoch: info.epoch },
     { size: `${formatCount(size.blocks, 'block')}, ${formatSize(size.bytes)}` },
+    { stored: formatSize(storedBytes) },
     { end: tail.end },
     { 'last block': tail.token ?? 'none' },
     ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),

@@ -4,7 +4,7 @@ import type { InfoOptions } from '../options.js'
 import type { MetadataCache } from './metadata-cache.js'
 
 /** maximum number of segments in a request */
-const SEGMENTS_PER_LOOKUP = 512
+export const SEGMENTS_PER_LOOKUP = 512
 
 /**
  * Lists a stream's segments in order, from the first one that is kept, or of the `last` ones, to the newest one in
@@ -46,7 +46,9 @@ async function listedBy (
 ): Promise<SegmentInfo[]> {
   try {
     const { segments } = await metadata.ask(peer, { key, fromNumber, limit: SEGMENTS_PER_LOOKUP }, signal)
+    // the size of one node's files is no fact about the segment
     return segments.filter(({ number }, index) => number === fromNumber + index)
+      .map(({ storedBytes: _, ...segment }) => segment)
   } catch {
     // try the next node
     signal?.throwIfAborted()

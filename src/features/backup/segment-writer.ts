@@ -1,7 +1,8 @@
 /** Adds frames to what a backup has of a segment. */
 import { writeSegmentObject } from '../archive/store/write-segment-object.js'
 import { systemClock } from '../../base/clock.js'
-import { BlockKind, concat } from '../../chain/index.js'
+import { BlockKind, Codec, concat } from '../../chain/index.js'
+import { bytesOfParts, toParts } from '../../storage/segments/packed-format.js'
 import { readParts, writePart } from './open-parts.js'
 import type { Certificate, DescribedSegment, Frame, Height } from '../../chain/index.js'
 import type { BackupFolder } from './backup-folder.js'
@@ -39,6 +40,8 @@ export class SegmentWriter {
   #bufferedBytes = 0
   #framesBytes = 0
   #isSealed = false
+  /** those with which the frames of data arrived; undefined stands for frames that weren't packed */
+  readonly #codecs = new Set<Codec | undefined>()
 
   constructor (folder: BackupFolder, options: SegmentWriterOptions) {
     const { files, segment, timeline } = options
@@ -51,7 +54,10 @@ export class SegmentWriter {
   }
 
   async write (frames: readonly Frame[]): Promise<void> {
-    for (const { bytes, end, kind } of frames) {
+    for (const { bytes, end, kind, codec } of frames) {
+      if (kind === BlockKind.data) {
+        this.#codecs.add(codec)
+      }
       if (this.#bufferedBytes > 0 && this.#bufferedBytes + bytes.length > (this.#options.bufferBytes ?? BUFFER_BYTES)) {
         this.#temporary.push(await this.#writePart([], 'part'))
         this.#pieces = []
@@ -81,7 +87,10 @@ export class SegmentWriter {
     if (this.#isSealed) {
       const options = { segment, genesisBytes, certificate: certificate!, clock: systemClock, signal }
       await this.#folder.retrying(async () =>
-        await writeSegmentObject(this.#folder.store, { ...options, frames: () => this.#piecesAfter(parts) })
+        await writeSegmentObject(this.#folder.store, {
+          ...options,
+          frames: () => this.#packed(this.#piecesAfter(parts))
+        })
       )
     } else {
       await this.#writePart(parts, 'frames')
@@ -112,6 +121,16 @@ export class SegmentWriter {
     }
     this.#endPiece()
     yield* this.#pieces
+  }
+
+  /** Packs the frames of a segment that the nodes have packed. */
+  async *#packed (pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
+    const { settings } = this.#options.segment.descriptor
+    const [first, ...others] = settings.compression === 'zstd' ? [Codec.zstd] : this.#codecs
+    const codec = others.length > 0 ? Codec.none : first
+    for await (const piece of pieces) {
+      yield codec == null ? piece : bytesOfParts(toParts(piece, settings, codec))
+    }
   }
 
   #endPiece (): void {

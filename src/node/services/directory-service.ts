@@ -8,7 +8,7 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import type { StreamExistenceCache } from '../../directory/stream-existence-cache.js'
-import { anchorPathOf, SHARDS_MAX } from '../../chain/index.js'
+import { SHARDS_MAX } from '../../chain/index.js'
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { listedOf } from '../../actors/sealed/segment-list.js'
 import { holdersOf } from '../../placement/holders.js'
@@ -32,6 +32,7 @@ import type {
   SegmentInfo
 } from '../../protocols/directory/service.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
+import type { Storage } from '../../storage/segment-store.js'
 import type { Clock } from '../../base/clock.js'
 import type { Members } from '../../base/members.js'
 
@@ -49,6 +50,7 @@ export interface NodeDirectoryServiceOptions {
   readonly access: Pick<Access, 'check'>
   readonly shards: Pick<ShardManager, 'findTrimmed' | 'isLocked' | 'owner' | 'readable'>
   readonly segments: SegmentList
+  readonly storage: Pick<Storage, 'storedBytes'>
   readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
   readonly catalog: Pick<
     CatalogActor,
@@ -268,11 +270,7 @@ export class NodeDirectoryService implements DirectoryService {
       throw new StreamUnavailableError(stream, [])
     }
 
-    const path = 'isCold' in store
-      ? await store.pathOf(height + 1, receipt)
-      : anchorPathOf(height + 1, receipt, await store.hashTree(), baseHeight)
-
-    return { receipt, path }
+    return { receipt, path: await store.pathOf(height + 1, receipt) }
   }
 
   async #isNamed (stream: StreamId): Promise<boolean> {
@@ -367,6 +365,7 @@ export class NodeDirectoryService implements DirectoryService {
       segments: await Promise.all(chosen.map(async segment => ({
         ...info(segment, segment !== last || isLastSealed, members),
         ...segments.isArchived(stream, segment.number) ? { archived: true } : {},
+        ...fromNumber == null ? {} : { storedBytes: this.#options.storage.storedBytes(segment.segment) },
         ...(segment === last && fromNumber != null ? { bytes: await this.#usedBytes(last.segment) } : {})
       }))),
       tail: info(last, locked, members),

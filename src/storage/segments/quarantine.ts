@@ -4,6 +4,7 @@
  */
 import { basename } from 'node:path/posix'
 import { isMissing, orIfMissing, refusal } from '../disk/disk.js'
+import { removeFiles } from './segment-packer.js'
 import { readSegmentHeader } from './segment-recovery.js'
 import type { Disk } from '../disk/disk.js'
 import type { Held, Room } from '../room/room.js'
@@ -21,7 +22,7 @@ export class Quarantine {
   async load (): Promise<void> {
     for (const { name, bytes, writtenBytes } of await this.disk.list(QUARANTINED_FOLDER)) {
       // as for segments in use, indexes don't count
-      if (name.endsWith('.data')) {
+      if (name.endsWith('.data') || name.endsWith('.packed')) {
         this.#hold(name, { bytes, writtenBytes })
       }
     }
@@ -29,14 +30,23 @@ export class Quarantine {
 
   /** Moves a segment's files here, replacing earlier files of the same segment. @throws {StorageError} */
   async take (files: SegmentFiles): Promise<void> {
+    const { path, bytes, writtenBytes, packFile, packedBytes } = files
+    // an incomplete one has nothing that the data file lacks
+    await removeFiles(this.disk, files, packFile == null ? [] : ['packing'])
     try {
-      await this.move(`${files.path}.data`)
-      await this.move(`${files.path}.index`)
+      for (const extension of ['data', 'index', ...packFile === 'packed' ? [packFile] : []]) {
+        await this.move(`${path}.${extension}`)
+      }
     } catch (err) {
       throw refusal(files.path, err)
     }
     this.room.release(files)
-    this.#hold(`${basename(files.path)}.data`, { bytes: files.writtenBytes, writtenBytes: files.writtenBytes })
+    if (bytes > 0) {
+      this.#hold(`${basename(path)}.data`, { bytes: writtenBytes, writtenBytes })
+    }
+    if (packFile === 'packed') {
+      this.#hold(`${basename(path)}.packed`, { bytes: packedBytes, writtenBytes: packedBytes })
+    }
   }
 
   /** Lists the data files that are here. @throws {StorageError} */
@@ -59,7 +69,7 @@ export class Quarantine {
     const path = `${QUARANTINED_FOLDER}/${name}`
     try {
       await this.disk.remove(path)
-      await this.disk.remove(path.replace(/data$/, 'index'))
+      await this.disk.remove(path.replace(/\w+$/, 'index'))
     } catch (err) {
       throw refusal(path, err)
     }

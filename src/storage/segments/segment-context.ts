@@ -1,3 +1,6 @@
+import type { LRUCache } from 'lru-cache'
+import type PQueue from 'p-queue'
+import type { Clock } from '../../base/clock.js'
 import type { Height, SegmentId } from '../../chain/index.js'
 import type { Disk } from '../disk/disk.js'
 import type { FinishIndex } from './finish-index.js'
@@ -8,20 +11,31 @@ import type { TailCache } from './tail-cache.js'
 
 /** The location of a segment's files, and the disk space they take; shared with the storage, which accounts for it. */
 export interface SegmentFiles {
-  /** path in the data directory, without `.data` or `.index` */
+  /** path in the data directory, without an extension */
   readonly path: string
-  /** bytes reserved for the data file */
+  /** bytes reserved for the data file; 0 once a packed file has replaced it */
   bytes: number
   /** how many of these already take disk space */
   writtenBytes: number
   /** size of the index file; 0 while the segment is open */
   indexBytes: number
+  /** the extension of the file with packs, which is `packed` once it is complete; undefined if there is none */
+  packFile?: 'packing' | 'packed' | undefined
+  /** size of that file */
+  packedBytes: number
 }
 
 /** What a segment needs from its storage. */
 export interface SegmentContext {
   readonly disk: Disk
+  readonly clock: Clock
   readonly maps: MapCache
+  /** what was last read from packed files */
+  readonly unpacked: LRUCache<string, Uint8Array>
+  /** limits how many open segments are packed at a time */
+  readonly packing: PQueue
+  /** bytes of disk space that aren't reserved */
+  readonly roomBytes: number
   readonly tailCache: TailCache
   readonly syncs: SyncWatch
   readonly finishIndex: FinishIndex
@@ -31,6 +45,8 @@ export interface SegmentContext {
   lowerMark(segment: SegmentId, end: Height): Promise<void>
   /** Durably records that the segment is sealed. */
   putSeal(place: SealPlace): Promise<void>
+  /** Reports a failure outside any call. */
+  warn(warning: Error): void
   /** Reports that the segment's store was closed. */
   left(segment: SegmentId): void
 }

@@ -27,12 +27,12 @@ export interface SegmentIndex {
 
 /** Returns the frame that contains the block with this ordinal; the last one for larger ordinals. */
 export function frameOfOrdinal (index: SegmentIndex, ordinal: number): number {
-  return firstFrame(index, frame => index.ordinalAt(frame) > ordinal) - 1
+  return firstIndex(index.frames, frame => index.ordinalAt(frame) > ordinal) - 1
 }
 
 /** Returns the first frame at or after this time; the number of frames if there is none. */
 export function frameAtOrAfter (index: SegmentIndex, time: Timestamp): number {
-  return firstFrame(index, frame => index.timestampAt(frame) >= time)
+  return firstIndex(index.frames, frame => index.timestampAt(frame) >= time)
 }
 
 /** Returns the checksum with which that of a frame continues. */
@@ -45,10 +45,10 @@ export function endsWithSeal (index: SegmentIndex): boolean {
   return index.frames > 0 && index.kindAt(index.frames - 1) === BlockKind.seal
 }
 
-/** Returns the first frame for which `test` holds. It must hold for all later ones too. */
-function firstFrame (index: SegmentIndex, test: (frame: number) => boolean): number {
+/** Returns the first index for which `test` holds, or else `count`. It must hold for all later ones too. */
+export function firstIndex (count: number, test: (index: number) => boolean): number {
   let from = 0
-  let to = index.frames
+  let to = count
   while (from < to) {
     const middle = (from + to) >>> 1
     if (test(middle)) {

@@ -20,7 +20,7 @@ import {
 import { frameOfOrdinal, OpenIndex } from './segment-index.js'
 import { usedBytesFrom, walkFrames } from './segment-walk.js'
 import type { Height, SegmentId } from '../../chain/index.js'
-import type { Disk, DiskFile, ReadableFile } from '../disk/disk.js'
+import type { Disk, DiskFile, DiskMode, ReadableFile } from '../disk/disk.js'
 import type { SealPlace } from './sealed-index.js'
 import type { SegmentContext } from './segment-context.js'
 import type { SegmentHeader } from '../segment-store.js'
@@ -197,12 +197,9 @@ export async function wholeIndex (
     return { bytes, made: false }
   }
 
-  const file = await context.disk.open(`${path}.data`, 'read')
-  try {
-    return { bytes: await makeIndex(context, path, file, header, place), made: true }
-  } finally {
-    await file.close()
-  }
+  const make = async (file: DiskFile): Promise<number> => await makeIndex(context, path, file, header, place)
+
+  return { bytes: await usingFile(context.disk, `${path}.data`, 'read', make), made: true }
 }
 
 async function makeIndex (
@@ -306,6 +303,23 @@ async function readSeal (file: DiskFile, place: SealPlace): Promise<number> {
 function checkSegment (file: DiskFile, header: SegmentHeader, segment: SegmentId): void {
   if (header.segment !== segment) {
     throw new CorruptSegmentError(file.path, `it is the file of ${header.segment}`, 48)
+  }
+}
+
+/** Opens a file for the time of a call. @throws {CorruptSegmentError | StorageError} */
+export async function usingFile<T> (
+  disk: Disk,
+  path: string,
+  mode: DiskMode,
+  use: (file: DiskFile) => Promise<T>
+): Promise<T> {
+  let file: DiskFile | undefined
+  try {
+    return await use(file = await disk.open(path, mode))
+  } catch (err) {
+    throw diskFault(path, err)
+  } finally {
+    await file?.close()
   }
 }
 

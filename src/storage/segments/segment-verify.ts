@@ -2,7 +2,7 @@
 import { bytesEqual } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
 import { PAGE_BYTES, segmentHeaderBytes, wholePages } from './segment-header.js'
-import { diskFault, readSegmentHeader, startOf } from './segment-recovery.js'
+import { diskFault, readSegmentHeader, startOf, usingFile } from './segment-recovery.js'
 import { usedBytesFrom, walkFrames } from './segment-walk.js'
 import type { Disk, DiskFile, ReadableFile } from '../disk/disk.js'
 import type { SegmentHeader, Verified } from '../segment-store.js'
@@ -23,13 +23,23 @@ export async function* verifyFile (
   header: SegmentHeader,
   expected: Expectation
 ): AsyncGenerator<Verified, void, undefined> {
+  yield* whileOpen(disk, path, expected.stale, file => verified(file, header, expected))
+}
+
+/** Runs a verification of a file, and ignores its errors once it is `stale`. */
+export async function* whileOpen (
+  disk: Disk,
+  path: string,
+  stale: () => boolean,
+  verify: (file: ReadableFile) => AsyncIterable<Verified>
+): AsyncGenerator<Verified, void, undefined> {
   let file: DiskFile | undefined
   try {
     // the caller may pause for hours after a chunk, which must not keep an erasure from replacing the file
     file = disk.replacesOpenFiles ? await disk.open(path, 'read') : undefined
-    yield* verified(file ?? openedPerCall(disk, path), header, expected)
+    yield* verify(file ?? openedPerCall(disk, path))
   } catch (err) {
-    if (!expected.stale()) {
+    if (!stale()) {
       throw diskFault(path, err)
     }
   } finally {
@@ -39,19 +49,10 @@ export async function* verifyFile (
 
 /** Returns a file that is only open during each call. */
 function openedPerCall (disk: Disk, path: string): ReadableFile {
-  const withFile = async (use: (file: DiskFile) => Promise<number>): Promise<number> => {
-    const file = await disk.open(path, 'read')
-    try {
-      return await use(file)
-    } finally {
-      await file.close()
-    }
-  }
-
   return {
     path,
-    read: async (target, at) => await withFile(async file => await file.read(target, at)),
-    size: async () => await withFile(async file => await file.size())
+    read: async (target, at) => await usingFile(disk, path, 'read', async file => await file.read(target, at)),
+    size: async () => await usingFile(disk, path, 'read', async file => await file.size())
   }
 }
 

@@ -3,6 +3,7 @@ import { ArchiveCache } from '../../../src/features/archive/store/archive-cache.
 import { ArchivedStore, ArchiveSlowError } from '../../../src/features/archive/store/archived-store.js'
 import { ArchiveDamagedError, ArchiveUnavailableError } from '../../../src/base/errors.js'
 import { endOfFrames, framesOf, verifyAnchor } from '../../../src/chain/index.js'
+import { tokenTableBytes } from '../../../src/storage/segments/token-table.js'
 import { verifySignature } from '../../chain/examples.js'
 import { SignedStream } from '../../chain/signed-stream.js'
 import { ManualClock } from '../../manual-clock.js'
@@ -186,28 +187,27 @@ describe('cold reads', () => {
 
   describe('with a token table that hides a block', () => {
     const hashOf = (frame: number): Uint8Array => stream.frames[frame]!.hashOf(0)
-    const hiding = (hash: Uint8Array): Uint8Array => {
-      const lying = Buffer.from(object)
-      const entry = lying.indexOf(hash.subarray(0, 4), object.length - footerOf(object).length - 8 - 289 * 6)
-      lying.writeUInt16BE(9, entry + 4)
-      return lying
+    /** Empties all buckets of the table's only page. */
+    const hiding = (): Uint8Array => {
+      const page = object.length - footerOf(object).length - 8 - tokenTableBytes(289)
+      return Buffer.from(object).fill(0, page, page + 256)
     }
 
     it('report damage', async () => {
-      replace(hiding(hashOf(3)))
+      replace(hiding())
 
       await expectFailure(storeOf().loadBlock(hashOf(3))!, ArchiveDamagedError, 'token table')
     })
 
     it('report damage if it was honest while they verified the object', async () => {
       await storeOf().loadBlock(new Uint8Array(32))
-      replace(hiding(hashOf(3)))
+      replace(hiding())
 
       await expectFailure(storeOf().loadBlock(hashOf(3))!, ArchiveDamagedError, 'token table')
     })
 
     it('find the block if it is honest from the moment that they verify the object', async () => {
-      replace(hiding(hashOf(3)))
+      replace(hiding())
       const segment = storeOf({ charge: () => replace(object) })
       await segment.loadBlock(hashOf(3))
 
@@ -216,7 +216,7 @@ describe('cold reads', () => {
   })
 
   it('report damage if the footer that they have kept is not the one that they verify', async () => {
-    replace(withFooter(object, ({ pageStarts }) => ({ pageStarts: pageStarts.map(byte => byte ^ 1) })))
+    replace(withFooter(object, ({ dataEnd }) => ({ dataEnd: dataEnd - 1 })))
     await read(0)
     replace(object)
 

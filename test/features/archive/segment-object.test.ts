@@ -7,17 +7,25 @@ import { systemClock } from '../../../src/base/clock.js'
 import { ArchiveDamagedError, ArchiveUnavailableError, BrokenChainError } from '../../../src/base/errors.js'
 import {
   anchorPathOf,
+  canPack,
+  Codec,
+  concat,
   fillFrame,
   firstSegment,
   framesOf,
   HashTree,
   parseFrame,
+  seedOf,
+  sha256,
   verifyFrame,
   withoutData
 } from '../../../src/chain/index.js'
+import { toParts } from '../../../src/storage/segments/packed-format.js'
 import { encodeSegmentHeader } from '../../../src/storage/segments/segment-header.js'
 import { verifySignature } from '../../chain/examples.js'
 import { SignedStream } from '../../chain/signed-stream.js'
+import { contains } from '../../cluster/data-files.js'
+import { lacks } from '../../needs.js'
 import { expectFailure } from './expect-failure.js'
 import { MemoryStore } from './memory-store.js'
 import { footerOf, framesOfSegment, GOLDEN_KEY, goldenObject, opened, upload, withFooter } from './objects.js'
@@ -85,10 +93,11 @@ describe("a segment's object", () => {
         expect(await archived.chunksWith(frame.hashOf(index))).to.include(archived.chunkAt(frame.height + index))
       }
     }
-    const { pageStarts } = SegmentFooter.decode(footerOf(bytes))
-    expect(pageStarts).to.have.length(12)
-    expect(await archived.chunksWith(pageStarts.subarray(4))).to.not.deep.equal([])
-    expect(await archived.chunksWith(new Uint8Array(32))).to.deep.equal([])
+    expect(SegmentFooter.decode(footerOf(bytes)).pageLengths).to.have.length(4 * 4)
+    const inVain = await Promise.all(
+      Array.from({ length: 200 }, async (_, index) => await archived.chunksWith(sha256(Uint8Array.of(index))))
+    )
+    expect(inVain.flat().length).to.be.below(15)
   })
 
   it('computes the path of any block from its chunk, also for an earlier receipt', async () => {
@@ -131,6 +140,36 @@ describe("a segment's object", () => {
     await second.verify({ due: later })
     await expectFailure(second.verify({ due }), ArchiveDamagedError, 'erasure is not due')
     await expectFailure(second.verifySample(systemClock, { due }), ArchiveDamagedError, 'erasure is not due')
+  })
+
+  it('keeps packs, and makes only those anew that have data which is due', async function () {
+    if (!canPack) {
+      lacks(this, 'the addon')
+    }
+    const store = new MemoryStore()
+    const frames = framesOfSegment(stream, 1)
+    const parts = frames.flatMap(({ bytes }) => toParts(bytes, stream.segments[1]!.descriptor.settings, Codec.lz4))
+    const packed = await opened(
+      store,
+      stream,
+      await upload(store, stream, 1, { frames: () => parts.map(({ bytes }) => bytes) })
+    )
+    const due = [{ from: 5_010, to: 5_011 }]
+    const erased = await opened(store, stream, await upload(store, stream, 1, { due, frames: () => packed.frames() }))
+    const [before, after] = [packed, erased].map(({ object }) => Buffer.from(store.objects.get(object.key)!.data))
+
+    expect(packed.object.bytes).to.be.below(object.bytes / 20)
+    expect(packed.usedBytes).to.equal(frames.reduce((sum, { length }) => sum + length, 0))
+    expect(sha256(concat((await packed.readChunks(0, 7)).map(({ bytes }) => bytes))))
+      .to.deep.equal(sha256(concat(frames.map(({ bytes }) => bytes))))
+    expect(await packed.chunksWith(frames[1]!.lastHash)).to.include(1)
+    await packed.verify({ due: [] })
+    await erased.verify({ due })
+    expect([before!, after!].map(file => contains(file, seedOf(frames[1]!)))).to.deep.equal([true, false])
+    expect(after!.includes(Buffer.from(parts[0]!.bytes))).to.equal(true)
+
+    const lying = withFooter(before!, ({ chunks }) => ({ chunks: chunks.with(0, { ...chunks[0]!, savedBytes: 8 }) }))
+    await expectFailure((await openedAs(lying)).readChunks(0, 1), ArchiveDamagedError, 'over the limit')
   })
 
   it("isn't written from frames that don't match the certificate", async () => {

@@ -122,7 +122,7 @@ describe("a backup's directory", () => {
     expect(await failureOf(BackupFolder.open(path))).to.be.instanceOf(InvalidBackupError)
     await BackupFolder.claim(path, CLUSTER)
     const file = join(path, 'catenary.json')
-    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 1', '"version": 3'))
+    await writeFile(file, (await readFile(file, 'utf8')).replace('"version": 2', '"version": 3'))
     expect((await failureOf(BackupFolder.open(path))).message).to.include('version 3')
   })
 

@@ -141,6 +141,12 @@ export class DiskOfProcess implements Disk {
     return this.content(path).memory.subarray(from, to)
   }
 
+  readNow (path: string, from: number, to: number): Buffer {
+    const { memory, size } = this.content(path)
+
+    return Buffer.from(memory.subarray(from, Math.min(to, size)))
+  }
+
   isInMemory (): boolean {
     return true
   }
@@ -235,7 +241,7 @@ class FileOfProcess implements DiskFile {
   async read (target: Uint8Array, at: number): Promise<number> {
     const { memory, size } = this.content
 
-    return memory.copy(target, 0, at, Math.max(at, Math.min(size, at + target.length)))
+    return memory.subarray(at, Math.min(size, at + target.length)).copy(target)
   }
 
   async truncate (bytes: number): Promise<void> {

@@ -19,14 +19,17 @@ import {
   LEAF_EVERY,
   leavesBelow,
   PartialTree,
+  partsOf,
   rangesWithin,
   rootOfPath,
   sha256,
   streamIdOf,
+  unpackAll,
   verifyAnchor,
   verifySeal
 } from '../../../chain/index.js'
 import { encodeSegmentHeader } from '../../../storage/segments/segment-header.js'
+import { chunksIn, tokenPageWith } from '../../../storage/segments/token-table.js'
 import { SegmentFooter } from './footer.pb.js'
 import { sealNameOf } from './layout.js'
 import {
@@ -37,7 +40,6 @@ import {
   TRAILER_BYTES,
   verifiedFramesOf
 } from './object-format.js'
-import { chunksIn, digestsOfPages, pagesWith, TOKEN_PAGE_BYTES } from './token-table.js'
 import type { Clock } from '../../../base/clock.js'
 import type {
   Certificate,
@@ -46,6 +48,7 @@ import type {
   Frame,
   Height,
   HeightRange,
+  Pack,
   SegmentId,
   Timestamp,
   VerifySignature
@@ -60,7 +63,7 @@ export const REQUEST_BYTES_MAX = REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX
 /** The first request for a footer has this size, plus a share of the object that covers its chunks' anchors. */
 const FOOTER_GUESS_BYTES = 16 * 1024
 const OBJECT_BYTES_PER_FOOTER_BYTE = 400
-/** Few blocks of a segment share the first 4 bytes of their hashes, so a table with more of them lies. */
+/** Few blocks of a segment share a bucket and the next 12 bits of their hashes, so a table with more of them lies. */
 const CANDIDATE_CHUNKS_MAX = 8
 
 /** A listed object is gone. Another one has probably superseded it. */
@@ -69,6 +72,7 @@ export class ObjectGoneError extends ArchiveDamagedError {}
 /** A chunk whose frames lead to the segment's certificate. */
 export interface ProvenChunk {
   readonly index: number
+  /** its frames, unpacked */
   readonly bytes: Uint8Array
   /** the leaves of the segment's tree among its blocks, side by side */
   readonly leaves: Uint8Array
@@ -76,6 +80,8 @@ export interface ProvenChunk {
 
 export interface VerifiedChunk extends ProvenChunk {
   readonly frames: readonly Frame[]
+  /** its packs and frames, as they are stored */
+  readonly parts: ReadonlyArray<Pack | Frame>
 }
 
 export interface VerifyObjectOptions extends StoreOptions {
@@ -103,7 +109,7 @@ export class ArchivedSegment {
   readonly #footer: Footer
   readonly #footerDigest: Uint8Array
   /** those of the token table's pages, once `verify` has computed the table from the blocks */
-  #pageDigests: Uint8Array | undefined
+  #pageDigests: Uint8Array[] | undefined
 
   private constructor (
     store: ObjectStore,
@@ -213,9 +219,7 @@ export class ArchivedSegment {
 
   /** the size of its frames in bytes */
   get usedBytes (): number {
-    const last = this.chunks.at(-1)!
-
-    return last.offset + last.length - this.chunks[0]!.offset
+    return this.chunks.reduce((sum, { framesBytes }) => sum + framesBytes, 0)
   }
 
   /** the heights of its blocks without data, ascending */
@@ -250,17 +254,16 @@ export class ArchivedSegment {
 
   /** Returns the indexes of the chunks that the token table names for a block. It may lie unless `isVerified`. */
   async chunksWith (hash: Uint8Array, { signal }: StoreOptions = {}): Promise<number[]> {
-    const { pageStarts, tableOffset, offset } = this.#footer
-    const pages = pagesWith(pageStarts, hash)
-    const at = (page: number): number => Math.min(offset, tableOffset + page * TOKEN_PAGE_BYTES)
+    const blocks = this.end - this.segment.descriptor.baseHeight
+    const page = tokenPageWith(hash, blocks)
+    const [from, to] = this.#footer.pageOffsets.slice(page, page + 2) as [number, number]
 
     return await this.#blaming(signal, async () => {
-      const bytes = await this.#get({ from: at(pages.from), to: at(pages.to) }, signal)
-      const digests = this.#pageDigests?.subarray(pages.from * HASH_BYTES, pages.to * HASH_BYTES)
-      if (digests != null && !bytesEqual(digestsOfPages(bytes), digests)) {
+      const bytes = await this.#get({ from, to }, signal)
+      if (this.#pageDigests != null && !bytesEqual(sha256(bytes), this.#pageDigests[page]!)) {
         throw new InvalidProofError('its token table has changed since it was verified')
       }
-      const indexes = chunksIn(bytes, hash)
+      const indexes = chunksIn(bytes, hash, blocks)
       if (indexes.length > CANDIDATE_CHUNKS_MAX || indexes.some(index => index >= this.chunks.length)) {
         throw new InvalidProofError("its token table doesn't match its chunks")
       }
@@ -268,7 +271,7 @@ export class ArchivedSegment {
     })
   }
 
-  /** Reads the chunks `[from, to)` with one request, and verifies them. They share their memory. */
+  /** Reads the chunks `[from, to)` with one request, and verifies them. They may share their memory. */
   async readChunks (from: number, to: number, options: VerifyObjectOptions = {}): Promise<VerifiedChunk[]> {
     const places = this.chunks.slice(from, to)
     const { offset } = places[0]!
@@ -279,10 +282,19 @@ export class ArchivedSegment {
       const all = await readRange(this.#store, this.object, { range, into, signal: options.signal })
       const chunks: VerifiedChunk[] = []
       for (const place of places) {
-        const bytes = all.subarray(place.offset - offset, place.offset - offset + place.length)
+        const stored = all.subarray(place.offset - offset, place.offset - offset + place.length)
+        const bytes = unpackAll(stored, place.framesBytes)
+        if (bytes.length !== place.framesBytes) {
+          throw new InvalidProofError(`its chunk at height ${place.height} has another size than its footer says`)
+        }
         const frames = await verifiedFramesOf(bytes)
         this.#checkChunk(place, frames, options.due)
-        chunks.push({ index: from + chunks.length, bytes, frames, leaves: concat(frames.map(({ leaves }) => leaves!)) })
+        const parts = bytes === stored ? frames : [...partsOf(stored)]
+        for (const frame of bytes === stored ? [] : frames) {
+          frame.codec = parts.find(({ end }) => end > frame.height)?.codec
+        }
+        const leaves = concat(frames.map(({ leaves }) => leaves!))
+        chunks.push({ index: from + chunks.length, bytes, frames, parts, leaves })
         await nextTurn(options.clock ?? systemClock)
       }
       return chunks
@@ -394,12 +406,10 @@ export class ArchivedSegment {
     }
   }
 
-  /** Like `verifiedChunks`, but yields their bytes, which are whole frames. */
-  async *frames (
-    options?: VerifyObjectOptions & { readonly from?: Height | undefined }
-  ): AsyncGenerator<Uint8Array, void, undefined> {
-    for await (const { bytes } of this.verifiedChunks(options)) {
-      yield bytes
+  /** Like `verifiedChunks`, but yields their frames and packs as they are stored. */
+  async *frames (options?: VerifyObjectOptions): AsyncGenerator<Uint8Array, void, undefined> {
+    for await (const { parts } of this.verifiedChunks(options)) {
+      yield concat(parts.map(({ bytes }) => bytes))
     }
   }
 
@@ -435,14 +445,14 @@ export class ArchivedSegment {
 
     await this.#blaming(signal, async () => {
       await compare(encodeSegmentHeader(this.segment), 0, 'header')
-      const scratch = allocate(Math.min(this.usedBytes, REQUEST_BYTES_MAX))
-      for await (const { frames } of this.verifiedChunks({ ...options, scratch })) {
-        ending.add(frames)
+      const offset = this.chunks.at(-1)!.offset + this.chunks.at(-1)!.length
+      const scratch = allocate(Math.min(offset, REQUEST_BYTES_MAX))
+      for await (const { parts, frames } of this.verifiedChunks({ ...options, scratch })) {
+        ending.add(parts, frames)
         options.onFrames?.(frames)
       }
       const rest = concat(await ending.finish(this.genesisBytes, clock))
-      const offset = this.chunks[0]!.offset + this.usedBytes
-      const { tableOffset, offset: footerOffset } = this.#footer
+      const { pageOffsets, offset: footerOffset } = this.#footer
       if (
         offset + rest.length !== this.object.bytes ||
         // the store may have returned another footer when the object was opened
@@ -451,7 +461,9 @@ export class ArchivedSegment {
         throw new InvalidProofError("its footer doesn't match its blocks")
       }
       await compare(rest, offset, 'token table or footer')
-      this.#pageDigests = digestsOfPages(rest.subarray(tableOffset - offset, footerOffset - offset))
+      this.#pageDigests = pageOffsets.slice(1).map((to, page) =>
+        sha256(rest.subarray(pageOffsets[page]! - offset, to - offset))
+      )
     })
   }
 

@@ -1,5 +1,5 @@
 import { BusyError } from '../../../base/errors.js'
-import { anchorBlocksOf, anchorEndOf, concat, Frame, headersOf } from '../../../chain/index.js'
+import { anchorBlocksOf, anchorEndOf, concat, Frame, framesWithin, headersOf } from '../../../chain/index.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Anchor, Certificate, Height, Timestamp } from '../../../chain/index.js'
 import type { FramePlace } from '../../../storage/segment-store.js'
@@ -57,19 +57,7 @@ export class ArchivedStore implements ColdStore {
 
   /** Returns frames of one chunk only. */
   read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
-    const { bytes } = this.#framesWith(from)
-    let [start, length] = [0, 0]
-    for (const frame of headersOf(bytes)) {
-      if (frame.end <= from) {
-        start += frame.length
-      } else if (frame.end > to || (length > 0 && length + frame.length > maxBytes)) {
-        break
-      } else {
-        length += frame.length
-      }
-    }
-
-    return length === 0 ? [] : [bytes.subarray(start, start + length)]
+    return [framesWithin(this.#framesWith(from).bytes, from, to, maxBytes)].filter(({ length }) => length > 0)
   }
 
   /** Returns undefined also if the frame's chunk isn't loaded. */

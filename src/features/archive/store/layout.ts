@@ -9,7 +9,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { ListedObject, ListOptions, ObjectStore, StoreOptions } from './object-store.js'
 
 export const MARKER_KEY = 'catenary.json'
-const LAYOUT_VERSION = 1
+const LAYOUT_VERSION = 2
 /** Each attempt to upload leaves one object at most, and nodes stop after a few, so more than this is an attack. */
 const SEGMENT_OBJECTS_MAX = 64
 const SEGMENT_KEY = /^streams\/(\w+)\/(\d{10})-([0-9a-f]{16})-(0|[1-9]\d{0,9})-([0-9a-f]{30})\.segment$/
@@ -59,7 +59,7 @@ export interface Listing {
 /**
  * Returns the contents of `catenary.json`; undefined if there is none.
  *
- * @throws {InvalidArgumentError} if it is damaged, or has a later version
+ * @throws {InvalidArgumentError} if it is damaged, or has another version
  */
 export async function readMarker (store: ObjectStore, options?: StoreOptions): Promise<Marker | undefined> {
   const bytes = await store.get(MARKER_KEY, options)
@@ -73,6 +73,11 @@ export function decodeMarker (bytes: Uint8Array, location: string): Marker {
   if (typeof version === 'number' && version > LAYOUT_VERSION) {
     throw new InvalidArgumentError(
       `${location} has version ${version} of the layout, and this program only knows version ${LAYOUT_VERSION}. Upgrade Catenary`
+    )
+  }
+  if (version === 1) {
+    throw new InvalidArgumentError(
+      `${location} was written by a pre-release build, whose format is no longer supported. Read it with that build, or choose an empty location`
     )
   }
   if (

@@ -1,7 +1,7 @@
 /**
- * The object of a sealed segment (`docs/reference/formats.md`): its data file, the token table, the footer, the
- * footer's length and `CTNA`. Everything after the frames follows from them, so an object is checked by computing that
- * part again.
+ * The object of a sealed segment (`docs/reference/formats.md`): the header of its file, its packs and frames, the token
+ * table, the footer, the footer's length and `CTNA`. Everything after the frames follows from them, so an object is
+ * checked by computing that part again.
  */
 import { BrokenChainError, InvalidProofError, TooLargeError } from '../../../base/errors.js'
 import { countOf, joined } from '../../../chain/heights.js'
@@ -19,18 +19,18 @@ import {
   erasedRanges,
   follows,
   FRAME_BYTES_MAX,
-  FRAME_HEADER_BYTES,
   framesOf,
   HASH_BYTES,
   HashTree,
   idToHash,
+  Pack,
   VERIFY_AHEAD_BYTES_MIN,
   verifyAhead,
   verifyFrame
 } from '../../../chain/index.js'
 import { segmentHeaderBytes, wholePages } from '../../../storage/segments/segment-header.js'
+import { tokenPagesOf, tokenTableBytes, TokenTableBuilder } from '../../../storage/segments/token-table.js'
 import { SegmentFooter } from './footer.pb.js'
-import { PAGE_START_BYTES, TOKEN_ENTRY_BYTES, tokenPagesOf, TokenTableBuilder } from './token-table.js'
 import type { Clock } from '../../../base/clock.js'
 import type {
   Anchor,
@@ -43,18 +43,21 @@ import type {
   Timestamp
 } from '../../../chain/index.js'
 
-/** A chunk has at least one frame. */
+/** This limits a chunk's frames. It has at least one pack or frame. */
 const CHUNK_BYTES_MAX = FRAME_BYTES_MAX
 /** The chunks of the largest segment take at most 3.5 MiB. */
 export const FOOTER_BYTES_MAX = 4 * 1024 * 1024
 export const TRAILER_BYTES = 8
+const PAGE_LENGTH_BYTES = 4
 /** `CTNA` */
 const MAGIC = 0x414e5443
 
-/** Consecutive frames of an object, which are loaded and verified together. */
+/** Consecutive packs and frames of an object, which are loaded and verified together. */
 export interface ChunkPlace {
   readonly offset: number
   readonly length: number
+  /** the size of its frames, unpacked */
+  readonly framesBytes: number
   /** its blocks have the heights `[height, end)` */
   readonly height: Height
   readonly end: Height
@@ -72,10 +75,10 @@ export interface Footer {
   readonly erased: readonly HeightRange[]
   /** the height after the last block of kind data */
   readonly dataEnd: Height
-  readonly pageStarts: Uint8Array
   readonly chunks: readonly ChunkPlace[]
-  /** the offsets of the token table and of the footer */
-  readonly tableOffset: number
+  /** the offset of each page of the token table, and that of its end */
+  readonly pageOffsets: readonly number[]
+  /** the offset of the footer */
   readonly offset: number
 }
 
@@ -98,39 +101,53 @@ export function decodeFooter (bytes: Uint8Array, { descriptor, descriptorBytes }
   const footer = SegmentFooter.decode(bytes)
   const certificate = decodeCertificate(footer.certificateBytes)
   let offset = segmentHeaderBytes(descriptorBytes.length)
-  const chunks = footer.chunks.map(({ length, height, timestamp, blocksBytes, path }, index): ChunkPlace => {
-    const next = footer.chunks[index + 1]
-    const end = next?.height ?? certificate.end
-    if (
-      length < FRAME_HEADER_BYTES || length > CHUNK_BYTES_MAX || offset + length > descriptor.capacity ||
-      end <= height || timestamp > (next?.timestamp ?? timestamp) || path.length % HASH_BYTES !== 0
-    ) {
-      throw new InvalidProofError(`its footer describes an impossible chunk of ${length} bytes at height ${height}`)
-    }
-    offset += length
+  let framesEnd = offset
+  const chunks = footer.chunks.map(
+    ({ length, savedBytes, height, timestamp, blocksBytes, path }, index): ChunkPlace => {
+      const framesBytes = length + savedBytes
+      const next = footer.chunks[index + 1]
+      const end = next?.height ?? certificate.end
+      if (
+        length === 0 || framesBytes > CHUNK_BYTES_MAX || framesEnd + framesBytes > descriptor.capacity ||
+        end <= height || timestamp > (next?.timestamp ?? timestamp) || path.length % HASH_BYTES !== 0
+      ) {
+        throw new InvalidProofError(`its footer describes an impossible chunk of ${length} bytes at height ${height}`)
+      }
+      offset += length
+      framesEnd += framesBytes
+      const anchor = { blocksBytes, path: hashesIn(path) }
 
-    return { offset: offset - length, length, height, end, timestamp, anchor: { blocksBytes, path: hashesIn(path) } }
-  })
+      return { offset: offset - length, length, framesBytes, height, end, timestamp, anchor }
+    }
+  )
   const blocks = certificate.end - descriptor.baseHeight
   const erased = decodeRuns(footer.erased)
   if (
     chunks[0]?.height !== descriptor.baseHeight || footer.dataEnd >= certificate.end ||
-    footer.pageStarts.length !== tokenPagesOf(blocks) * PAGE_START_BYTES ||
+    footer.pageLengths.length !== tokenPagesOf(blocks) * PAGE_LENGTH_BYTES ||
     (erased.length > 0 && (erased[0]!.from < descriptor.baseHeight || erased.at(-1)!.to > footer.dataEnd))
   ) {
     throw new InvalidProofError(`its footer doesn't describe the heights of segment ${descriptor.number}`)
   }
-  const tableOffset = wholePages(offset)
+  const pageOffsets = [wholePages(offset)]
+  const lengths = new DataView(footer.pageLengths.buffer, footer.pageLengths.byteOffset, footer.pageLengths.length)
+  for (let at = 0; at < lengths.byteLength; at += PAGE_LENGTH_BYTES) {
+    pageOffsets.push(pageOffsets.at(-1)! + lengths.getUint32(at, true))
+  }
+  if (
+    pageOffsets.at(-1)! - pageOffsets[0]! !== tokenTableBytes(blocks) || new Set(pageOffsets).size < pageOffsets.length
+  ) {
+    throw new InvalidProofError(`its footer doesn't describe a token table of ${blocks} blocks`)
+  }
 
   return {
     genesisBytes: footer.genesisBytes,
     seal: { frameBytes: footer.sealFrame, certificate },
     erased,
     dataEnd: footer.dataEnd,
-    pageStarts: footer.pageStarts,
     chunks,
-    tableOffset,
-    offset: tableOffset + blocks * TOKEN_ENTRY_BYTES
+    pageOffsets,
+    offset: pageOffsets.at(-1)!
   }
 }
 
@@ -166,7 +183,8 @@ export class ObjectEnding {
   readonly #certificate: Certificate
   readonly #tree = new HashTree()
   readonly #table = new TokenTableBuilder()
-  readonly #chunks: Array<{ length: number, height: Height, timestamp: Timestamp, end: Height }> = []
+  readonly #chunks: Array<{ length: number, framesBytes: number, height: Height, timestamp: Timestamp, end: Height }> =
+    []
   /** the encoded blocks of the anchors, by their heights: the anchors of large blocks overlap */
   readonly #anchorBlocks = new Map<Height, Uint8Array>()
   #anchorEnd = 0
@@ -188,8 +206,14 @@ export class ObjectEnding {
     return countOf(this.#erased)
   }
 
-  /** Adds verified frames, and keeps none of their memory. @throws {BrokenChainError} */
-  add (frames: readonly Frame[]): void {
+  /**
+   * Adds packs and frames as they are stored, and keeps none of their memory.
+   *
+   * @param frames - all of their frames, verified
+   * @throws {BrokenChainError}
+   */
+  add (parts: ReadonlyArray<Pack | Frame>, frames: readonly Frame[]): void {
+    let next = 0
     for (const frame of frames) {
       const fault = follows(frame, this.#last.end, this.#last.hash, this.#last.timestamp)
       if (fault != null) {
@@ -198,7 +222,10 @@ export class ObjectEnding {
       if (frame.hasErased && this.#segment.descriptor.settings.erasable !== true) {
         throw new BrokenChainError("data was erased, which the stream's settings don't allow", frame.height)
       }
-      this.#addToChunk(frame)
+      if (frame.height === parts[next]?.height) {
+        this.#addToChunk(parts[next++]!, frame.timestamp)
+      }
+      this.#addToAnchor(frame)
       this.#tree.append(frame.leaves!)
       this.#table.add(frame.prefixes!, this.#chunks.length - 1)
       for (const range of frame.hasErased ? erasedRanges(frame) : []) {
@@ -211,17 +238,22 @@ export class ObjectEnding {
     this.#last = { ...this.#last, hash: Uint8Array.from(this.#last.hash) }
   }
 
-  #addToChunk (frame: Frame): void {
-    const { length, height, timestamp, end } = frame
+  #addToChunk (part: Pack | Frame, timestamp: Timestamp): void {
+    const { length, height, end } = part
+    const framesBytes = part instanceof Pack ? part.framesBytes : length
     const chunk = this.#chunks.at(-1)
-    if (chunk != null && chunk.length + length <= CHUNK_BYTES_MAX) {
+    if (chunk != null && chunk.framesBytes + framesBytes <= CHUNK_BYTES_MAX) {
       chunk.length += length
+      chunk.framesBytes += framesBytes
       chunk.end = end
     } else {
       this.#anchorEnd = chunk == null ? 0 : anchorEndOf(height, this.#certificate)
-      this.#chunks.push({ length, height, timestamp, end })
+      this.#chunks.push({ length, framesBytes, height, timestamp, end })
     }
-    if (height < this.#anchorEnd) {
+  }
+
+  #addToAnchor (frame: Frame): void {
+    if (frame.height < this.#anchorEnd) {
       for (const cursor = new BlockCursor(frame); cursor.next() && cursor.height < this.#anchorEnd;) {
         this.#anchorBlocks.set(cursor.height, encodeProofBlock(cursor, false))
       }
@@ -243,16 +275,21 @@ export class ObjectEnding {
     ) {
       throw new BrokenChainError(`the frames don't end with the seal at height ${certificate.end - 1}`, this.#last.end)
     }
-    const { table, pageStarts } = await this.#table.finish(clock)
+    const pages = await this.#table.finish(clock)
+    const pageLengths = new Uint8Array(pages.length * PAGE_LENGTH_BYTES)
+    pages.forEach(({ length }, page) =>
+      new DataView(pageLengths.buffer).setUint32(page * PAGE_LENGTH_BYTES, length, true)
+    )
     const footer = SegmentFooter.encode({
       genesisBytes,
       sealFrame: this.#sealFrame,
       certificateBytes: encodeCertificate(certificate),
       erased: encodeRuns(joined(this.#erased)),
       dataEnd: this.#dataEnd,
-      pageStarts,
-      chunks: this.#chunks.map(({ length, height, timestamp, end }) => ({
+      pageLengths,
+      chunks: this.#chunks.map(({ length, framesBytes, height, timestamp, end }) => ({
         length,
+        savedBytes: framesBytes - length,
         height,
         timestamp,
         blocksBytes: concat(
@@ -270,6 +307,6 @@ export class ObjectEnding {
     view.setUint32(4, MAGIC, true)
     const end = this.#chunks.reduce((sum, { length }) => sum + length, segmentHeaderBytes(descriptorBytes.length))
 
-    return [new Uint8Array(wholePages(end) - end), table, footer, trailer].filter(({ length }) => length > 0)
+    return [new Uint8Array(wholePages(end) - end), concat(pages), footer, trailer].filter(({ length }) => length > 0)
   }
 }

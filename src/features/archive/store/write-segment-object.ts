@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
 import { nextTurn } from '../../../base/clock.js'
-import { endOfFrames, kindOf, withoutData } from '../../../chain/index.js'
+import { concat, endOfFrames, partsOf, unpackAll } from '../../../chain/index.js'
+import { bytesOfParts, partWithoutData } from '../../../storage/segments/packed-format.js'
 import { encodeSegmentHeader } from '../../../storage/segments/segment-header.js'
 import { newObjectId, sealNameOf, segmentKeyOf } from './layout.js'
 import { ObjectEnding, verifiedFramesOf } from './object-format.js'
@@ -19,7 +20,7 @@ export interface WriteSegmentOptions extends StoreOptions {
   /** the certificate of the segment's seal, whose signatures the caller has verified */
   readonly certificate: Certificate
   /**
-   * Returns all frames of the segment, in pieces of whole frames. It is called twice, and must return the same bytes. A
+   * Returns all frames of the segment, in pieces of whole frames and packs. It is called twice, and must return the same bytes. A
    * piece only has to stay unchanged until the next one is requested.
    */
   readonly frames: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
@@ -41,11 +42,12 @@ export interface WriteSegmentOptions extends StoreOptions {
  */
 export async function writeSegmentObject (store: ObjectStore, options: WriteSegmentOptions): Promise<SegmentObject> {
   const { segment, genesisBytes, certificate, due = [], clock, pace, signal } = options
-  const isCompanion = kindOf(segment.descriptor.settings.name).holds === 'survivors'
   const pieces = async function* (): AsyncGenerator<Uint8Array, void, undefined> {
     for await (const piece of options.frames()) {
       signal?.throwIfAborted()
-      yield due.length === 0 ? piece : withoutData(piece, due, isCompanion)
+      yield due.length === 0
+        ? piece
+        : concat([...partsOf(piece)].map(part => partWithoutData(part, segment.descriptor.settings, due)))
     }
   }
 
@@ -62,9 +64,11 @@ export async function writeSegmentObject (store: ObjectStore, options: WriteSegm
   const ending = new ObjectEnding(segment, certificate)
   await measure(header)
   for await (const piece of pieces()) {
-    ending.add(await verifiedFramesOf(piece))
+    const frames = unpackAll(piece, Infinity)
+    const verified = await verifiedFramesOf(frames)
+    ending.add(frames === piece ? verified : [...partsOf(piece)], verified)
     await measure(piece)
-    await options.paceCheck?.(piece.length)
+    await options.paceCheck?.(frames.length)
   }
   const rest = await ending.finish(genesisBytes, clock)
   for (const part of rest) {
@@ -93,16 +97,23 @@ export async function writeSegmentObject (store: ObjectStore, options: WriteSegm
 }
 
 /**
- * Yields the frames of a node's sealed segment in pieces.
+ * Yields the frames of a node's sealed segment in pieces, packed if its file is.
  *
  * @param open - is called for each piece, because a node closes the segments that were read least recently
  * @throws {CorruptSegmentError}
  */
 export async function* framesOfStore (
-  open: () => Promise<Pick<SegmentStore, 'header' | 'end' | 'load' | 'read'>>
+  open: () => Promise<Pick<SegmentStore, 'header' | 'end' | 'load' | 'read' | 'readPacks'>>
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let store = await open()
   for (let next = store.header.descriptor.baseHeight; next < store.end; store = await open()) {
+    const parts = await store.readPacks(next, store.end, 4 * PIECE_BYTES)
+    if (parts != null) {
+      // an erasure that replaces the file only splits packs, so one of them still begins here
+      next = parts.at(-1)?.end ?? next
+      yield bytesOfParts(parts)
+      continue
+    }
     const loading = store.load(next, store.end, 4 * PIECE_BYTES)
     if (loading != null) {
       await loading

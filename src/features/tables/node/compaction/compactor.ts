@@ -362,13 +362,16 @@ export class Compactor extends Job {
     const known = [
       ...segments.of(stream).filter(({ number }) => number >= kept.number && number < descriptor.number),
       { ...descriptor, segment }
-    ].map(({ number, segment: id, baseHeight: height, baseTimestamp }) => ({
+    ].map(({ number, segment: id, baseHeight: height, baseTimestamp, baseBytes = 0 }, index, all) => ({
       number,
       id,
       height,
       baseTimestamp,
-      bytes: (id === segment ? store : shards.owner(id)?.store)?.usedBytes ?? storage.fileBytes(id) ??
-        descriptor.settings.segmentBytes
+      bytes: (id === segment ? store : shards.owner(id)?.store)?.usedBytes ?? Math.max(
+        storage.fileBytes(id) ?? descriptor.settings.segmentBytes,
+        // a packed file is smaller than its frames
+        all[index + 1]?.number === number + 1 ? (all[index + 1]!.baseBytes ?? 0) - baseBytes : 0
+      )
     }))
 
     return known[0]!.number === kept.number ? known : [{ ...kept, baseTimestamp: 0, bytes: 0 }, ...known]

@@ -1,0 +1,341 @@
+/**
+ * The file of a packed segment (`docs/reference/formats.md`): the header of a data file, the parts, and an ending that
+ * replaces the index. A part is a pack, or a frame that doesn't get smaller. The ending has the token table, the upper
+ * rows of the hash tree, and a directory of all of these. It follows from the parts, so it can be rebuilt.
+ */
+import { crc32c } from '../../base/crc32c.js'
+import {
+  allocate,
+  BlockKind,
+  bytesEqual,
+  concat,
+  fitsBatch,
+  follows,
+  FRAME_BYTES_MAX,
+  framesOf,
+  headersOf,
+  isPack,
+  kindOf,
+  LEAF_EVERY,
+  Pack,
+  packFrames,
+  parseFrame,
+  parsePack,
+  PREFIX_WORDS,
+  rangesWithin,
+  readUint64,
+  unpackFrames,
+  verifyAhead,
+  verifyFrame,
+  withoutData,
+  writeUint64
+} from '../../chain/index.js'
+import { CorruptSegmentError, InvalidFrameError } from '../../base/errors.js'
+import { OpenIndex } from './segment-index.js'
+import { startOf } from './segment-recovery.js'
+import { TOKEN_CHUNKS_MAX, tokenPagesOf, TokenTableBuilder } from './token-table.js'
+import type { Clock } from '../../base/clock.js'
+import type { Codec, Frame, Height, HeightRange, Settings, Timestamp } from '../../chain/index.js'
+import type { DiskFile, ReadableFile } from '../disk/disk.js'
+import type { SegmentHeader } from '../segment-store.js'
+import type { SealPlace } from './sealed-index.js'
+
+/** Small frames are merged into packs of this many bytes of frames. Larger packs gain little, and slow down lookups. */
+export const MERGED_BYTES = 256 * 1024
+/** `CTNK` */
+const MAGIC = 0x4b4e5443
+/** the number of parts, the checksum of the directory, and the magic */
+const TRAILER_BYTES = 12
+/** Each row of the directory has a length and a checksum. That of a part also describes its frames. */
+const ROW_BYTES = 8
+const PART_ROW_BYTES = 24
+/** The first bytes of a pack or a frame, which end with its length. */
+const LENGTH_END = 12
+/** At most this many rows of the tree are left out. The stored ones then take a quarter of a byte per block. */
+const OMITTED_ROWS_MAX = 4
+
+/** Bytes of the file that are read and checked together. */
+export interface Extent {
+  readonly offset: number
+  readonly length: number
+  /** CRC-32C */
+  readonly checksum: number
+}
+
+export interface Part extends Extent {
+  /** its blocks have the heights `[height, end)` */
+  readonly height: Height
+  readonly end: Height
+  /** the place of its frames in a data file */
+  readonly framesOffset: number
+  readonly framesBytes: number
+  /** the time of its last frame */
+  readonly timestamp: Timestamp
+}
+
+export interface PackedDirectory {
+  readonly parts: readonly Part[]
+  /** the pages of the token table */
+  readonly pages: readonly Extent[]
+  readonly tree: Extent
+  /** tells the file from another one with the same blocks */
+  readonly checksum: number
+}
+
+/** A part that was read. */
+export interface ReadPart {
+  readonly part: Part
+  readonly stored: Pack | Frame
+  /** its frames, side by side and parsed */
+  readonly bytes: Uint8Array
+  readonly frames: readonly Frame[]
+}
+
+/** Returns the part after another one, or else the first one of a segment. */
+export function partAfter (
+  before: Part | undefined,
+  header: SegmentHeader,
+  row: Pick<Part, 'length' | 'checksum' | 'framesBytes' | 'timestamp'> & { readonly count: number }
+): Part {
+  const { length, checksum, framesBytes, timestamp } = row
+  const height = before?.end ?? header.descriptor.baseHeight
+  const offset = before == null ? startOf(header).offset : endOf(before)
+  const framesOffset = before == null ? offset : before.framesOffset + before.framesBytes
+
+  return { offset, length, checksum, height, end: height + row.count, framesOffset, framesBytes, timestamp }
+}
+
+/** Returns the offset after an extent. */
+export function endOf ({ offset, length }: Extent): number {
+  return offset + length
+}
+
+/** Returns the frames of a part, side by side. @throws {InvalidFrameError} */
+export function framesIn (stored: Pack | Frame): Uint8Array {
+  return stored instanceof Pack ? unpackFrames(stored) : stored.bytes
+}
+
+/**
+ * Returns consecutive frames as parts. Frames that fit a Kafka batch don't share a pack with others, and those that
+ * don't get smaller stay as they are.
+ */
+export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, codec: Codec): Array<Pack | Frame> {
+  const frames = [...headersOf(bytes)]
+  const parts: Array<Pack | Frame> = []
+  for (let first = 0, next = 1, from = 0, to = 0; next <= frames.length; next++) {
+    const frame = frames[next]
+    to += frames[next - 1]!.length
+    if (frame == null || to - from + frame.length > MERGED_BYTES || fitsBatch(frame) !== fitsBatch(frames[first]!)) {
+      const pack = packFrames(bytes.subarray(from, to), { content, codec })
+      parts.push(...pack == null ? frames.slice(first, next) : [pack])
+      ;[first, from] = [next, to]
+    }
+  }
+
+  return parts
+}
+
+/**
+ * Returns the bytes that replace a part after an erasure; its own if it has no data at these heights, ascending. A new
+ * pack lacks the seed of each frame with an erased block.
+ */
+export function partWithoutData (part: Pack | Frame, settings: Settings, ranges: readonly HeightRange[]): Uint8Array {
+  const isCompanion = kindOf(settings.name).holds === 'survivors'
+  const frames = isCompanion || rangesWithin(ranges, part.height, part.end).length > 0 ? framesIn(part) : undefined
+  const erased = frames && withoutData(frames, ranges, isCompanion)
+  if (erased == null || erased === frames) {
+    return part.bytes
+  }
+
+  return part instanceof Pack ? bytesOfParts(toParts(erased, settings, part.codec)) : erased
+}
+
+/** Returns packs and frames side by side. */
+export function bytesOfParts (parts: ReadonlyArray<Pack | Frame>): Uint8Array {
+  return concat(parts.map(({ bytes }) => bytes))
+}
+
+/**
+ * Yields the parts of a file up to the seal, without the directory. Checks the checksums of packs and the structure of
+ * frames, not their hashes. Each part is a read of its own, so that other work continues.
+ *
+ * @throws {CorruptSegmentError} where the next part is invalid or missing; the disk's errors
+ */
+export async function* walkParts (file: ReadableFile, header: SegmentHeader): AsyncIterable<ReadPart> {
+  let { offset } = startOf(header)
+  let head = Buffer.alloc(LENGTH_END)
+  await file.read(head, offset)
+  for (let part: Part | undefined, last: Frame | undefined; last?.kind !== BlockKind.seal; offset = endOf(part)) {
+    const length = head.readUInt32LE(LENGTH_END - 4)
+    // with the beginning of the next part
+    const memory = Buffer.alloc(Math.min(length, FRAME_BYTES_MAX) + LENGTH_END)
+    const read = await file.read(memory, offset)
+    head = memory.subarray(-LENGTH_END)
+    let stored: Pack | Frame, bytes: Uint8Array, frames: Frame[]
+    try {
+      const available = memory.subarray(0, Math.min(read, length))
+      stored = isPack(available) ? parsePack(available) : parseFrame(available)
+      bytes = framesIn(stored)
+      frames = [...framesOf(bytes)]
+    } catch (err) {
+      throw err instanceof InvalidFrameError ? new CorruptSegmentError(file.path, err.message, offset) : err
+    }
+    last = frames.at(-1)!
+    const row = { length, checksum: crc32c(stored.bytes), framesBytes: bytes.length, count: stored.count }
+    part = partAfter(part, header, { ...row, timestamp: last.timestamp })
+    yield { part, stored, bytes, frames }
+  }
+}
+
+/** Like `walkParts`, but verifies the whole chain. */
+export async function* verifiedParts (file: ReadableFile, header: SegmentHeader): AsyncIterable<ReadPart> {
+  let last: Pick<Frame, 'end' | 'lastHash' | 'timestamp'> = startOf(header)
+  for await (const read of walkParts(file, header)) {
+    for (const frame of read.frames) {
+      await verifyAhead(frame)
+      const fault = frame.hasErased && header.descriptor.settings.erasable !== true
+        ? "data was erased, which the stream's settings don't allow"
+        : follows(frame, last.end, last.lastHash, last.timestamp) ??
+          (verifyFrame(frame) ? undefined : "the hashes don't match the blocks")
+      if (fault != null) {
+        throw new CorruptSegmentError(file.path, fault, read.part.offset)
+      }
+      last = frame
+    }
+    yield read
+  }
+}
+
+/** @throws {CorruptSegmentError} unless a file ends with the expected seal */
+export function checkSeal (path: string, found: Pick<SealPlace, 'lastHash'>, { lastHash }: SealPlace): void {
+  if (!bytesEqual(found.lastHash, lastHash)) {
+    throw new CorruptSegmentError(path, 'the last block is not the seal that it was', 0)
+  }
+}
+
+/** Returns how many consecutive parts share a number in the token table. */
+export function partsPerChunk (parts: readonly Part[]): number {
+  return Math.ceil(parts.length / TOKEN_CHUNKS_MAX)
+}
+
+/** Returns the lowest stored row of the tree. A reader computes the lower ones, from about one pack of frames. */
+export function lowestRowOf (parts: readonly Part[]): number {
+  const last = parts.at(-1)!
+  const leafBytes = LEAF_EVERY * (last.framesOffset + last.framesBytes) / (last.end - parts[0]!.height)
+
+  return Math.max(0, Math.min(OMITTED_ROWS_MAX, 31 - Math.clz32(MERGED_BYTES / leafBytes)))
+}
+
+/** Writes the ending after the parts of all frames of an index, and makes the file durable. Returns its size in bytes. */
+export async function writeEnding (
+  file: DiskFile,
+  parts: readonly Part[],
+  index: OpenIndex,
+  clock: Pick<Clock, 'defer'>
+): Promise<number> {
+  const tokens = new TokenTableBuilder()
+  parts.forEach(({ height, end }, number) => {
+    const [from, to] = [height - index.baseHeight, end - index.baseHeight]
+    tokens.add(
+      index.prefixes.subarray(from * PREFIX_WORDS, to * PREFIX_WORDS),
+      Math.floor(number / partsPerChunk(parts))
+    )
+  })
+  const lookups = [...await tokens.finish(clock), concat(index.tree.rows.slice(lowestRowOf(parts)))]
+
+  const directory = allocate(parts.length * PART_ROW_BYTES + lookups.length * ROW_BYTES + TRAILER_BYTES)
+  const view = new DataView(directory.buffer, directory.byteOffset, directory.length)
+  let at = 0
+  const put = (...numbers: number[]): void => numbers.forEach(number => view.setUint32((at += 4) - 4, number, true))
+  for (const { length, checksum, framesBytes, height, end, timestamp } of parts) {
+    put(length, checksum, framesBytes, end - height)
+    writeUint64(view, (at += 8) - 8, timestamp)
+  }
+  lookups.forEach(bytes => put(bytes.length, crc32c(bytes)))
+  put(parts.length, crc32c(directory.subarray(0, at)), MAGIC)
+
+  const ending = concat([...lookups, directory])
+  const offset = endOf(parts.at(-1)!)
+  await file.write([ending], offset)
+  await file.truncate(offset + ending.length)
+  await file.sync()
+
+  return offset + ending.length
+}
+
+/**
+ * Verifies the parts of a file, and writes the ending that follows from them. It changes nothing else, so it can be
+ * interrupted and repeated.
+ *
+ * @param pace - is called after each part, with the size of its frames in bytes
+ * @throws {CorruptSegmentError}; the disk's errors
+ */
+export async function rebuildEnding (
+  file: DiskFile,
+  header: SegmentHeader,
+  clock: Pick<Clock, 'defer'>,
+  pace?: (bytes: number) => Promise<void> | undefined
+): Promise<SealPlace> {
+  const { segment, descriptor: { baseHeight } } = header
+  const index = new OpenIndex(baseHeight)
+  const parts: Part[] = []
+  let [sealOffset, endOffset, lastHash] = [0, startOf(header).offset, startOf(header).lastHash]
+  for await (const { part, frames } of verifiedParts(file, header)) {
+    for (const frame of frames) {
+      index.add(frame, endOffset)
+      ;[sealOffset, endOffset, lastHash] = [endOffset, endOffset + frame.length, frame.lastHash]
+    }
+    parts.push(part)
+    await pace?.(part.framesBytes)
+  }
+  await writeEnding(file, parts, index, clock)
+
+  return { segment, baseHeight, end: parts.at(-1)!.end, sealOffset, endOffset, lastHash: Uint8Array.from(lastHash) }
+}
+
+/**
+ * Reads the directory of a file with this size. Returns undefined if it is damaged, or not that of this segment.
+ *
+ * @param read - returns the available part of the bytes `[from, to)`
+ */
+export function readDirectory (
+  read: (from: number, to: number) => Buffer,
+  size: number,
+  header: SegmentHeader,
+  place: SealPlace
+): PackedDirectory | undefined {
+  const trailerAt = size - TRAILER_BYTES
+  const trailer = read(Math.max(0, trailerAt), size)
+  if (trailer.length < TRAILER_BYTES || trailer.readUInt32LE(8) !== MAGIC) {
+    return undefined
+  }
+  const [partsBytes, checksum] = [trailer.readUInt32LE(0) * PART_ROW_BYTES, trailer.readUInt32LE(4)]
+  const offset = trailerAt - partsBytes - (tokenPagesOf(place.end - place.baseHeight) + 1) * ROW_BYTES
+  const rows = offset < 0 || partsBytes === 0 ? undefined : read(offset, trailerAt)
+  if (rows?.length !== trailerAt - offset || crc32c(rows) !== checksum) {
+    return undefined
+  }
+
+  const view = new DataView(rows.buffer, rows.byteOffset, rows.length)
+  const rowAt = (at: number): Omit<Extent, 'offset'> => ({
+    length: rows.readUInt32LE(at),
+    checksum: rows.readUInt32LE(at + 4)
+  })
+  const parts: Part[] = []
+  for (let at = 0; at < partsBytes; at += PART_ROW_BYTES) {
+    const [framesBytes, count] = [rows.readUInt32LE(at + 8), rows.readUInt32LE(at + 12)]
+    parts.push(
+      partAfter(parts.at(-1), header, { ...rowAt(at), framesBytes, count, timestamp: readUint64(view, at + 16) })
+    )
+  }
+  const last = parts.at(-1)!
+  const pages: Extent[] = []
+  for (let at = partsBytes; at < rows.length; at += ROW_BYTES) {
+    pages.push({ offset: endOf(pages.at(-1) ?? last), ...rowAt(at) })
+  }
+  const tree = pages.pop()!
+
+  return endOf(tree) === offset && last.end === place.end && last.framesOffset + last.framesBytes === place.endOffset
+    ? { parts, pages, tree, checksum }
+    : undefined
+}

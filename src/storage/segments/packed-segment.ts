@@ -1,0 +1,407 @@
+/**
+ * Reads the file of a packed segment. It has no maps: parts are read with positioned reads, checked against the
+ * directory, and unpacked into a cache that all segments share. Offsets and lengths are those of the data file that it
+ * has replaced.
+ *
+ * An erasure replaces the file at any time, by one with other offsets. So a read that fails reads the directory again,
+ * and is repeated if that has changed.
+ */
+import { crc32c } from '../../base/crc32c.js'
+import {
+  anchorEndOf,
+  BlockKind,
+  bytesEqual,
+  concat,
+  Frame,
+  framesWithin,
+  HASH_BYTES,
+  headersOf,
+  isPack,
+  LEAF_EVERY,
+  leafEndAfter,
+  leavesBelow,
+  Pack,
+  PartialTree,
+  verifyFrame
+} from '../../chain/index.js'
+import { CorruptSegmentError } from '../../base/errors.js'
+import {
+  checkSeal,
+  endOf,
+  framesIn,
+  lowestRowOf,
+  partsPerChunk,
+  readDirectory,
+  rebuildEnding,
+  verifiedParts
+} from './packed-format.js'
+import { firstIndex } from './segment-index.js'
+import { diskFault, readSegmentHeader, usingFile } from './segment-recovery.js'
+import { chunksIn, heightAmong, tokenPageWith } from './token-table.js'
+import type { Certificate, Height, Timestamp } from '../../chain/index.js'
+import type { Disk, ReadableFile } from '../disk/disk.js'
+import type { FramePlace, SegmentHeader, Verified } from '../segment-store.js'
+import type { Extent, PackedDirectory, Part } from './packed-format.js'
+import type { SealPlace } from './sealed-index.js'
+import type { SegmentContext, SegmentFiles } from './segment-context.js'
+import type { SegmentContent } from './segment-recovery.js'
+
+/** One load unpacks at most this many bytes of frames, which delays other work by a millisecond or two. */
+const LOAD_BYTES_MAX = 2 * 1024 * 1024
+/** This much of a file's end is read ahead when it is opened. It has the directory of a segment of the default size. */
+const DIRECTORY_GUESS_BYTES = 64 * 1024
+
+export class PackedSegment {
+  readonly #context: SegmentContext
+  readonly #files: SegmentFiles
+  readonly #header: SegmentHeader
+  readonly #path: string
+  #directory!: PackedDirectory
+
+  private constructor (context: SegmentContext, files: SegmentFiles, header: SegmentHeader, readonly place: SealPlace) {
+    this.#context = context
+    this.#files = files
+    this.#header = header
+    this.#path = `${files.path}.packed`
+  }
+
+  /**
+   * Opens a packed file: checks its header, its directory and its seal, and rebuilds its ending if that is damaged. The
+   * scrubber checks the rest.
+   *
+   * @param known - where the segment was sealed; if that isn't known, the whole file is verified
+   * @throws {CorruptSegmentError | StorageError}
+   */
+  static async open (
+    context: SegmentContext,
+    files: SegmentFiles,
+    segment: SegmentHeader['segment'],
+    known: SealPlace | undefined
+  ): Promise<SegmentContent & { readonly packed: PackedSegment }> {
+    const path = `${files.path}.packed`
+    const header = await usingFile(context.disk, path, 'read', async file => {
+      await file.read(Buffer.allocUnsafe(DIRECTORY_GUESS_BYTES), Math.max(0, await file.size() - DIRECTORY_GUESS_BYTES))
+      return await readSegmentHeader(file)
+    })
+    if (header.segment !== segment) {
+      throw new CorruptSegmentError(path, `it is the file of ${header.segment}`, 48)
+    }
+    const place = known ?? await rebuild(context, path, header)
+    const packed = new PackedSegment(context, files, header, place)
+    // an erasure may replace the file during the first attempt
+    if (!packed.reload() && !packed.reload()) {
+      await packed.#rebuild()
+    }
+    await packed.load(place.end - 1, place.end, 1)
+    const [seal] = packed.frames(place.end - 1)
+    checkSeal(path, packed.#verified([seal!])[0]!, place)
+    const { endOffset: offset, end, lastHash } = place
+
+    return { header, log: { offset, end, lastHash, timestamp: seal!.timestamp, sealed: true }, packed }
+  }
+
+  /** Reads the directory. Returns true if it is intact, and another one than before. @throws {StorageError} */
+  reload (): boolean {
+    const size = this.#context.disk.sizeOf(this.#path)
+    const directory = size < 0 ? undefined : readDirectory(this.#readNow.bind(this), size, this.#header, this.place)
+    if (directory == null || directory.checksum === (this.#directory as PackedDirectory | undefined)?.checksum) {
+      return false
+    }
+    this.#directory = directory
+    this.#files.packedBytes = size
+
+    return true
+  }
+
+  load (from: Height, to: Height, maxBytes: number): Promise<void> | undefined {
+    const parts = this.#parts
+    const first = indexAt(parts, from)
+    const { height: start, framesOffset: offset, framesBytes } = parts[first]!
+    // the frame at `from` may be the last one of its part
+    const limit = offset + (start < from && maxBytes > 1 ? framesBytes : 0) + Math.min(maxBytes, LOAD_BYTES_MAX)
+    const next = firstIndex(parts.length, index => parts[index]!.height >= to || parts[index]!.framesOffset >= limit)
+
+    return this.#load(parts.slice(first, Math.max(first + 1, next)))
+  }
+
+  loadBlock (hash: Uint8Array): Promise<void> | undefined {
+    let loading = this.#load([this.#pageWith(hash)])
+    for (const part of loading == null ? this.#partsWith(hash) : []) {
+      loading ??= this.#load([part])
+    }
+
+    return loading?.then(async () => await this.loadBlock(hash))
+  }
+
+  *frames (from: Height): Generator<Frame, void, undefined> {
+    for (let next = from; next < this.place.end;) {
+      for (const frame of headersOf(this.#at(next).bytes)) {
+        if (frame.end > next) {
+          next = frame.end
+          yield frame
+        }
+      }
+    }
+  }
+
+  /** Returns one piece for each part. */
+  read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
+    const pieces: Uint8Array[] = []
+    for (let next = from, total = 0; next < this.place.end;) {
+      const { part, bytes } = this.#at(next)
+      const piece = framesWithin(bytes, next, to, maxBytes - total, total === 0)
+      pieces.push(...piece.length > 0 ? [piece] : [])
+      total += piece.length
+      const isWhole = piece.byteOffset + piece.length === bytes.byteOffset + bytes.length
+      next = isWhole && part.end < to && total < maxBytes ? part.end : Infinity
+    }
+
+    return pieces
+  }
+
+  readPacks (from: Height, to: Height, maxBytes: number): Promise<Array<Pack | Frame>> | undefined {
+    const directory = this.#directory
+
+    return readParts(this.#context.disk, this.#path, directory.parts, { from, to, maxBytes })
+      ?.catch((err: unknown) => this.#unlessReplaced(directory, err))
+  }
+
+  frameAt (height: Height): FramePlace {
+    const { part, bytes } = this.#at(height)
+    const frame = [...headersOf(bytes)].find(({ end }) => end > height)!
+    const { end, length, timestamp, kind } = frame
+    const offset = part.framesOffset + frame.bytes.byteOffset - bytes.byteOffset
+
+    return { height: frame.height, end, offset, length, timestamp, kind }
+  }
+
+  heightAt (time: Timestamp): Height | undefined {
+    const part = this.#parts[firstIndex(this.#parts.length, index => this.#parts[index]!.timestamp >= time)]
+
+    return part && [...headersOf(this.#at(part.height).bytes)].find(({ timestamp }) => timestamp >= time)?.height
+  }
+
+  heightOf (hash: Uint8Array): Height | undefined {
+    return this.#repeating(() =>
+      heightAmong(this.#partsWith(hash).flatMap(part => this.#verified([...headersOf(this.#bytesOf(part))])), hash)
+    )
+  }
+
+  async pathOf (end: Height, receipt: Certificate): Promise<Uint8Array[]> {
+    const leafEnd = anchorEndOf(end, receipt)
+    if (leafEnd === receipt.end) {
+      return []
+    }
+    const { baseHeight } = this.place
+    const [index, count] = [leavesBelow(leafEnd, baseHeight) - 1, leavesBelow(receipt.end, baseHeight)]
+    const row = lowestRowOf(this.#parts)
+    const tree = new PartialTree()
+    // the path only needs the omitted rows around its leaf, and at the end of the receipt's tree
+    for (const from of new Set(row === 0 ? [] : [index, count].map(leaf => leaf - leaf % 2 ** row))) {
+      tree.addLeaves(from, await this.#leaves(from, Math.min(count, from + 2 ** row)))
+    }
+    await this.#load([this.#directory.tree])
+    tree.addRows(
+      row,
+      this.#repeating(() => this.#bytesOf(this.#directory.tree)),
+      leavesBelow(this.place.end, baseHeight)
+    )
+
+    return tree.path(index, count)!
+  }
+
+  /** Like the method of `SegmentStore`. @param stale - returns true once the file may have been replaced */
+  async *verify (file: ReadableFile, stale: () => boolean): AsyncGenerator<Verified, void, undefined> {
+    const { descriptorBytes } = await readSegmentHeader(file)
+    if (!bytesEqual(descriptorBytes, this.#header.descriptorBytes)) {
+      throw new CorruptSegmentError(file.path, 'the header is not what it was', 0)
+    }
+    const { parts, pages, tree, checksum } = this.#directory
+    let [number, isIntact] = [0, true]
+    for await (const { part, frames } of verifiedParts(file, this.#header)) {
+      if (frames.at(-1)!.kind === BlockKind.seal) {
+        checkSeal(this.#path, frames.at(-1)!, this.place)
+      }
+      isIntact &&= part.checksum === parts[number++]?.checksum
+      yield { end: part.end, bytes: part.framesBytes }
+    }
+    for (const { offset, length, checksum } of [...pages, tree]) {
+      const bytes = Buffer.alloc(length)
+      isIntact &&= await file.read(bytes, offset) === length && crc32c(bytes) === checksum
+    }
+    const directory = readDirectory(this.#readNow.bind(this), await file.size(), this.#header, this.place)
+    if ((!isIntact || directory?.checksum !== checksum) && !stale()) {
+      await this.#rebuild()
+      yield { end: this.place.end, bytes: this.#files.packedBytes, indexMade: true }
+    }
+  }
+
+  async #rebuild (): Promise<void> {
+    checkSeal(this.#path, await rebuild(this.#context, this.#path, this.#header), this.place)
+    this.reload()
+  }
+
+  get #parts (): readonly Part[] {
+    return this.#directory.parts
+  }
+
+  /** Returns the leaves `[from, to)` of the tree, side by side. */
+  async #leaves (from: number, to: number): Promise<Uint8Array> {
+    const { baseHeight } = this.place
+    const [first, end] = [from + 1, to].map(leaves => (Math.floor(baseHeight / LEAF_EVERY) + leaves) * LEAF_EVERY)
+    const key = `${this.#path} leaves ${from} ${to}`
+    const known = this.#context.unpacked.get(key)
+    if (known != null) {
+      return known
+    }
+    const runs: Uint8Array[] = []
+    for (let next = first! - 1; next < end!;) {
+      await this.load(next, end!, 1)
+      const [frame] = this.frames(next)
+      this.#verified([frame!])
+      const skipped = Math.max(0, from - leavesBelow(frame!.height, baseHeight))
+      runs.push(frame!.leaves!.subarray(skipped * HASH_BYTES))
+      next = leafEndAfter(frame!.end) - 1
+    }
+    const leaves = Uint8Array.from(concat(runs).subarray(0, (to - from) * HASH_BYTES))
+    this.#context.unpacked.set(key, leaves)
+
+    return leaves
+  }
+
+  #verified (frames: Frame[]): Frame[] {
+    const broken = frames.find(frame => !verifyFrame(frame))
+    if (broken != null) {
+      throw new CorruptSegmentError(this.#path, `the hashes don't match the blocks from height ${broken.height} on`, 0)
+    }
+
+    return frames
+  }
+
+  #pageWith (hash: Uint8Array): Extent {
+    return this.#directory.pages[tokenPageWith(hash, this.place.end - this.place.baseHeight)]!
+  }
+
+  /** Returns the parts that the token table names for a block. */
+  #partsWith (hash: Uint8Array): Part[] {
+    const size = partsPerChunk(this.#parts)
+
+    return chunksIn(this.#bytesOf(this.#pageWith(hash)), hash, this.place.end - this.place.baseHeight)
+      .flatMap(chunk => this.#parts.slice(chunk * size, (chunk + 1) * size))
+  }
+
+  /** Returns the part with a height, and its frames. */
+  #at (height: Height): { readonly part: Part, readonly bytes: Uint8Array } {
+    return this.#repeating(() => {
+      const part = this.#parts[indexAt(this.#parts, height)]!
+      return { part, bytes: this.#bytesOf(part) }
+    })
+  }
+
+  #repeating<T> (read: () => T): T {
+    try {
+      return read()
+    } catch (err) {
+      if (err instanceof CorruptSegmentError && this.reload()) {
+        return read()
+      }
+      throw err
+    }
+  }
+
+  /** Returns an extent, or the frames of a part. Waits for the disk unless it was loaded. */
+  #bytesOf (extent: Extent): Uint8Array {
+    return this.#context.unpacked.get(this.#keyOf(extent)) ??
+      this.#keep(extent, checked(this.#path, extent, this.#readNow(extent.offset, endOf(extent))))
+  }
+
+  /** Brings adjacent extents into the cache. */
+  #load (extents: readonly Extent[]): Promise<void> | undefined {
+    const directory = this.#directory
+    const isMissing = (extent: Extent): boolean => this.#context.unpacked.get(this.#keyOf(extent)) == null
+    const missing = extents.slice(Math.max(0, extents.findIndex(isMissing)), extents.findLastIndex(isMissing) + 1)
+
+    return missing.length === 0 ? undefined : readExtents(this.#context.disk, this.#path, missing).then(all => {
+      missing.forEach((extent, index) => directory === this.#directory && this.#keep(extent, all[index]!))
+    }, (err: unknown) => void this.#unlessReplaced(directory, err))
+  }
+
+  /** Throws the error of a read, unless the file no longer has the directory that it used. */
+  #unlessReplaced (directory: PackedDirectory, err: unknown): [] {
+    if (directory === this.#directory && !this.reload()) {
+      throw err
+    }
+
+    return []
+  }
+
+  #keep (extent: Extent, stored: Uint8Array): Uint8Array {
+    const bytes = 'framesBytes' in extent ? framesIn(partOf(stored)) : stored
+    this.#context.unpacked.set(this.#keyOf(extent), bytes)
+
+    return bytes
+  }
+
+  #keyOf ({ offset, length }: Extent): string {
+    return `${this.#path} ${this.#directory.checksum} ${offset} ${length}`
+  }
+
+  #readNow (from: number, to: number): Buffer {
+    try {
+      return this.#context.disk.readNow(this.#path, from, to)
+    } catch (err) {
+      throw diskFault(this.#path, err)
+    }
+  }
+}
+
+/** Like `SegmentStore.readPacks`, for a file with these parts. @throws {CorruptSegmentError | StorageError} */
+export function readParts (
+  disk: Disk,
+  path: string,
+  parts: readonly Part[],
+  { from, to, maxBytes }: { readonly from: Height, readonly to: Height, readonly maxBytes: number }
+): Promise<Array<Pack | Frame>> | undefined {
+  const wanted: Part[] = []
+  for (let index = indexAt(parts, from), bytes = 0; index < parts.length; index++) {
+    const part = parts[index]!
+    if (part.end > to || ((bytes += part.framesBytes) > maxBytes && wanted.length > 0)) {
+      break
+    }
+    wanted.push(part)
+  }
+
+  return wanted.length === 0 || from < wanted[0]!.height
+    ? undefined
+    : readExtents(disk, path, wanted).then(all => all.map(partOf))
+}
+
+/** Reads adjacent extents, and checks them. */
+async function readExtents (disk: Disk, path: string, extents: readonly Extent[]): Promise<Uint8Array[]> {
+  const { offset } = extents[0]!
+  const memory = Buffer.allocUnsafeSlow(endOf(extents.at(-1)!) - offset)
+  const bytes = memory.subarray(0, await usingFile(disk, path, 'read', async file => await file.read(memory, offset)))
+
+  return extents.map(extent => checked(path, extent, bytes.subarray(extent.offset - offset, endOf(extent) - offset)))
+}
+
+function checked (path: string, { offset, length, checksum }: Extent, bytes: Uint8Array): Uint8Array {
+  if (bytes.length !== length || crc32c(bytes) !== checksum) {
+    throw new CorruptSegmentError(path, `${length} bytes don't match their checksum`, offset)
+  }
+
+  return bytes
+}
+
+function partOf (bytes: Uint8Array): Pack | Frame {
+  return isPack(bytes) ? new Pack(bytes) : new Frame(bytes)
+}
+
+async function rebuild ({ disk, clock }: SegmentContext, path: string, header: SegmentHeader): Promise<SealPlace> {
+  return await usingFile(disk, path, 'write', async file => await rebuildEnding(file, header, clock))
+}
+
+/** Returns the index of the part with a height. */
+function indexAt (parts: readonly Part[], height: Height): number {
+  return firstIndex(parts.length, index => parts[index]!.end > height)
+}

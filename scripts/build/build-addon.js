@@ -115,7 +115,7 @@ async function withZig (target, output) {
   if (target.startsWith('linux')) {
     await run([ZIG, 'ld.lld', '-shared', ...ELF, '-o', output, ...objects])
   } else if (target.startsWith('darwin')) {
-    await run([...cc, ...LINKING.darwin, '-o', output, ...objects])
+    await run([...cc, '-O3', ...LINKING.darwin, '-o', output, ...objects])
   } else {
     await run([...cc, '-O3', '-shared', '-s', '-o', output, ...objects, await importLibrary(scratch)])
   }

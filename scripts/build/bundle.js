@@ -306,7 +306,9 @@ function licensesOf (inputs) {
     inputs.flatMap(input => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(withSlashes(input)) ?? [])
   )
 
-  const inAddon = `libzstd ${libzstdVersion()}, BSD-3-Clause\n\n${readFileSync(join(LIBZSTD, 'LICENSE'), 'utf8').trim()}\n`
+  const inAddon = `libzstd ${libzstdVersion()}, BSD-3-Clause\n\n${
+    readFileSync(join(LIBZSTD, 'LICENSE'), 'utf8').trim()
+  }\n`
 
   return [...folders].sort().map(folder => {
     const { name, version, license } = JSON.parse(readFileSync(join(root, folder, 'package.json'), 'utf8'))

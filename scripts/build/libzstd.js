@@ -18,7 +18,9 @@ const UNITS = [
   'decompress/huf_decompress',
   'compress/huf_compress',
   'decompress/zstd_decompress',
-  ...['fse_compress', 'hist', 'zstd_compress_literals', 'zstd_compress_sequences', 'zstd_compress_superblock'].map(name => `compress/${name}`),
+  ...['fse_compress', 'hist', 'zstd_compress_literals', 'zstd_compress_sequences', 'zstd_compress_superblock'].map(
+    name => `compress/${name}`
+  ),
   'compress/zstd_ldm',
   'compress/zstd_preSplit',
   'decompress/zstd_ddict',
@@ -27,14 +29,24 @@ const UNITS = [
 /** Node.js has its own libzstd since 22.15, and neither must call the other. */
 const HIDDEN = ['ZSTDLIB_VISIBLE=', 'ZSTDERRORLIB_VISIBLE=', 'ZSTDLIB_STATIC_API='].map(name => `-D${name}`)
 const LEFT_OUT = [
-  ...['DFAST', 'GREEDY', 'LAZY', 'LAZY2', 'BTLAZY2', 'BTOPT', 'BTULTRA'].map(name => `EXCLUDE_${name}_BLOCK_COMPRESSOR`),
+  ...['DFAST', 'GREEDY', 'LAZY', 'LAZY2', 'BTLAZY2', 'BTOPT', 'BTULTRA'].map(name =>
+    `EXCLUDE_${name}_BLOCK_COMPRESSOR`
+  ),
   'FORCE_DECOMPRESS_SEQUENCES_SHORT', // the other decoder is for data of more than 16 MiB
   'DISABLE_ASM',
   'STRIP_ERROR_STRINGS',
   'LEGACY_SUPPORT=0',
   'TRACE=0'
 ].map(name => `-DZSTD_${name}`)
-const FLAGS = ['-O2', '-fPIC', '-fvisibility=hidden', '-ffunction-sections', '-U_FORTIFY_SOURCE', ...HIDDEN, ...LEFT_OUT]
+const FLAGS = [
+  '-O2',
+  '-fPIC',
+  '-fvisibility=hidden',
+  '-ffunction-sections',
+  '-U_FORTIFY_SOURCE',
+  ...HIDDEN,
+  ...LEFT_OUT
+]
 
 /** Returns libzstd's version. @throws {BuildError} if it isn't installed */
 export function libzstdVersion () {
@@ -43,13 +55,16 @@ export function libzstdVersion () {
   }
   const header = readFileSync(join(LIBZSTD, 'lib/zstd.h'), 'utf8')
 
-  return ['MAJOR', 'MINOR', 'RELEASE'].map(part => new RegExp(`define ZSTD_VERSION_${part} +(\\d+)`).exec(header)[1]).join('.')
+  return ['MAJOR', 'MINOR', 'RELEASE'].map(part => new RegExp(`define ZSTD_VERSION_${part} +(\\d+)`).exec(header)[1])
+    .join('.')
 }
 
 /** Returns the object files by this compiler, and the flags for code that calls them. @throws {BuildError} */
 export async function libzstd (compiler) {
   const command = [...compiler, ...FLAGS]
-  const key = createHash('sha256').update([process.platform, process.arch, ...command, ...UNITS].join(' ')).digest('hex')
+  const key = createHash('sha256').update([process.platform, process.arch, ...command, ...UNITS].join(' ')).digest(
+    'hex'
+  )
   const folder = join(root, 'build/libzstd', `${libzstdVersion()}-${key.slice(0, 12)}`)
   if (!existsSync(folder)) {
     mkdirSync(join(folder, '..'), { recursive: true })

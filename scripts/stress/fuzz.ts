@@ -13,8 +13,6 @@ import { sanitized } from './fuzz/sanitized.js'
 import { scriptArguments } from '../script-arguments.js'
 import type { Finding } from '../../test/fuzz/fuzz.js'
 
-/** of the time, for the native code under sanitizers, where there is a compiler */
-const NATIVE_SHARE = 0.3
 /** inputs of a target before the next one has its turn */
 const TURN = 500
 /** the seeds of the default tests are tried there */
@@ -32,7 +30,10 @@ const args = scriptArguments('Feeds random input to the decoders.', cli =>
       default: FIRST_SEED
     })
     .option('target', { type: 'string', describe: 'Only the decoders whose names contain this' })
-    .option('native', { type: 'boolean', default: true, describe: 'Also the native code under sanitizers' }))
+    .option('native', {
+      ...numberOption({ min: 0, max: 1 }, 'The share of the time for the native code under sanitizers'),
+      default: 0.3
+    }))
 
 const targets = TARGETS.filter(({ name }) => name.includes(args.target ?? ''))
 if (targets.length === 0) {
@@ -44,9 +45,9 @@ if (targets.length === 0) {
 
 const folder = await mkdtemp(join(tmpdir(), 'catenary-fuzz-'))
 try {
-  const native = args.native ? sanitized(folder) : { why: 'as asked' }
+  const native = args.native > 0 ? await sanitized(folder) : { why: 'as asked' }
   const seconds = args.minutes * 60
-  const nativeSeconds = 'why' in native ? 0 : seconds * NATIVE_SHARE
+  const nativeSeconds = 'why' in native ? 0 : seconds * args.native
   const { inputs, findings, next } = await fuzz((seconds - nativeSeconds) * 1000)
   console.log(`${inputs} inputs for ${targets.length} decoders, ${findings.length} findings; the next seed is ${next}`)
   for (const { target, seed, input, what } of findings) {

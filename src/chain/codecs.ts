@@ -173,7 +173,8 @@ function zstdFrameAt (bytes: Uint8Array, from: number, bytesMax: number): ZstdFr
   const to = at + ((flags & 4) !== 0 ? 4 : 0)
   const needed = Math.max(0, Math.ceil(Math.log2(Math.min(contentMax, bytesMax))) - WINDOW_BITS_MIN) << 3
   const enough = !isWhole && needed < descriptor ? needed : undefined
-  const windowOf = (bits: number): number => isWhole ? size! : 2 ** (WINDOW_BITS_MIN + (bits >>> 3)) * (1 + (bits & 7) / 8)
+  const windowOf = (bits: number): number =>
+    isWhole ? size! : 2 ** (WINDOW_BITS_MIN + (bits >>> 3)) * (1 + (bits & 7) / 8)
 
   return to > bytes.length
     ? undefined

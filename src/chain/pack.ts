@@ -84,7 +84,10 @@ export function packFrames (frames: Uint8Array, options: PackOptions): Pack | un
 export function packWith (native: typeof nativePacks, frames: Uint8Array, options: PackOptions): Pack | undefined {
   const { content, codec = Codec.zstd } = options
   const range = rangeOf(frames)
-  invariant(range != null && frames.length <= PACK_FRAMES_BYTES_MAX, () => `${frames.length} bytes aren't consecutive frames of at most 1 MiB`)
+  invariant(
+    range != null && frames.length <= PACK_FRAMES_BYTES_MAX,
+    () => `${frames.length} bytes aren't consecutive frames of at most 1 MiB`
+  )
   if (!canPack) {
     return undefined
   }
@@ -125,7 +128,10 @@ export function packWith (native: typeof nativePacks, frames: Uint8Array, option
  * blocks and salts must not have changed. A pack with a batch isn't compressed again.
  */
 export function placePack (pack: Pack, frame: Frame): Pack | undefined {
-  invariant(pack.count === frame.count && pack.framesBytes === frame.length, () => `the frame at height ${frame.height} isn't that of its pack`)
+  invariant(
+    pack.count === frame.count && pack.framesBytes === frame.length,
+    () => `the frame at height ${frame.height} isn't that of its pack`
+  )
   if (pack.bytes[PACK_AT.isSideCompressed] !== 0) {
     return packFrames(frame.bytes, pack)
   }
@@ -173,7 +179,9 @@ export function parsePack (bytes: Uint8Array): Pack {
     throw invalidPack('is damaged: the checksum is wrong', PACK_AT.checksum)
   }
   const isCompressed = bytes[PACK_AT.isSideCompressed]!
-  if (bytes[PACK_AT.form]! >= FORMS.length || pack.codec > Codec.zstd || isCompressed > 1 || bytes[PACK_AT.reserved] !== 0) {
+  if (
+    bytes[PACK_AT.form]! >= FORMS.length || pack.codec > Codec.zstd || isCompressed > 1 || bytes[PACK_AT.reserved] !== 0
+  ) {
     throw invalidPack('has an unknown form, codec or flag', PACK_AT.form)
   }
   if (count < 1 || count > framesBytes || !Number.isSafeInteger(pack.end)) {
@@ -200,7 +208,10 @@ export function unpackFrames (pack: Pack, into?: Uint8Array): Uint8Array {
 /** Like `unpackFrames`, with or without the addon. */
 export function unpackWith (native: typeof nativePacks, pack: Pack, into?: Uint8Array): Uint8Array {
   const { bytes, content, height, framesBytes } = pack
-  invariant(into == null || into.length >= framesBytes, () => `${framesBytes} bytes of frames don't fit ${into?.length}`)
+  invariant(
+    into == null || into.length >= framesBytes,
+    () => `${framesBytes} bytes of frames don't fit ${into?.length}`
+  )
   const frames = into?.subarray(0, framesBytes) ?? allocateShared(framesBytes)
   const { side, batch } = sectionsOf(bytes)
   const [zstd, recordsMax] = [batch.subarray(BATCH_HEADER_BYTES), recordsBytesMax(framesBytes)]

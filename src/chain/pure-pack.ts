@@ -76,7 +76,9 @@ export function split (bytes: Uint8Array, content: Content, areChecked = false):
       batch.latest = Math.max(batch.latest, time)
       addRecord(records, data, content, time - batch.base, batch.count)
     }
-    if (timed % frame.count !== 0 || Number.isNaN(frame.timestamp) || batch.latest - batch.earliest > TIME_SPAN_MS_MAX) {
+    if (
+      timed % frame.count !== 0 || Number.isNaN(frame.timestamp) || batch.latest - batch.earliest > TIME_SPAN_MS_MAX
+    ) {
       return undefined
     }
     const [seed, fields] = [seedOf(frame), fieldsOf(frame)]

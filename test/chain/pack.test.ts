@@ -115,7 +115,10 @@ describe('a pack', () => {
   for (const [name, content, form, framesOf] of cases) {
     it(`restores ${name}, and is the same with and without the addon`, () => {
       const frames = framesOf()
-      const [pack, other] = twins.map(native => packWith(native, frames, { content, codec: Codec.lz4 })!) as [Pack, Pack]
+      const [pack, other] = twins.map(native => packWith(native, frames, { content, codec: Codec.lz4 })!) as [
+        Pack,
+        Pack
+      ]
       const parts = [...partsOf(frames)]
 
       expect(toHex(pack.bytes)).to.equal(toHex(other.bytes))
@@ -153,7 +156,9 @@ describe('a pack', () => {
     const { bytes } = unplaced(timed(100))
     const plain = partsOfPack(packFrames(bytes, { content: 'records' })!).records
     const isTaken = (sent: { plain: Uint8Array, zstd: Uint8Array }): boolean[] =>
-      twins.map(native => Buffer.from(packWith(native, bytes, { content: 'records', sent })!.bytes).includes(Buffer.from(sent.zstd)))
+      twins.map(native =>
+        Buffer.from(packWith(native, bytes, { content: 'records', sent })!.bytes).includes(Buffer.from(sent.zstd))
+      )
     const other = Buffer.concat([plain.subarray(0, -1), Buffer.of(1)])
     const halves = Buffer.concat([streamed(plain.subarray(0, 9), 21), streamed(plain.subarray(9), 21)])
 
@@ -178,7 +183,9 @@ describe('a pack', () => {
   it('is unpacked among frames, up to a limit', () => {
     const frames = [unplaced(texts), unplaced(texts), unplaced(texts)]
     const plain = placed(...frames)
-    const mixed = Buffer.concat(frames.map((frame, at) => (at === 1 ? packFrames(frame.bytes, { content: 'bytes' })! : frame).bytes))
+    const mixed = Buffer.concat(
+      frames.map((frame, at) => (at === 1 ? packFrames(frame.bytes, { content: 'bytes' })! : frame).bytes)
+    )
 
     expect([...partsOf(mixed)].map(part => part instanceof Pack)).to.deep.equal([false, true, false])
     expect(toHex(unpackAll(mixed, plain.length))).to.equal(toHex(plain))

@@ -1,6 +1,9 @@
 import { expect } from 'chai'
+import { nativePacks } from '../../src/chain/native.js'
+import { lacks } from '../needs.js'
 import { tryOne } from './fuzz.js'
 import { TARGETS } from './targets.js'
+import { compareTwins } from './twins.js'
 
 /** `npm run fuzz` goes on where this ends */
 const SEEDS = 300
@@ -26,4 +29,15 @@ describe('every decoder reads or refuses what is nearly right', () => {
       }
     })
   }
+})
+
+describe("the addon's packs and codecs", () => {
+  it('treat what is nearly right as their twins in TypeScript do', function () {
+    if (nativePacks == null) {
+      lacks(this, 'the addon')
+    }
+    const valid = new Set(Array.from({ length: SEEDS }, (_, seed) => compareTwins(seed)).flat())
+
+    expect([...valid].sort()).to.deep.equal(['damaged packs', 'forged packs', 'frames', 'lz4', 'zstd'])
+  })
 })

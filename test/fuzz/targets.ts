@@ -21,12 +21,14 @@ import {
   encodeProof,
   encodeRecord,
   firstSegment,
+  FRAME_BYTES_MAX,
   framesOf,
   hashToId,
   parseFrame,
   parseToken,
   readCommand,
   streamIdOf,
+  unpackAll,
   verifyFrame
 } from '../../src/chain/index.js'
 import { formatCluster, parseCluster } from '../../src/cluster/members.js'
@@ -64,6 +66,7 @@ import { decodeSegmentHeader } from '../../src/storage/segments/segment-header.j
 import { recoverOpen } from '../../src/storage/segments/segment-recovery.js'
 import { InternalError, StorageError, StreamNotFoundError } from '../../src/base/errors.js'
 import { genesis } from '../chain/examples.js'
+import { withChecksum } from '../chain/packs.js'
 import { firstTail, makeNode, record } from '../directory/world.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { verifySignature } from '../../src/transport/signatures.js'
@@ -71,6 +74,7 @@ import { LIBRDKAFKA_BATCHES } from '../features/kafka/librdkafka-batches.js'
 import { MESSAGES } from '../protocols/message-samples.js'
 import { someId } from '../protocols/world.js'
 import { MapValues } from './map-values.js'
+import { PACKS } from './twins.js'
 import type { Target } from './fuzz.js'
 
 const nodes = [makeNode(), makeNode(), makeNode()]
@@ -276,6 +280,11 @@ const footer = footerOf(object)
 export const TARGETS: readonly Target[] = [
   { name: 'frames', samples: frames, read: readFrame },
   { name: 'frames side by side', samples: [Buffer.concat(frames), ...frames], read: bytes => [...framesOf(bytes)] },
+  ...PACKS.length === 0 ? [] : [{
+    name: 'packs',
+    samples: PACKS.map(({ bytes }) => bytes),
+    read: (bytes: Buffer) => [...framesOf(unpackAll(withChecksum(bytes), FRAME_BYTES_MAX))]
+  }],
   { name: 'descriptors', samples: samplesOf('descriptor-'), read: decodeDescriptor },
   { name: 'geneses', samples: samplesOf('genesis'), read: decodeGenesis },
   { name: 'seals', samples: samplesOf('seal-'), read: decodeSeal },

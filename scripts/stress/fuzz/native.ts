@@ -1,7 +1,7 @@
-/** Frames that are nearly right, each in memory of its own length, for the native code. Run by `sanitized.ts`. */
+/** Frames and packs that are nearly right, each in memory of its own length, for the native code. Run by `sanitized.ts`. */
 import '../../../src/base/polyfill.js'
 import { addon } from '../../../src/base/addon.js'
-import { nativeChain } from '../../../src/chain/native.js'
+import { nativeChain, nativePacks } from '../../../src/chain/native.js'
 import { pureChain } from '../../../src/chain/pure-chain.js'
 import { nativeBatches, parseBatch, toFramesEach, toFramesNatively } from '../../../src/features/kafka/batch.js'
 import { decompressRecords } from '../../../src/features/kafka/compression.js'
@@ -9,6 +9,7 @@ import { KafkaError } from '../../../src/features/kafka/errors.js'
 import { nativeIndex } from '../../../src/storage/segments/native.js'
 import { mutated } from '../../../test/fuzz/mutate.js'
 import { TARGETS } from '../../../test/fuzz/targets.js'
+import { compareTwins } from '../../../test/fuzz/twins.js'
 import { LIBRDKAFKA_BATCHES } from '../../../test/features/kafka/librdkafka-batches.js'
 import type { Content, Frame } from '../../../src/chain/index.js'
 
@@ -21,6 +22,7 @@ const { codec, records: packed } = parseBatch(Buffer.from(LIBRDKAFKA_BATCHES.gzi
 const kafkaRecords = Buffer.from(decompressRecords(codec, packed))
 const { samples } = TARGETS.find(({ name }) => name === 'frames')!
 const endsAtMs = performance.now() + seconds * 1000
+const valid = new Map<string, number>()
 let inputs = 0
 for (let seed = firstSeed; performance.now() < endsAtMs; seed++) {
   const frame = mutated(samples, { seed })
@@ -37,6 +39,9 @@ for (let seed = firstSeed; performance.now() < endsAtMs; seed++) {
   }
   nativeBatches?.toBatch(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length))
   compareBatches(seed)
+  for (const kind of nativePacks == null ? [] : compareTwins(seed)) {
+    valid.set(kind, (valid.get(kind) ?? 0) + 1)
+  }
   inputs++
 }
 
@@ -64,4 +69,7 @@ function compareBatches (seed: number): void {
   }
 }
 
-console.log(`${inputs} frames for the native code under AddressSanitizer and UndefinedBehaviorSanitizer, nothing found`)
+console.log(
+  `${inputs} inputs of each kind for the native code under AddressSanitizer and UndefinedBehaviorSanitizer, nothing found`
+)
+console.log(`valid among them: ${[...valid].map(([kind, count]) => `${count} ${kind}`).join(', ')}`)

@@ -26,7 +26,7 @@ export interface Sanitized {
 }
 
 /** Returns how to run it, or why that is impossible. */
-export function sanitized (folder: string): Sanitized | { readonly why: string } {
+export async function sanitized (folder: string): Promise<Sanitized | { readonly why: string }> {
   const compiler = process.env.CC ?? 'cc'
   const runtime = spawnSync(compiler, ['-print-file-name=libasan.so'], { encoding: 'utf8' })
   if (process.platform !== 'linux' || runtime.status !== 0 || !runtime.stdout.startsWith('/')) {
@@ -38,7 +38,13 @@ export function sanitized (folder: string): Sanitized | { readonly why: string }
   const sources = readdirSync(join(ROOT, 'native')).filter(name => name.endsWith('.c')).map(name =>
     join(ROOT, 'native', name)
   )
-  const built = spawnSync(compiler, [...FLAGS, `-I${headers}`, '-o', file, ...sources], { encoding: 'utf8' })
+  const { libzstd } = await import(join(ROOT, 'scripts/build/libzstd.js')) as {
+    libzstd(compiler: string[]): Promise<{ objects: string[], flags: string[] }>
+  }
+  const { objects, flags } = await libzstd([compiler, '-fsanitize=address'])
+  const built = spawnSync(compiler, [...FLAGS, ...flags, `-I${headers}`, '-o', file, ...sources, ...objects], {
+    encoding: 'utf8'
+  })
   if (built.status !== 0) {
     return { why: `${compiler} ended with ${built.status}: ${built.stderr.trim().split('\n', 1)[0]}` }
   }

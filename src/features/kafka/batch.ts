@@ -97,7 +97,10 @@ export function parseBatch (bytes: Uint8Array): Batch {
       `Message format ${view.getInt8(16)} isn't supported. Use a client for Kafka 0.11 or later`
     )
   }
-  if (bytes.length < BATCH_HEADER_BYTES || view.getInt8(16) !== BATCH_MAGIC || view.getInt32(8) + LENGTH_END !== bytes.length) {
+  if (
+    bytes.length < BATCH_HEADER_BYTES || view.getInt8(16) !== BATCH_MAGIC ||
+    view.getInt32(8) + LENGTH_END !== bytes.length
+  ) {
     throw new KafkaError(KAFKA.corruptMessage, `Expected one complete record batch, got ${bytes.length} bytes`)
   }
   if (crc32c(bytes.subarray(CRC_END)) !== view.getUint32(17)) {
@@ -367,5 +370,8 @@ export function timesOf (frame: Frame, content: Content): number[] {
 }
 
 function malformed (what: string, isTime = false): KafkaError {
-  return new KafkaError(isTime ? KAFKA.invalidTimestamp : KAFKA.invalidRecord, `The record batch can't be read: ${what}`)
+  return new KafkaError(
+    isTime ? KAFKA.invalidTimestamp : KAFKA.invalidRecord,
+    `The record batch can't be read: ${what}`
+  )
 }

@@ -2,7 +2,13 @@ import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { canPack, fromHex, toText } from '../../../src/chain/index.js'
-import { compressLz4, decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
+import {
+  compressLz4,
+  decompressRecords,
+  lz4,
+  UNPACKED_BYTES_MAX,
+  windowWork
+} from '../../../src/features/kafka/compression.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { lacks } from '../../needs.js'
 import type { KafkaError } from '../../../src/features/kafka/errors.js'
@@ -53,7 +59,9 @@ describe('a compressed batch', () => {
       `000000${(text.length + 2).toString(16).padStart(2, '0')}${text.length.toString(16).padStart(2, '0')}${
         ((text.length - 1) << 2).toString(16).padStart(2, '0')
       }${Buffer.from(text).toString('hex')}`
-    expect(toText(decompressRecords(SNAPPY, fromHex(`82534e41505059000000000100000001${block('Hello, ')}${block('world')}`)))).to
+    expect(
+      toText(decompressRecords(SNAPPY, fromHex(`82534e41505059000000000100000001${block('Hello, ')}${block('world')}`)))
+    ).to
       .equal('Hello, world')
   })
 
@@ -79,7 +87,10 @@ describe('a compressed batch', () => {
     for (const plain of [text, noise, Buffer.concat([noise.subarray(0, 600), Buffer.alloc(70_000)]), ...short]) {
       const compressed = compressLz4(plain) ?? lacks(this, 'the addon')
 
-      expect([plain.equals(decompressRecords(LZ4, compressed)), plain.equals(lz4(compressed))]).to.deep.equal([true, true])
+      expect([plain.equals(decompressRecords(LZ4, compressed)), plain.equals(lz4(compressed))]).to.deep.equal([
+        true,
+        true
+      ])
     }
     expect(compressLz4(text)!.length).to.be.lessThan(text.length / 5)
   })

@@ -41,6 +41,11 @@ export function* headersOf (bytes: Uint8Array): Generator<Frame, void, undefined
  * @throws {InvalidFrameError} if there is no frame, or other data after the last one
  */
 export function endOfFrames (bytes: Uint8Array): Height {
+  return lastFrameOf(bytes).end
+}
+
+/** Like `endOfFrames`, but returns the last frame. */
+export function lastFrameOf (bytes: Uint8Array): Frame {
   let last = -1
 
   for (let at = 0; at < bytes.length; at += lengthAt(bytes, at)) {
@@ -50,7 +55,7 @@ export function endOfFrames (bytes: Uint8Array): Height {
     throw new InvalidFrameError('no frame', 0)
   }
 
-  return new Frame(bytes.subarray(last)).end
+  return new Frame(bytes.subarray(last))
 }
 
 /**

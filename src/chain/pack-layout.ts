@@ -1,6 +1,11 @@
-/** The offsets of the fields of a pack (`docs/reference/formats.md`). */
+/** The header of a pack (`docs/reference/formats.md`). */
 import { InvalidFrameError } from '../base/errors.js'
 import { AT } from './frame-layout.js'
+import { quickBytes } from './native.js'
+import { readUint64 } from './numbers.js'
+import type { Codec } from './codecs.js'
+import type { Height } from './numbers.js'
+import type { Content } from './pb/field-types.js'
 
 /** `CTNP` */
 export const PACK_MAGIC = 0x504e5443
@@ -23,6 +28,43 @@ export const PACK_AT = {
 
 /** what the blocks are in the pack's batch, by the pack's form; form 0 has no batch */
 export const FORMS = [undefined, 'bytes', 'records'] as const
+
+/** A pack, with the fields of its header. */
+export class Pack {
+  /** always shorter than its frames, so every limit for frames also holds for packs */
+  readonly bytes: Uint8Array
+  /** height of the first block */
+  readonly height: Height
+  /** number of blocks */
+  readonly count: number
+  /** bytes of the frames */
+  readonly framesBytes: number
+  /** how the producer had compressed the records */
+  readonly codec: Codec
+  /** what the blocks are in its batch; undefined if it has no batch */
+  readonly content: Content | undefined
+
+  /** Doesn't check `bytes`: use `parsePack` for untrusted bytes. */
+  constructor (bytes: Uint8Array) {
+    const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    this.bytes = quickBytes(bytes)
+    this.height = readUint64(view, PACK_AT.height)
+    this.count = view.getUint32(PACK_AT.count, true)
+    this.framesBytes = view.getUint32(PACK_AT.framesBytes, true)
+    this.codec = bytes[PACK_AT.codec]!
+    this.content = FORMS[bytes[PACK_AT.form]!]
+  }
+
+  /** bytes of the pack, including its header */
+  get length (): number {
+    return this.bytes.length
+  }
+
+  /** height after the last block */
+  get end (): Height {
+    return this.height + this.count
+  }
+}
 
 /** Returns the most bytes that Kafka's records can take for frames of this length: only long headers grow, by 1/64. */
 export function recordsBytesMax (framesBytes: number): number {

@@ -10,55 +10,19 @@ import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
 import { frameLengthAt, parseFrame } from './frame-parser.js'
 import { headersOf } from './frames.js'
 import { BATCH_HEADER_BYTES, finishBatch } from './kafka-records.js'
-import { allocate, allocateShared, crc32c, nativePacks, quickBytes } from './native.js'
-import { readUint64, writeUint64 } from './numbers.js'
-import { FORMS, invalidPack, PACK_AT, PACK_HEADER_BYTES, PACK_MAGIC, recordsBytesMax } from './pack-layout.js'
+import { allocate, allocateShared, crc32c, nativePacks } from './native.js'
+import { writeUint64 } from './numbers.js'
+import { FORMS, invalidPack, Pack, PACK_AT, PACK_HEADER_BYTES, PACK_MAGIC, recordsBytesMax } from './pack-layout.js'
 import { ENTRY_AT, fieldsOf, HAS_TIMES, join, split } from './pure-pack.js'
 import type { Frame } from './frame.js'
 import type { Height } from './numbers.js'
 import type { Content } from './settings.js'
 
-export { PACK_HEADER_BYTES } from './pack-layout.js'
+export { Pack, PACK_HEADER_BYTES } from './pack-layout.js'
 export { fitsBatch } from './pure-pack.js'
 
 /** most bytes of the frames in a pack */
 export const PACK_FRAMES_BYTES_MAX = FRAME_BYTES_MAX
-
-export class Pack {
-  /** always shorter than its frames, so every limit for frames also holds for packs */
-  readonly bytes: Uint8Array
-  /** height of the first block */
-  readonly height: Height
-  /** number of blocks */
-  readonly count: number
-  /** bytes of the frames */
-  readonly framesBytes: number
-  /** how the producer had compressed the records */
-  readonly codec: Codec
-  /** what the blocks are in its batch; undefined if it has no batch */
-  readonly content: Content | undefined
-
-  /** Doesn't check `bytes`: use `parsePack` for untrusted bytes. */
-  constructor (bytes: Uint8Array) {
-    const view = viewOf(bytes)
-    this.bytes = quickBytes(bytes)
-    this.height = readUint64(view, PACK_AT.height)
-    this.count = view.getUint32(PACK_AT.count, true)
-    this.framesBytes = view.getUint32(PACK_AT.framesBytes, true)
-    this.codec = bytes[PACK_AT.codec]!
-    this.content = FORMS[bytes[PACK_AT.form]!]
-  }
-
-  /** bytes of the pack, including its header */
-  get length (): number {
-    return this.bytes.length
-  }
-
-  /** height after the last block */
-  get end (): Height {
-    return this.height + this.count
-  }
-}
 
 export interface PackOptions {
   /** that of the stream; without it, the pack has no batch */

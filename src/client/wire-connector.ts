@@ -36,7 +36,9 @@ export function wireConnector (
     isLocal: () => false,
     appendSession: async (peer, signal) => await dialAppend(network, peer, signal),
     read: (peer, request, signal) =>
-      callStreaming(network, request.hashesOnly === true ? HASHES : READ, peer, request, signal),
+      request.hashesOnly === true
+        ? callStreaming(network, HASHES, peer, request, signal)
+        : callStreaming(network, READ, peer, { ...request, packs: true }, signal),
     ...dialCalls(network, DIRECTORY),
     ...dialCalls(network, ADMIN),
     ...dialCalls(network, OBSERVE),

@@ -1,10 +1,10 @@
 /** Reads a stream for a part of this node: from its own disk where it can, and otherwise like a client. */
 import { NotAllowedError, ProtocolError, QuotaError } from '../base/errors.js'
-import { BlockKind, decodeSeal, follows, headersOf } from '../chain/index.js'
+import { BlockKind, decodeSeal, follows, Frame, headersOf, lastFrameOf } from '../chain/index.js'
 import { ANY_HORIZON } from '../client/read/stream-reads.js'
 import { SurvivorBatch } from '../client/read/survivor-batch.js'
 import type { Rates } from '../access/quotas.js'
-import type { Frame, Height, StreamId } from '../chain/index.js'
+import type { Height, Pack, StreamId } from '../chain/index.js'
 import type { CoreClient } from '../client/core-client.js'
 import type { NodeReadService } from './services/read-service.js'
 
@@ -24,6 +24,8 @@ export interface LocalFramesOptions {
   readonly until?: Height
   /** the peer whose permissions and read quota apply @default the node reads for itself */
   readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count'> }
+  /** yield what this node has as `stored`, without an object for each frame @default false */
+  readonly asStored?: boolean
   /** as for `NodeReadService.read` */
   readonly archiveWaitMs?: number | undefined
   /** returns true for an error of this node that other nodes can't make up for @default only the reader's refusals */
@@ -33,6 +35,8 @@ export interface LocalFramesOptions {
 
 export interface FramesPart {
   readonly frames: readonly Frame[]
+  /** with `asStored`, in place of `frames`: packs and frames, or the bytes of frames. Their checksums were checked */
+  readonly stored?: ReadonlyArray<Pack | Frame> | Uint8Array
   /** height up to which the segment is known to be committed */
   readonly commitEnd: Height
   /** the descriptor of the segment */
@@ -48,7 +52,7 @@ export interface FramesPart {
 export async function* localFrames (
   { client, services: { read } }: LocalReaders,
   stream: StreamId,
-  { from, until, reader, archiveWaitMs, isFinal, signal }: LocalFramesOptions
+  { from, until, reader, asStored, archiveWaitMs, isFinal, signal }: LocalFramesOptions
 ): AsyncGenerator<FramesPart, void, undefined> {
   const follow = until == null
   let at = from
@@ -59,10 +63,15 @@ export async function* localFrames (
     let descriptorBytes: Uint8Array | undefined
     try {
       const range = { from: { type: 'height', height: at }, until, limit: 0 } as const
-      const request = { stream, ...range, waitMs: follow ? FOLLOW_WAIT_MS : 0, fresh: false }
+      const request = { stream, ...range, waitMs: follow ? FOLLOW_WAIT_MS : 0, fresh: false, packs: asStored }
       for await (const event of read.read(request, reader?.peer ?? client.peerId, signal, archiveWaitMs)) {
         if (event.type === 'segment') {
           descriptorBytes = event.descriptorBytes
+        } else if (event.type === 'frames' && asStored === true) {
+          const part = event.parts?.at(-1) ?? lastFrameOf(event.bytes)
+          last = part instanceof Frame ? part : undefined
+          at = last == null ? part.end : heightAfter(last)
+          yield { frames: [], stored: event.parts ?? event.bytes, commitEnd: event.commitEnd, descriptorBytes }
         } else if (event.type === 'frames') {
           const frames = [...headersOf(event.bytes)]
           last = frames.reduce(checkFollows, last)!

@@ -58,6 +58,7 @@ describe('an Append with blocks that are no longer in memory', () => {
       descriptor,
       self: 0,
       store,
+      packs: { codec: undefined, toSend: pieces => pieces },
       peers: {
         ...noPeers,
         send: (_peer, _segment, message) => {

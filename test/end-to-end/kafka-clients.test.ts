@@ -107,20 +107,12 @@ describe('Kafka clients', function () {
         'linger.ms=50'
       ], LINES.join('\n'))
       expect(written).to.include({ code: 0, notes: '' })
-      const read = await kcat([
-        '-b',
-        brokers,
-        '-C',
-        '-t',
-        topic,
-        '-e',
-        '-q',
-        '-X',
-        'check.crcs=true',
-        '-f',
-        '%o %h %s\n'
-      ])
-      expect(read!.out).to.equal(LINES.map((line, index) => `${index} from=kcat ${line}\n`).join(''))
+      const read = async (): Promise<string> =>
+        (await kcat(['-b', brokers, '-C', '-t', topic, '-e', '-q', '-X', 'check.crcs=true', '-f', '%o %h %s\n']))!.out
+      const expected = LINES.map((line, index) => `${index} from=kcat ${line}\n`).join('')
+      expect(await read()).to.equal(expected)
+      await (await (await cluster.operator()).openStream(topic)).lock()
+      expect(await read(), 'from the sealed segment').to.equal(expected)
     })
   }
 

@@ -25,6 +25,7 @@ const BY_TYPE: Readonly<Record<string, unknown>> = {
   Hashes: Buffer.alloc(64, 4),
   Hex128: Buffer.alloc(16, 5),
   Certificate: readFileSync(join(SOURCE, '../test/fixtures/receipt.bin')),
+  Codec: 4,
   Runs: Buffer.of(3, 2, 1, 1),
   HeightRanges: Buffer.of(3, 2, 1, 1)
 }

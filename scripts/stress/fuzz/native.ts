@@ -38,6 +38,7 @@ for (let seed = firstSeed; performance.now() < endsAtMs; seed++) {
     nativeChain.link(alone, Buffer.alloc(32), new Uint32Array(2 * count), Buffer.allocUnsafeSlow(32 * count))
   }
   nativeBatches?.toBatch(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length))
+  nativeBatches?.toBatches(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length), new Uint32Array(2))
   compareBatches(seed)
   for (const kind of nativePacks == null ? [] : compareTwins(seed)) {
     valid.set(kind, (valid.get(kind) ?? 0) + 1)

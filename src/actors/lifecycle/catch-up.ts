@@ -2,10 +2,11 @@ import { retry } from '../../base/retry.js'
 import {
   bytesEqual,
   follows,
-  framesOf,
+  FRAME_BYTES_MAX,
   isErasedIn,
   kindOf,
   parseFrame,
+  receivedFrames,
   verifyAhead,
   verifyFrame,
   withoutData
@@ -108,7 +109,7 @@ async function hasOtherHistory (
   for await (
     const event of copyOf(peer, certificate.segment, store.header.descriptor.baseHeight, { peers, clock, signal })
   ) {
-    for (const frame of event.type === 'frames' ? framesOf(event.bytes) : []) {
+    for (const frame of event.type === 'frames' ? receivedFrames(event.bytes, FRAME_BYTES_MAX) : []) {
       if (!verifyFrame(frame) || (last != null && follows(frame, last.end, last.lastHash, last.timestamp) != null)) {
         return false
       }
@@ -158,9 +159,10 @@ export async function copyFrames ({ store, certificate, peer, catalog, events }:
     }
 
     const due = isErasable ? catalog.dueErasures(stream) ?? [] : []
-    for (const sent of framesOf(event.bytes)) {
+    for (const sent of receivedFrames(event.bytes, FRAME_BYTES_MAX)) {
       const bytes = withoutData(sent.bytes, due, isCompanion)
       const frame = bytes === sent.bytes ? sent : parseFrame(bytes)
+      frame.codec = sent.codec // but not its pack, which has the data that is left out
       if (frame.hasErased && !isErasedIn(frame, due, isCompanion)) {
         throw isErasable
           ? new BusyError(`${peer} has erased data of segment ${segment} that isn't due here yet`)

@@ -1,7 +1,7 @@
 /** Copies a sealed segment from another node: requests it, verifies its beginning, and limits the rate. */
 import { TimeLimit, withDeadline } from '../../base/deadline.js'
 import { BrokenChainError, DeadlineError, InvalidDescriptorError } from '../../base/errors.js'
-import { bytesEqual } from '../../chain/index.js'
+import { bytesEqual, unpackedBytesOf } from '../../chain/index.js'
 import { verifyOpenProof } from './open-proof.js'
 import { checkCertificate } from '../shard/checked-message.js'
 import type { RateLimiter } from '../../base/rate-limiter.js'
@@ -102,7 +102,7 @@ export async function* paced (
 ): AsyncIterable<CopyEvent> {
   for await (const event of events) {
     yield event
-    if (event.type === 'frames' && limiter.use('', event.bytes.length) < 0) {
+    if (event.type === 'frames' && limiter.use('', unpackedBytesOf(event.bytes)) < 0) {
       await clock.delay(limiter.backInMs(''), signal)
     }
   }

@@ -34,6 +34,7 @@ export interface FollowArguments extends RecordOptions {
    */
   readonly state?: string
   readonly crlf: boolean
+  readonly compression: 'zstd' | 'none'
   readonly lingerMs: number
   /** how long a line may be unacknowledged @default until the cluster is back */
   readonly deadlineMs?: number
@@ -76,6 +77,7 @@ export async function appendFollowed (
   const writer = stream.writer({
     name: begun.producer,
     lastSequence: begun.sequence,
+    compression: options.compression,
     lingerMs: options.lingerMs,
     deadlineMs: options.deadlineMs ?? DELAY_MS_MAX
   })

@@ -71,6 +71,11 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
         default: 'quorum' as const,
         describe: 'whose acknowledgement to wait for'
       })
+      .option('compression', {
+        choices: ['zstd', 'none'] as const,
+        default: 'none' as const,
+        describe: 'compress the blocks, so that they are sent, replicated and stored in fewer bytes'
+      })
       .option('tokens', { type: 'boolean', default: false, describe: 'print the token of each block' })
       .option('proof', textOption('file to write a proof of the appended blocks to'))
       .option('linger', {
@@ -105,6 +110,7 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       ack,
       tokens,
       proof,
+      compression,
       linger: lingerMs
     }
   ) => {
@@ -118,7 +124,19 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
         await appendFollowed(
           client,
-          { name, partition, follow, state, crlf, keySeparator, headers, tombstones, lingerMs, deadlineMs },
+          {
+            name,
+            partition,
+            follow,
+            state,
+            crlf,
+            keySeparator,
+            headers,
+            tombstones,
+            compression,
+            lingerMs,
+            deadlineMs
+          },
           terminal,
           output
         )
@@ -154,6 +172,7 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
           ack,
           tokens,
           proof,
+          compression,
           lingerMs,
           deadlineMs
         },
@@ -176,6 +195,7 @@ interface AppendArguments extends RecordOptions {
   readonly skip: number
   readonly ack: 'none' | 'master' | 'quorum' | 'all'
   readonly tokens: boolean
+  readonly compression: 'zstd' | 'none'
   readonly lingerMs: number
   /**
    * how long a block may be unacknowledged @default until the cluster is back: an input that can't be read again would
@@ -233,6 +253,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   let receipt: AckedFrame['receipt']
   const writer: Writer = stream.writer({
     ...writing,
+    compression: options.compression,
     proof: proving != null,
     onAck: (acked, partition) => {
       receipt = acked.receipt

@@ -11,7 +11,7 @@
  * its next block, under the same name and sequence, if that block can't have been written before. It first
  * checks that no recovery has cut off its acknowledged blocks, which would look the same.
  */
-import { BlockCursor, Frame, FrameBuilder, recoveryThatLost, splitFrame } from '../../chain/index.js'
+import { BlockCursor, Frame, FrameBuilder, packFrames, recoveryThatLost, splitFrame } from '../../chain/index.js'
 import {
   AckTimeoutError,
   BusyError,
@@ -39,7 +39,7 @@ import { Attempts, isRetryableForKnownStream } from '../routing/attempts.js'
 import { ResponseTimeout } from './response-timeout.js'
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
-import type { Height, Recovery, Sequence } from '../../chain/index.js'
+import type { Height, PackOptions, Recovery, Sequence } from '../../chain/index.js'
 import type { AppendAck, AppendRequest, AppendSession } from '../../protocols/append/service.js'
 import type { Ack } from '../../replication/types.js'
 import type { MetadataCache, Master } from '../routing/metadata-cache.js'
@@ -85,6 +85,8 @@ export interface AppendContext extends ReaderContext {
 export interface QueuedAppend {
   /** a frame whose height, time and previous hash aren't set yet; the queue takes ownership */
   readonly frame: Frame
+  /** how to pack it @default it isn't compressed */
+  readonly packing?: Required<Pick<PackOptions, 'content' | 'codec'>>
   readonly follows: Sequence
   readonly ack: Ack
   readonly ackTimeoutMs: number
@@ -382,10 +384,14 @@ export class AppendQueue {
     }
 
     const { connector, stream } = this.#context
-    const { introduces, ack, ackTimeoutMs, expectTail, expectKey, proof, traceparent } = entry
+    const { introduces, packing, ack, ackTimeoutMs, expectTail, expectKey, proof, traceparent } = entry
     const { frame, follows } = introduces ? introduction(entry.frame) : entry
     // a node in this process writes the position into the memory that it receives: ours stays unchanged for a retry
     const own = connector.isLocal(link.master.peer.peerId) ? new Frame(new Uint8Array(frame.bytes)) : frame
+    if (packing != null) {
+      own.codec = packing.codec
+      own.pack ??= own === frame ? packFrames(frame.bytes, packing) : undefined
+    }
     const request: AppendRequest = {
       stream,
       frame: own,

@@ -6,7 +6,7 @@ import { partitionOfKey } from '../../chain/partitioner.js'
 import { AppendQueue } from './append-queue.js'
 import { blockBytesMax } from './frame-size.js'
 import { ANSWER_TIMEOUT_MS } from './write-options.js'
-import type { Frame, Height, Sequence, Settings } from '../../chain/index.js'
+import type { Codec, Frame, Height, Sequence, Settings } from '../../chain/index.js'
 import type { ResolvedClientOptions } from '../options.js'
 import type { AckedFrame } from './acked-frame.js'
 import type { AppendContext } from './append-queue.js'
@@ -34,6 +34,8 @@ export interface Producer {
 
 /** Sequences ascend, and may have gaps. A failure is final. */
 export class SequenceWriter {
+  /** the codec with which the blocks of the next frames have arrived; undefined if they weren't compressed */
+  codec: Codec | undefined
   readonly #target: WrittenPartition
   readonly #producer: Uint8Array
   readonly #queue: AppendQueue
@@ -125,6 +127,7 @@ export class SequenceWriter {
     }
     const [frame, follows, last] = [this.#builder.finish(), this.#follows, this.#last]
     this.#builder = undefined
+    frame.codec = this.codec
     this.#frameLength = frame.length
     this.#follows = last
     push(this.#queue, frame, follows).then(parts => {
@@ -228,5 +231,7 @@ function queueOf (
 }
 
 async function push (queue: AppendQueue, frame: Frame, follows: Sequence): Promise<readonly AckedFrame[]> {
-  return await queue.push({ frame, follows, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked
+  const packing = frame.codec == null ? undefined : { content: 'bytes' as const, codec: frame.codec }
+
+  return await queue.push({ frame, packing, follows, ack: 'quorum', ackTimeoutMs: ACK_TIMEOUT_MS }).acked
 }

@@ -10,6 +10,7 @@ import {
   FRAME_HEADER_BYTES,
   FrameBuilder,
   NO_PRODUCER,
+  packFrames,
   timeOfRecord
 } from '../../chain/index.js'
 import {
@@ -24,6 +25,7 @@ import {
   Scratch,
   TIME_SPAN_MS_MAX
 } from '../../chain/kafka-records.js'
+import { compressZstd } from '../../chain/codecs.js'
 import { compressLz4, decompressRecords } from './compression.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { Content, Frame, Sequence, Survivor } from '../../chain/index.js'
@@ -34,6 +36,11 @@ interface NativeBatches {
    * valid, or one batch isn't enough.
    */
   toBatch(frame: Uint8Array, hasRecords: boolean, batch: Uint8Array): number
+  /**
+   * Like `toBatch`, for consecutive frames. It stops before the first one that it can't convert or that has an erased
+   * block. `converted` gets the bytes of the frames before that, and the number of their blocks.
+   */
+  toBatches(frames: Uint8Array, hasRecords: boolean, batches: Uint8Array, converted: Uint32Array): number
   /**
    * Writes a batch's uncompressed records as blocks, as many as fit into `frame`. `state` has the index of the next
    * record, where it begins, and where the next block begins in the frame. It leaves space for the salts. Returns false
@@ -140,13 +147,23 @@ export interface FramesOptions {
   readonly producer?: Uint8Array
   /** of the first record; 0 if the records aren't numbered */
   readonly sequence: Sequence
+  /** give a frame the pack that reuses the batch's own zstd bytes @default false */
+  readonly mayPack?: boolean
 }
 
 /** Returns a batch's records as frames to append: one, unless they don't fit. @throws {KafkaError} naming the record */
 export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
   const records = decompressRecords(batch.codec, batch.records)
+  const frames = toFramesNatively(records, batch, options) ?? toFramesEach(records, batch, options)
+  const codec: Codec = batch.codec
+  for (const frame of codec === Codec.none ? [] : frames) {
+    frame.codec = codec
+    if (options.mayPack === true && codec === Codec.zstd && frames.length === 1) {
+      frame.pack = packFrames(frame.bytes, { content: options.content, sent: { plain: records, zstd: batch.records } })
+    }
+  }
 
-  return toFramesNatively(records, batch, options) ?? toFramesEach(records, batch, options)
+  return frames
 }
 
 /** where the addon continues: the number of the next record, its offset, and the offset of its block */
@@ -252,6 +269,28 @@ export function recodeBatch (batch: Uint8Array, codec: Codec): Uint8Array {
   finishBatch(recoded, lz4 == null ? Codec.none : codec)
 
   return recoded
+}
+
+/** Returns plain batches with zstd or lz4, as far as that makes them smaller. With another codec, they stay plain. */
+export function compressBatches (batches: Uint8Array, codec: Codec): Uint8Array {
+  if (codec !== Codec.zstd && codec !== Codec.lz4) {
+    return batches
+  }
+  const view = new DataView(batches.buffer, batches.byteOffset, batches.byteLength)
+  const results: Uint8Array[] = []
+  for (let at = 0, end; at < batches.length; at = end) {
+    end = at + LENGTH_END + view.getInt32(at + 8)
+    const plain = batches.subarray(at + BATCH_HEADER_BYTES, end)
+    const records = codec === Codec.zstd ? compressZstd(plain) : compressLz4(plain)
+    if (records == null || records.length >= plain.length || (view.getInt16(at + CRC_END) & CONTROL_BIT) !== 0) {
+      results.push(batches.subarray(at, end))
+    } else {
+      results.push(concat([batches.subarray(at, at + BATCH_HEADER_BYTES), records]))
+      finishBatch(results.at(-1)!, codec)
+    }
+  }
+
+  return concat(results)
 }
 
 /** Changes batches so that clients take the time of their frame as that of each record. */

@@ -83,6 +83,7 @@ export class Connection {
   readonly #end = new AbortController()
   #hasHadRequest = false
   #closesAfterResponse = false
+  #afterResponse: (() => void) | undefined
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
   readonly #lane = new Lane()
@@ -152,6 +153,11 @@ export class Connection {
   /** Closes the connection once the next response is sent. */
   closeAfterResponse (): void {
     this.#closesAfterResponse = true
+  }
+
+  /** Only for requests that are processed one at a time, after the earlier responses. */
+  afterResponse (call: () => void): void {
+    this.#afterResponse = call
   }
 
   #logIn (peer: string, lifetimeMs: number): void {
@@ -371,6 +377,10 @@ export class Connection {
         )
         onResponse(api.name, errors)
         await this.#write(parts)
+        if (this.#options.socket.writableLength === 0 && !this.#options.socket.destroyed) {
+          this.#afterResponse?.()
+        }
+        this.#afterResponse = undefined
         if (this.#closesAfterResponse) {
           this.#options.socket.destroySoon()
         }

@@ -314,7 +314,8 @@ export class Produce {
         ? stagedFrameBytesMax(frameBytesMax(owner.descriptor))
         : frameBytesMax(owner.descriptor),
       producer: numbers.producer,
-      sequence: numbers.sequence
+      sequence: numbers.sequence,
+      mayPack: settings.compression !== 'none' && !batch.isTransactional
     })
     const nowMs = Math.floor(clock.nowMicros() / 1000)
     const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)

@@ -9,12 +9,12 @@ export function tracedAppends (
   return tracer == null ? service : {
     place: async (request, peer) => await service.place(request, peer),
     async append (request, peer) {
-      const { traceparent, stream, frame: { count, length } } = request
+      const { traceparent, stream } = request
       const span = traceparent == null
         ? undefined
         : tracer.begin(
           'commit',
-          { 'catenary.stream': stream, 'catenary.blocks': count, 'catenary.bytes': length },
+          { 'catenary.stream': stream, 'catenary.blocks': request.frame.count, 'catenary.bytes': request.frame.length },
           traceparent
         )
       try {

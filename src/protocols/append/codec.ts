@@ -2,14 +2,15 @@
  * Converts between the messages of `append.proto` and the types of the service. This is written by hand for speed:
  * frames are passed on as pieces, and never copied into a message.
  */
-import { FRAME_BYTES_MAX, parseFrame } from '../../chain/index.js'
-import { ProtocolError } from '../../base/errors.js'
+import { FRAME_BYTES_MAX, isPack, parseFrame, parsePack, receivedFrames } from '../../chain/index.js'
+import { InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { checkPresent, NO_BYTES } from '../../base/protobuf.js'
 import { isTraceparent } from '../../base/tracer.js'
 import { bytesField } from '../wire/channel.js'
 import { encodeError } from '../wire/errors.js'
 import { AppendAnswer as PbAnswer, AppendRequest as PbRequest } from './append.pb.js'
 import { STORED_SALTS_BYTES_MAX } from './service.js'
+import type { Frame } from '../../chain/index.js'
 import type { AppendAck, AppendPlace, AppendRequest } from './service.js'
 
 export const APPEND_PROTOCOL = '/catenary/append/1'
@@ -41,21 +42,35 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
     traceparent: request.traceparent ?? '',
     partitions: request.partitions,
     timeoutMs: request.timeoutMs,
+    codec: frame.pack == null ? frame.codec : undefined,
     frame: NO_BYTES
   })
+  const { bytes } = frame.pack ?? frame
 
-  return [head, bytesField(FRAME_FIELD, frame.length), frame.bytes]
+  return [head, bytesField(FRAME_FIELD, bytes.length), bytes]
 }
 
-/** `frame` aliases `bytes`. @throws {ProtocolError} {@link InvalidFrameError} */
-export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: AppendRequest } {
+/**
+ * `frame` aliases `bytes`. A pack is only unpacked when `frame` is first read, which may then throw: a few bytes must
+ * not cost a megabyte of work before the request is admitted and allowed. `unpackedBytes` is the length that it states.
+ *
+ * @throws {ProtocolError} {@link InvalidFrameError}
+ */
+export function decodeAppendRequest (
+  bytes: Uint8Array
+): { id: number, request: AppendRequest, unpackedBytes?: number } {
   const pb = PbRequest.decode(bytes)
   if (pb.id === 0) {
     throw new ProtocolError('AppendRequest.id is missing: number the requests from 1')
   }
-  const frame = parseFrame(pb.frame)
-  if (frame.length !== pb.frame.length) {
-    throw new ProtocolError(`${pb.frame.length - frame.length} unexpected bytes after the frame`)
+  const pack = isPack(pb.frame) ? parsePack(pb.frame) : undefined
+  let frame = pack == null ? parseFrame(pb.frame) : undefined
+  const { length } = pack ?? frame!
+  if (length !== pb.frame.length) {
+    throw new ProtocolError(`${pb.frame.length - length} unexpected bytes after the frame`)
+  }
+  if (frame != null) {
+    frame.codec = pb.codec
   }
 
   const single = pb.ifAbsent === true ? 'absent' as const : pb.ifHeight
@@ -64,25 +79,37 @@ export function decodeAppendRequest (bytes: Uint8Array): { id: number, request: 
   }
   const expectKey = pb.conditions.length > 0 ? pb.conditions : single
 
-  return {
-    id: pb.id,
-    request: {
-      stream: pb.stream,
-      frame,
-      ack: pb.ack ?? 'quorum',
-      follows: pb.follows,
-      ...pb.mayBeFrom == null ? {} : { mayBeFrom: pb.mayBeFrom },
-      producerName: pb.producerName,
-      expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
-      ...expectKey == null ? {} : { expectKey },
-      ackTimeoutMs: pb.ackTimeoutMs,
-      proof: pb.proof,
-      partitions: pb.partitions,
-      ...pb.timeoutMs == null ? {} : { timeoutMs: pb.timeoutMs },
-      // ignore an invalid one
-      traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
-    }
+  const request: AppendRequest = {
+    stream: pb.stream,
+    frame: frame!,
+    ack: pb.ack ?? 'quorum',
+    follows: pb.follows,
+    ...pb.mayBeFrom == null ? {} : { mayBeFrom: pb.mayBeFrom },
+    producerName: pb.producerName,
+    expectTail: pb.expectEmpty ? 'empty' : pb.expectTail,
+    ...expectKey == null ? {} : { expectKey },
+    ackTimeoutMs: pb.ackTimeoutMs,
+    proof: pb.proof,
+    partitions: pb.partitions,
+    ...pb.timeoutMs == null ? {} : { timeoutMs: pb.timeoutMs },
+    // ignore an invalid one
+    traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
   }
+  if (pack == null) {
+    return { id: pb.id, request }
+  }
+  Object.defineProperty(request, 'frame', { get: () => frame ??= onlyFrameOf(pack.bytes) })
+
+  return { id: pb.id, request, unpackedBytes: pack.framesBytes }
+}
+
+function onlyFrameOf (pack: Uint8Array): Frame {
+  const frames = receivedFrames(pack, FRAME_BYTES_MAX)
+  if (frames.length !== 1) {
+    throw new InvalidFrameError(`the pack of an append has ${frames.length} frames, not one`, 0)
+  }
+
+  return frames[0]!
 }
 
 export interface AppendAnswer {

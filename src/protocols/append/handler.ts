@@ -3,7 +3,7 @@
  * Catenary streams, and the requests of each Catenary stream are answered in order. The `AppendService` checks whether
  * this node is master.
  */
-import { BusyError, ProtocolError } from '../../base/errors.js'
+import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
 import type { StreamId } from '../../chain/index.js'
@@ -104,8 +104,8 @@ class AppendServer {
   }
 
   receive (message: Uint8Array): void {
-    const { id, request } = decodeAppendRequest(message)
-    const bytes = request.frame.length
+    const { id, request, unpackedBytes } = decodeAppendRequest(message)
+    const bytes = unpackedBytes ?? request.frame.length
     this.#inFlightBytes += bytes
     if (this.#inFlightBytes > WINDOW_BYTES + APPEND_REQUEST_BYTES_MAX) {
       throw new ProtocolError(`${this.#peer} has ${this.#inFlightBytes} bytes in flight, more than its credit`)
@@ -127,7 +127,12 @@ class AppendServer {
       )
     const answer: Promise<AppendAnswer> = appended.then(
       ack => ({ id, ack, credit: this.#used(bytes) }),
-      (failure: unknown) => ({ id, failure, credit: this.#used(bytes) })
+      (failure: unknown) => {
+        if (unpackedBytes != null && failure instanceof InvalidFrameError) {
+          this.#channel.refuse(failure) // as for a frame that can't be parsed
+        }
+        return { id, failure, credit: this.#used(bytes) }
+      }
     )
     const before = this.#last.get(request.stream)
     const sent = Promise.all([answer, before]).then(([answer]) => {

@@ -1,5 +1,5 @@
 /** `copy/1`: copies a sealed segment starting at a height, with one stream per copy. */
-import { CERTIFICATE_BYTES_MAX, DESCRIPTOR_BYTES_MAX, FRAME_BYTES_MAX } from '../../chain/index.js'
+import { CERTIFICATE_BYTES_MAX, DESCRIPTOR_BYTES_MAX, FRAME_BYTES_MAX, unpackedBytesOf } from '../../chain/index.js'
 import { NO_BYTES } from '../../base/protobuf.js'
 import { bytesField } from '../wire/channel.js'
 import { OPEN } from '../open/calls.js'
@@ -30,7 +30,7 @@ export const COPY: ServerStream<CopyRequest, CopyEvent> = {
     event.type === 'frames'
       ? [bytesField(FRAMES_FIELD, event.bytes.length), event.bytes]
       : [CopyAnswer.encode({ segment: event })],
-  bytesOf: event => event.type === 'frames' ? event.bytes.length : 0,
+  bytesOf: event => event.type === 'frames' ? unpackedBytesOf(event.bytes) : 0,
   encodeEnd: () => CopyAnswer.encode({ end: undefined }),
   decodeAnswer: bytes => {
     const answer = CopyAnswer.decode(bytes)

@@ -37,7 +37,7 @@ describe('the password of a Kafka client', () => {
       listener: 0,
       host: '192.0.2.1',
       isPrivate: true,
-      connection: { openedMs: 0, closeAfterResponse: () => {} },
+      connection: { openedMs: 0, closeAfterResponse: () => {}, afterResponse: () => {} },
       logIn: next => {
         peer = next
       },

@@ -1,6 +1,8 @@
 /** A transactional producer that sends single requests, and returns their error codes. It only uses partition 0. */
+import { Codec } from '../../../src/chain/index.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { eventually } from '../../cluster/eventually.js'
+import { compressed } from './compressed-batches.js'
 import { batchOf, RawClient } from './raw-client.js'
 import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
 import type { ItemOf } from '../../../src/features/kafka/schema.js'
@@ -43,6 +45,7 @@ interface ProduceOptions {
   readonly producer?: ProducerEpoch | null
   readonly transactionalId?: null
   readonly acks?: number
+  readonly codec?: Codec
 }
 
 export class TransactionalClient {
@@ -96,9 +99,11 @@ export class TransactionalClient {
   /** Returns the offset, or minus the error code. */
   async produce (name: string, values: readonly string[], options: ProduceOptions = {}): Promise<number> {
     const next = this.#sequences.get(name) ?? 0
-    const { sequence = next, producer = this.producer, transactionalId = this.#id, acks = -1 } = options
+    const { sequence = next, producer = this.producer, transactionalId = this.#id, acks = -1, codec = Codec.none } =
+      options
     const numbers = producer == null ? undefined : { ...producer, sequence, isTransactional: true }
-    const partitionData = [{ index: 0, records: [batchOf(values, numbers, values.map(this.#brokers.wallMs))] }]
+    const batch = batchOf(values, numbers, values.map(this.#brokers.wallMs))
+    const partitionData = [{ index: 0, records: [compressed(batch, codec)] }]
     const request = { transactionalId, acks, timeoutMs: 30_000, topicData: [{ name, partitionData }] }
     const resultOf = ({ responses }: ResponseOf<'Produce'>) => responses![0]!.partitionResponses![0]!
     const { errorCode, baseOffset } = resultOf(

@@ -151,7 +151,7 @@ export class RaceCluster extends CalmCluster implements Brokers {
     const close = (): void => {
       isClosed = true
     }
-    const connection = { openedMs: process.nowMs(), closeAfterResponse: close }
+    const connection = { openedMs: process.nowMs(), closeAfterResponse: close, afterResponse: (_: () => void) => {} }
     const session = { peer: OPERATOR, clientId: '', host: '', listener: 0, signal: new AbortController().signal }
     const send: Parameters<typeof exchange>[3] = async (bytes, api) =>
       await new Promise((resolve, reject) => {

@@ -427,7 +427,11 @@ export class TransactionSimulation extends CalmCluster {
         const gateway = life?.core == null ? undefined : GATEWAYS.get(life)
         if (life != null && gateway != null) {
           if (connections.get(key)?.life !== life) {
-            const connection = { openedMs: life.process.nowMs(), closeAfterResponse: () => connections.delete(key) }
+            const connection = {
+              openedMs: life.process.nowMs(),
+              closeAfterResponse: () => connections.delete(key),
+              afterResponse: () => {}
+            }
             const { signal } = new AbortController()
             connections.set(key, {
               life,

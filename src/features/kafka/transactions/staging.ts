@@ -71,8 +71,8 @@ export class Staging {
     const queue = this.#waiting.get(connection) ?? []
     this.#waiting.set(connection, queue)
     let { sequence } = producer
-    const staging = frames.map(async ({ bytes, count }) => {
-      const batch = { target, producer: { id: producer.id, epoch: producer.epoch }, sequence, frame: bytes }
+    const staging = frames.map(async ({ bytes, count, codec }) => {
+      const batch = { target, producer: { id: producer.id, epoch: producer.epoch }, sequence, frame: bytes, codec }
       const waiting = { id, peer, batch, ...Promise.withResolvers<StageResult>() }
       sequence = (sequence + count) % SEQUENCES
       rates.count(peer, 'append', target, { bytes: bytes.length, blocks: count })

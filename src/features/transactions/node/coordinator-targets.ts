@@ -5,7 +5,7 @@
  */
 import { BusyError, StreamLockedError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
-import type { StreamId } from '../../../chain/index.js'
+import type { Codec, StreamId } from '../../../chain/index.js'
 import type { TargetFormat } from '../protocol/transaction.pb.js'
 import type { FrameToStage, Now, TransactionState } from '../rules/transaction-state.js'
 
@@ -29,6 +29,8 @@ interface Masters {
 }
 
 export class CoordinatorTargets {
+  /** the codec of the last batch for each target. It isn't stored: without it, records merely take more space */
+  readonly codecs = lruCache<StreamId, Codec>(KNOWN_MAX)
   readonly #coordinator: Coordinator
   readonly #masters: Masters
   /** the frames that are charged, and not staged yet */

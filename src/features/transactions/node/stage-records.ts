@@ -1,6 +1,6 @@
 /** Stages the record batches of a Kafka producer, which the masters of their partitions have checked. */
 import { CatenaryError, StreamLockedError } from '../../../base/errors.js'
-import { BlockCursor, bytesEqual, decodeRecord, encodeRecord, Frame, parseFrame } from '../../../chain/index.js'
+import { BlockCursor, bytesEqual, Codec, decodeRecord, encodeRecord, Frame, parseFrame } from '../../../chain/index.js'
 import { Refusal } from '../rules/refusal.js'
 import { kafkaKey } from '../rules/transaction-state.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -53,7 +53,7 @@ export async function stageRecords (
 /** Returns the number of the transaction's records for the target before the batch. */
 async function stageBatch (
   id: string,
-  { target, producer, sequence, frame: bytes }: StagedRecords,
+  { target, producer, sequence, frame: bytes, codec }: StagedRecords,
   coordinator: TransactionCoordinator,
   catalog: Catalog
 ): Promise<number> {
@@ -62,6 +62,7 @@ async function stageBatch (
   const staged = { target, count: frame.count, bytes: new Uint8Array(bytes) }
   const isRemoved = (stream: StreamId): boolean => catalog.whyGone(stream) != null
   const { before, isRepeat } = coordinator.state.stage({ id, producer }, sequence, staged, coordinator.now, isRemoved)
+  coordinator.targets.codecs.set(target, codec ?? Codec.none)
   const hasRecords = catalog.byStream(target)?.genesis.descriptor.settings.content === 'records'
   // a client may use the sequences of a send that it has given up for other records
   if (isRepeat && !await hasSameRecords({ id, target, before, frame, hasRecords }, coordinator)) {

@@ -7,7 +7,7 @@ import { invariant, StreamLockedError, StreamRemovedError } from '../../../base/
 import { BlockCursor, coordinatorProducerName, Frame, fromHex } from '../../../chain/index.js'
 import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import type { Clock } from '../../../base/clock.js'
-import type { Height, Sequence, StreamId } from '../../../chain/index.js'
+import type { Codec, Height, Sequence, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { StagedBatch } from '../rules/unfinished.js'
 
@@ -35,6 +35,8 @@ export interface TargetWriterOptions {
   readonly clock: Clock
   /** returns a staged frame */
   readonly read: (key: string) => Promise<Uint8Array | undefined>
+  /** returns the codec with which the target's records arrive */
+  readonly codec: () => Codec | undefined
   /** resolves if the coordinator has issued this sequence, and rejects if it is sure that none has */
   readonly checkIssued: (sequence: Sequence) => Promise<void>
   /** returns the error of a target that was removed */
@@ -123,8 +125,9 @@ export class TargetWriter {
   }
 
   async #writeParts (parts: readonly TargetPart[]): Promise<Height | undefined> {
-    const { read, signal } = this.#options
+    const { read, codec, signal } = this.#options
     const writer = this.#writer ??= await this.#open()
+    writer.codec = codec() || undefined
     const missing = parts.flatMap(({ firstSequence, batches }) =>
       batches.map(batch => ({ ...batch, first: firstSequence + batch.position }))
     ).filter(({ first, count }) => first + count - 1 > writer.last)

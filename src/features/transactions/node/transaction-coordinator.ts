@@ -372,6 +372,7 @@ export class TransactionCoordinator implements Coordinating {
       client,
       clock,
       read: async key => await this.log.get(key),
+      codec: () => this.targets.codecs.get(target),
       checkIssued: async sequence => {
         if (sequence > this.state.self.counter) {
           await this.#options.confirm() // a later coordinator may have issued it

@@ -1,0 +1,56 @@
+/** Packs on their way between peers, which send them mixed with frames. All limits count their unpacked bytes. */
+import { InvalidFrameError } from '../base/errors.js'
+import { canPack } from './codecs.js'
+import { frameLengthAt } from './frame-parser.js'
+import { framesOf } from './frames.js'
+import { isPack, Pack, partsOf, unpackFrames } from './pack.js'
+import { PACK_AT, PACK_HEADER_BYTES } from './pack-layout.js'
+import type { Frame } from './frame.js'
+
+/**
+ * Returns the frames in a run of packs and frames, parsed but not verified. Those from a pack have its `codec`. One
+ * that is alone in it has a copy as its `pack`, if that may be passed on: only libzstd is as strict as every reader.
+ *
+ * @throws {InvalidFrameError} if a part is invalid, or the frames would take more than `bytesMax`
+ */
+export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
+  const frames: Frame[] = []
+  let left = bytesMax
+  for (const part of partsOf(bytes)) {
+    if ((left -= framesBytesOf(part)) < 0) {
+      throw new InvalidFrameError(`the frames take more than ${bytesMax} bytes`, 0)
+    }
+    if (part instanceof Pack) {
+      for (const frame of framesOf(unpackFrames(part))) {
+        frame.codec = part.codec
+        // a view would keep the whole message in memory
+        frame.pack = canPack && frame.count === part.count ? new Pack(new Uint8Array(part.bytes)) : undefined
+        frames.push(frame)
+      }
+    } else {
+      frames.push(part)
+    }
+  }
+
+  return frames
+}
+
+/** Returns the bytes of a frame, or of the frames in a pack. */
+export function framesBytesOf (part: Pack | Frame): number {
+  return part instanceof Pack ? part.framesBytes : part.length
+}
+
+/** Returns the bytes that a run of packs and frames states it has unpacked. Invalid bytes count as they are. */
+export function unpackedBytesOf (bytes: Uint8Array): number {
+  let unpacked = bytes.length
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
+  for (let at = 0, length = 1; length > 0 && at + PACK_HEADER_BYTES <= bytes.length; at += length) {
+    length = frameLengthAt(bytes, at)
+    if (isPack(bytes, at)) {
+      length = view.getUint32(at + PACK_AT.length, true)
+      unpacked += Math.max(0, view.getUint32(at + PACK_AT.framesBytes, true) - length)
+    }
+  }
+
+  return unpacked
+}

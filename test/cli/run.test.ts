@@ -509,10 +509,13 @@ describe('the command line', () => {
     })
 
     it('changes settings, and shows them', async () => {
-      await shell.run('append orders', 'one\n')
-      const changed = await shell.run('stream alter orders --retention 7d --durability interval --json')
+      expect(await shell.run('append orders --compression zstd', 'one\n')).to.include({ code: 0 })
+      const changed = await shell.run(
+        'stream alter orders --retention 7d --durability interval --compression none --json'
+      )
       expect(JSON.parse(changed.stdout)).to.have.property('settings').that.deep.includes({
         durability: 'interval',
+        compression: 'none',
         retention: { bytes: 0, ageMs: 604_800_000, segments: 0 }
       })
       expect((await shell.run('stream info orders')).stdout).to.match(/retention\s+1w/)

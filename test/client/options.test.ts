@@ -41,6 +41,7 @@ const calls: ReadonlyArray<
       ack: ['majority', null],
       ackTimeoutMs: TIMES,
       lingerMs: TIMES,
+      compression: ['lz4', null],
       frameBytes: [...NUMBERS, 0],
       inFlightBytes: [...NUMBERS, 0],
       name: ['', 'x'.repeat(256), '\udc00', 5, null],
@@ -132,6 +133,7 @@ const calls: ReadonlyArray<
       segmentBytes: [64 * 1024 - 1, 2 ** 30 + 1, ...NUMBERS],
       frameBytesMax: [0, 1024 * 1024 + 1, ...NUMBERS],
       durability: ['none', null],
+      compression: ['gzip', null],
       writers: ['*', [''], ['**'], [undefined]],
       readers: [null, [7]],
       admins: [{}, ['somebody']]

@@ -3,7 +3,7 @@ import { expect } from 'chai'
 import crc32c from 'crc-32/crc32c.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { BusyError } from '../../../src/base/errors.js'
-import { FrameBuilder } from '../../../src/chain/index.js'
+import { canPack, FrameBuilder } from '../../../src/chain/index.js'
 import { toBatches } from '../../../src/features/kafka/batch.js'
 import { UNPACKED_BYTES_MAX } from '../../../src/features/kafka/compression.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
@@ -138,7 +138,8 @@ describe('Produce requests with compressed batches', () => {
     expect(await produce([batchOf(1_000, inSmallBlocks, ZSTD)])).to.deep.equal([0])
     expect(charged).to.equal(0)
     expect(await produce([batchOf(5_000, inSmallBlocks, ZSTD)])).to.deep.equal([0])
-    expect(charged).to.be.within(630_000, 640_000) // 5,009 blocks move 8 KiB each, which counts as a 64th
+    // only in JavaScript: 5,009 blocks move 8 KiB each, which counts as a 64th
+    expect(charged).to.be.closeTo(canPack ? 0 : 635_000, canPack ? 0 : 5_000)
   })
 
   it('wait for the budget between batches, and are dropped if the connection closes meanwhile', async () => {

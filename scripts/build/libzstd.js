@@ -1,5 +1,5 @@
-// Compiles libzstd from its source in the package `zstd-napi`: the decoder, and the encoder for level 1. The objects are
-// kept in build/libzstd/, once for each compiler and version.
+// Compiles libzstd from its source in the package `zstd-napi`: the decoder, and the encoder for level 1. The objects
+// are kept in build/libzstd/, once for each compiler and version.
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { basename, join } from 'node:path'

@@ -1,11 +1,11 @@
 /**
- * The codecs of packs and of Kafka's batches. zstd comes from the addon, or else from `node:zlib`. Without both, `fzstd`
- * decodes it, and nothing encodes it. Each decoder stops at a limit, since a few bytes can stand for gigabytes, and none
- * allocates the window that a frame announces.
+ * The codecs of packs and of Kafka's batches. zstd comes from the addon, or else from `node:zlib`. Without both,
+ * `fzstd` decodes it, and nothing encodes it. Each decoder stops at a limit, since a few bytes can stand for gigabytes,
+ * and none allocates the window that a frame announces.
  */
 import { Decompress } from 'fzstd'
 import { allocate, concat, nativeCodecs, platformZstd } from './native.js'
-import type { Decompressed, NativeCodecs } from './native.js'
+import type { Decompressed } from './native.js'
 
 /** How a producer has compressed its records. The numbers are Kafka's. */
 export enum Codec {
@@ -30,10 +30,9 @@ const MOVED_PER_BYTE = 64
 /** receives the addon's output, whose length isn't known before */
 let scratch: Uint8Array = new Uint8Array(0)
 
-/** lz4 frames by the addon; undefined without it */
-export const nativeLz4 = nativeCodecs && {
-  compress: (bytes: Uint8Array): Uint8Array => compressNatively('lz4', bytes),
-  decompress: (bytes: Uint8Array, bytesMax: number): Decompressed => natively('unlz4', bytes, bytesMax)
+/** Returns the bytes as one LZ4 frame; undefined without the addon. */
+export function compressLz4 (bytes: Uint8Array): Uint8Array | undefined {
+  return nativeCodecs && compressNatively('lz4', bytes)
 }
 
 /** Returns the bytes as one zstd frame of level 1; undefined unless {@link canPack}. */
@@ -53,11 +52,8 @@ export function decompressWithoutAddon (
   decode = platformZstd?.decompress ?? decodeInJavaScript
 ): Decompressed {
   const frames = zstdFramesOf(bytes, bytesMax)
-  if (frames == null) {
-    return 'damaged'
-  }
-  if (workOf(frames) > Math.max(bytesMax, WINDOW_BYTES_MAX)) {
-    return 'too large'
+  if (frames == null || workOf(frames) > Math.max(bytesMax, WINDOW_BYTES_MAX)) {
+    return frames == null ? 'damaged' : 'too large'
   }
   const parts: Uint8Array[] = []
   let left = bytesMax
@@ -110,7 +106,8 @@ export function decodeInJavaScript (frame: Uint8Array, bytesMax: number): Decomp
   return concat(blocks)
 }
 
-function natively (codec: keyof NativeCodecs, bytes: Uint8Array, bytesMax: number): Decompressed {
+/** Calls a codec of the addon, which must exist. */
+export function natively (codec: keyof (typeof nativeCodecs & {}), bytes: Uint8Array, bytesMax: number): Decompressed {
   if (scratch.length < bytesMax) {
     scratch = allocate(bytesMax)
   }

@@ -24,6 +24,11 @@ export function toSafeInteger (value: bigint, name: string): number {
   return Number(value)
 }
 
+/** Returns a view for reading and writing numbers in these bytes. */
+export function dataViewOf (bytes: Uint8Array): DataView {
+  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+}
+
 /** Reads a little-endian 64-bit integer. Returns NaN if it isn't a safe one. */
 export function readUint64 (view: DataView, at: number): number {
   const high = view.getUint32(at + 4, true)

@@ -11,7 +11,7 @@ import { frameLengthAt, parseFrame } from './frame-parser.js'
 import { headersOf } from './frames.js'
 import { BATCH_HEADER_BYTES, finishBatch } from './kafka-records.js'
 import { allocate, allocateShared, crc32c, nativePacks } from './native.js'
-import { writeUint64 } from './numbers.js'
+import { dataViewOf, writeUint64 } from './numbers.js'
 import { FORMS, invalidPack, Pack, PACK_AT, PACK_HEADER_BYTES, PACK_MAGIC, recordsBytesMax } from './pack-layout.js'
 import { ENTRY_AT, fieldsOf, HAS_TIMES, join, split } from './pure-pack.js'
 import type { Frame } from './frame.js'
@@ -39,27 +39,20 @@ let scratch: Uint8Array | undefined
 /**
  * Packs valid, consecutive frames of at most 1 MiB into new memory. Returns undefined if the pack wouldn't be smaller
  * than they are, or if this platform can't pack.
+ * `withAddon` is false to compare both implementations.
  */
-export function packFrames (frames: Uint8Array, options: PackOptions): Pack | undefined {
-  return packWith(nativePacks, frames, options)
-}
-
-/** Like `packFrames`, with or without the addon. */
-export function packWith (native: typeof nativePacks, frames: Uint8Array, options: PackOptions): Pack | undefined {
+export function packFrames (frames: Uint8Array, options: PackOptions, withAddon = true): Pack | undefined {
   const { content, codec = Codec.zstd } = options
+  const native = withAddon ? nativePacks : undefined
   const range = rangeOf(frames)
-  invariant(
-    range != null && frames.length <= PACK_FRAMES_BYTES_MAX,
-    () => `${frames.length} bytes aren't consecutive frames of at most 1 MiB`
-  )
+  invariant(range != null && frames.length <= PACK_FRAMES_BYTES_MAX, () => 'frames have gaps, or exceed a pack')
   if (!canPack) {
     return undefined
   }
-  const isReusable = options.sent != null && isPortableZstd(options.sent.zstd, recordsBytesMax(frames.length))
-  const sent = isReusable ? options.sent : undefined
+  const sent = options.sent && isPortableZstd(options.sent.zstd, recordsBytesMax(frames.length)) ? options.sent : null
   const assemble = (form: Content | undefined, isCompressed: boolean, side: Uint8Array, batch?: Uint8Array) => {
     const bytes = concat([new Uint8Array(PACK_HEADER_BYTES), side, batch ?? new Uint8Array(0)])
-    const view = viewOf(bytes)
+    const view = dataViewOf(bytes)
     view.setUint32(0, PACK_MAGIC, true)
     bytes.set([FORMS.indexOf(form), codec, Number(isCompressed)], PACK_AT.form)
     view.setUint32(PACK_AT.length, bytes.length, true)
@@ -92,21 +85,18 @@ export function packWith (native: typeof nativePacks, frames: Uint8Array, option
  * blocks and salts must not have changed. A pack with a batch isn't compressed again.
  */
 export function placePack (pack: Pack, frame: Frame): Pack | undefined {
-  invariant(
-    pack.count === frame.count && pack.framesBytes === frame.length,
-    () => `the frame at height ${frame.height} isn't that of its pack`
-  )
+  invariant(pack.count === frame.count && pack.framesBytes === frame.length, () => `another pack at ${frame.height}`)
   if (pack.bytes[PACK_AT.isSideCompressed] !== 0) {
     return packFrames(frame.bytes, pack)
   }
   const bytes = concat([pack.bytes])
   const { side, batch } = sectionsOf(bytes)
-  writeUint64(viewOf(bytes), PACK_AT.height, frame.height)
+  writeUint64(dataViewOf(bytes), PACK_AT.height, frame.height)
   side.set(fieldsOf(frame), ENTRY_AT.fields)
-  viewOf(batch).setBigInt64(0, BigInt(frame.height))
+  dataViewOf(batch).setBigInt64(0, BigInt(frame.height))
   if ((side[ENTRY_AT.flags]! & HAS_TIMES) === 0) {
     for (const at of [27, 35]) { // the first and the latest time
-      viewOf(batch).setBigInt64(at, BigInt(Math.floor(frame.timestamp / 1000)))
+      dataViewOf(batch).setBigInt64(at, BigInt(Math.floor(frame.timestamp / 1000)))
     }
     finishBatch(batch, Codec.zstd)
   }
@@ -129,7 +119,7 @@ export function parsePack (bytes: Uint8Array): Pack {
   if (bytes.length < PACK_HEADER_BYTES || !isPack(bytes)) {
     throw invalidPack('has no whole header', 0)
   }
-  const view = viewOf(bytes)
+  const view = dataViewOf(bytes)
   const [length, sideBytes] = [view.getUint32(PACK_AT.length, true), view.getUint32(PACK_AT.sideBytes, true)]
   if (length < PACK_HEADER_BYTES || length > bytes.length) {
     throw invalidPack(`states a length of ${length}, and there are ${bytes.length} bytes`, PACK_AT.length)
@@ -142,10 +132,8 @@ export function parsePack (bytes: Uint8Array): Pack {
   if (checksumOf(pack.bytes) !== view.getUint32(PACK_AT.checksum, true)) {
     throw invalidPack('is damaged: the checksum is wrong', PACK_AT.checksum)
   }
-  const isCompressed = bytes[PACK_AT.isSideCompressed]!
-  if (
-    bytes[PACK_AT.form]! >= FORMS.length || pack.codec > Codec.zstd || isCompressed > 1 || bytes[PACK_AT.reserved] !== 0
-  ) {
+  const [form, isCompressed] = [bytes[PACK_AT.form]!, bytes[PACK_AT.isSideCompressed]!]
+  if (form >= FORMS.length || pack.codec > Codec.zstd || isCompressed > 1 || bytes[PACK_AT.reserved] !== 0) {
     throw invalidPack('has an unknown form, codec or flag', PACK_AT.form)
   }
   if (count < 1 || count > framesBytes || !Number.isSafeInteger(pack.end)) {
@@ -165,18 +153,10 @@ export function parsePack (bytes: Uint8Array): Pack {
  *
  * @throws {InvalidFrameError}
  */
-export function unpackFrames (pack: Pack, into?: Uint8Array): Uint8Array {
-  return unpackWith(nativePacks, pack, into)
-}
-
-/** Like `unpackFrames`, with or without the addon. */
-export function unpackWith (native: typeof nativePacks, pack: Pack, into?: Uint8Array): Uint8Array {
+export function unpackFrames (pack: Pack, into?: Uint8Array, withAddon = true): Uint8Array {
   const { bytes, content, height, framesBytes } = pack
-  invariant(
-    into == null || into.length >= framesBytes,
-    () => `${framesBytes} bytes of frames don't fit ${into?.length}`
-  )
   const frames = into?.subarray(0, framesBytes) ?? allocateShared(framesBytes)
+  invariant(frames.length === framesBytes, () => `${framesBytes} bytes of frames don't fit ${frames.length}`)
   const { side, batch } = sectionsOf(bytes)
   const [zstd, recordsMax] = [batch.subarray(BATCH_HEADER_BYTES), recordsBytesMax(framesBytes)]
   const isCompressed = bytes[PACK_AT.isSideCompressed] !== 0
@@ -189,9 +169,9 @@ export function unpackWith (native: typeof nativePacks, pack: Pack, into?: Uint8
       throw invalidPack(`has ${plain.length} bytes of frames, not the stated ${framesBytes}`, PACK_HEADER_BYTES)
     }
     frames.set(plain)
-  } else if (native?.unpack(bytes, frames) !== true) { // then this names the error
+  } else if (!withAddon || nativePacks?.unpack(bytes, frames) !== true) { // this also names the error
     const plain = isCompressed ? decompressed(side, framesBytes) : side
-    join({ content, height, side: plain, batch, records: decompressed(zstd, recordsMax) }, frames)
+    join({ side: plain, batch, records: decompressed(zstd, recordsMax) }, content, height, frames)
   }
   const range = rangeOf(frames)
   if (range?.height !== height || range.end !== pack.end) {
@@ -242,13 +222,13 @@ export function unpackAll (bytes: Uint8Array, bytesMax: number): Uint8Array {
   return frames
 }
 
-/** Returns the pack's record batch with zstd, which aliases it; undefined if it has none for a stream of this content. */
+/** Returns the pack's batch with zstd, which aliases it; undefined if it has none for a stream of this content. */
 export function batchOfPack (pack: Pack, content: Content): Uint8Array | undefined {
   return pack.content === content ? sectionsOf(pack.bytes).batch : undefined
 }
 
 function sectionsOf (pack: Uint8Array): { side: Uint8Array, batch: Uint8Array } {
-  const batchAt = PACK_HEADER_BYTES + viewOf(pack).getUint32(PACK_AT.sideBytes, true)
+  const batchAt = PACK_HEADER_BYTES + dataViewOf(pack).getUint32(PACK_AT.sideBytes, true)
 
   return { side: pack.subarray(PACK_HEADER_BYTES, batchAt), batch: pack.subarray(batchAt) }
 }
@@ -273,15 +253,11 @@ function decompressed (zstd: Uint8Array, bytesMax: number): Uint8Array {
 }
 
 function finish (bytes: Uint8Array): Pack {
-  viewOf(bytes).setUint32(PACK_AT.checksum, checksumOf(bytes), true)
+  dataViewOf(bytes).setUint32(PACK_AT.checksum, checksumOf(bytes), true)
 
   return new Pack(bytes)
 }
 
 function checksumOf (pack: Uint8Array): number {
   return crc32c(pack.subarray(PACK_HEADER_BYTES), crc32c(pack.subarray(0, PACK_AT.checksum)))
-}
-
-function viewOf (bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -5,13 +5,12 @@
  * last hash (64), and its seed or all its salts (16 each). Time to previous hash are stored as their XOR with those of
  * the frame before, whose last hash stands in for its previous one.
  */
-import { MalformedRecordError } from '../base/errors.js'
 import { bytesEqual, concat, isZero } from './bytes.js'
 import { BlockCursor, BlockKind, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES } from './frame.js'
 import { AT, MAGIC, padded, saltBytesOf } from './frame-layout.js'
 import { headersOf } from './frames.js'
 import { addRecord, BATCH_HEADER_BYTES, endBatch, RecordReader, Scratch, TIME_SPAN_MS_MAX } from './kafka-records.js'
-import { writeUint64 } from './numbers.js'
+import { dataViewOf, writeUint64 } from './numbers.js'
 import { invalidPack, PACK_HEADER_BYTES } from './pack-layout.js'
 import { checkRecord, timeOfRecord } from './records.js'
 import { saltsOf, SEED_BYTES, seedOf, spreadSalts } from './salts.js'
@@ -76,9 +75,7 @@ export function split (bytes: Uint8Array, content: Content, areChecked = false):
       batch.latest = Math.max(batch.latest, time)
       addRecord(records, data, content, time - batch.base, batch.count)
     }
-    if (
-      timed % frame.count !== 0 || Number.isNaN(frame.timestamp) || batch.latest - batch.earliest > TIME_SPAN_MS_MAX
-    ) {
+    if (timed % frame.count > 0 || Number.isNaN(frame.timestamp) || batch.latest - batch.earliest > TIME_SPAN_MS_MAX) {
       return undefined
     }
     const [seed, fields] = [seedOf(frame), fieldsOf(frame)]
@@ -99,14 +96,8 @@ export function split (bytes: Uint8Array, content: Content, areChecked = false):
   }
 }
 
-export interface Joined {
-  readonly content: Content
-  readonly height: Height
-  readonly side: Uint8Array
-  readonly batch: Uint8Array
-  /** those of the batch, uncompressed */
-  readonly records: Uint8Array
-}
+/** the side and the records are decompressed */
+type Sections = Record<'side' | 'batch' | 'records', Uint8Array>
 
 /**
  * Fills `frames` completely. No hash covers the batch, and Kafka's consumers receive it as it is. So it must be, byte
@@ -114,11 +105,11 @@ export interface Joined {
  *
  * @throws {InvalidFrameError}
  */
-export function join ({ content, height, side, batch, records }: Joined, frames: Uint8Array): void {
+export function join ({ side, batch, records }: Sections, content: Content, height: Height, frames: Uint8Array): void {
   const invalid = (what: string): Error => invalidPack(what, PACK_HEADER_BYTES)
   const reader = new RecordReader(records, what => invalid(`has an invalid batch: ${what}`))
-  const baseTime = Number(new DataView(batch.buffer, batch.byteOffset).getBigInt64(27))
-  const [view, scratch] = [new DataView(frames.buffer, frames.byteOffset, frames.length), new Scratch()]
+  const baseTime = Number(dataViewOf(batch).getBigInt64(27))
+  const [view, scratch] = [dataViewOf(frames), new Scratch()]
   let [at, index] = [0, 0]
   const reserve = (bytes: number): number => {
     if ((at += bytes) > frames.length) {
@@ -176,10 +167,7 @@ function isRecord (data: Uint8Array): boolean {
   try {
     checkRecord(data)
     return true
-  } catch (err) {
-    if (!(err instanceof MalformedRecordError)) {
-      throw err
-    }
+  } catch {
     return false
   }
 }

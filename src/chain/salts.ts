@@ -5,13 +5,13 @@
 import { InvariantError } from '../base/errors.js'
 import { BlockCursor } from './frame.js'
 import { SALT_BYTES_MIN, saltBytesOf } from './frame-layout.js'
-import { allocate, encryptBlocks, nativePacks } from './native.js'
+import { encryptBlocks, nativePacks } from './native.js'
 import type { Clock } from '../base/clock.js'
 import type { Frame } from './frame.js'
 
 export const SEED_BYTES = SALT_BYTES_MIN
 
-const drawn = allocate(SEED_BYTES)
+const drawn = new Uint8Array(new ArrayBuffer(SEED_BYTES))
 
 /** Returns `count` salts of 16 bytes: AES-128(seed, index), except for the last, which makes their XOR the seed. */
 export function saltsOf (seed: Uint8Array, count: number): Uint8Array {
@@ -59,9 +59,7 @@ export function drawSalts (
   } else if (!nativePacks.salt(frame, at, count, perBlock, drawn)) {
     throw new InvariantError(`the salts of ${count} blocks could not be drawn`)
   }
-  for (let index = 0; index < SEED_BYTES; index++) {
-    drawn[index] = 0 // the seed isn't kept
-  }
+  drawn.fill(0) // the seed isn't kept
 }
 
 /** Writes one salt of 16 bytes into each block from `from` on. Longer salts end in zeros. */

@@ -4,7 +4,7 @@ import checksum from 'crc-32/crc32c.js'
 import { base16 } from 'multiformats/bases/base16'
 import { base64pad, base64url } from 'multiformats/bases/base64'
 import { concat as concatArrays } from 'uint8arrays/concat'
-import type { FrameChain, NativeCodecs, NativePacks, PlatformZstd } from './native.js'
+import type { FrameChain } from './native.js'
 
 export { equals as bytesEqual } from 'uint8arrays/equals'
 
@@ -12,9 +12,9 @@ const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
 
 export const nativeChain: FrameChain | undefined = undefined
-export const nativePacks: NativePacks | undefined = undefined
-export const nativeCodecs: NativeCodecs | undefined = undefined
-export const platformZstd: PlatformZstd | undefined = undefined
+export const nativePacks = undefined
+export const nativeCodecs = undefined
+export const platformZstd = undefined
 
 export function crc32c (bytes: Uint8Array, before = 0): number {
   return checksum.buf(bytes, before) >>> 0

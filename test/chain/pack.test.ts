@@ -20,10 +20,10 @@ import {
   sha256,
   toHex,
   unpackAll,
+  unpackFrames,
   withoutData
 } from '../../src/chain/index.js'
 import { nativePacks } from '../../src/chain/native.js'
-import { packWith, unpackWith } from '../../src/chain/pack.js'
 import { PACK_AT } from '../../src/chain/pack-layout.js'
 import { saltsOf } from '../../src/chain/salts.js'
 import { encryptBlocks as encryptInBrowsers } from '../../src/chain/web-native.js'
@@ -93,7 +93,7 @@ describe('a pack', () => {
     }
   })
 
-  const twins = [nativePacks, undefined]
+  const twins = [true, false]
   const numbered = (first: number): Frame => unplaced(timed(3), { producer, sequence: first })
   const ownSalts = unplacedFrame(texts.slice(4))
   const cases: ReadonlyArray<readonly [string, Content, Content | undefined, () => Uint8Array]> = [
@@ -115,7 +115,7 @@ describe('a pack', () => {
   for (const [name, content, form, framesOf] of cases) {
     it(`restores ${name}, and is the same with and without the addon`, () => {
       const frames = framesOf()
-      const [pack, other] = twins.map(native => packWith(native, frames, { content, codec: Codec.lz4 })!) as [
+      const [pack, other] = twins.map(withAddon => packFrames(frames, { content, codec: Codec.lz4 }, withAddon)!) as [
         Pack,
         Pack
       ]
@@ -130,8 +130,8 @@ describe('a pack', () => {
         height: parts[0]!.height,
         end: parts.at(-1)!.end
       })
-      for (const native of twins) {
-        expect(toHex(unpackWith(native, pack, Buffer.alloc(frames.length + 8, 0xee)))).to.equal(toHex(frames))
+      for (const withAddon of twins) {
+        expect(toHex(unpackFrames(pack, Buffer.alloc(frames.length + 8, 0xee), withAddon))).to.equal(toHex(frames))
       }
       expect(nativePacks?.unpack(pack.bytes, Buffer.alloc(frames.length)) ?? form != null).to.equal(form != null)
     })
@@ -147,8 +147,8 @@ describe('a pack', () => {
 
   it('is not made if it would be as large as its frames', () => {
     const noise = Array.from({ length: 2 }, (_, index) => sha256(Buffer.of(index)))
-    for (const native of twins) {
-      expect(packWith(native, placed(unplaced(noise)), { content: 'bytes' })).to.equal(undefined)
+    for (const withAddon of twins) {
+      expect(packFrames(placed(unplaced(noise)), { content: 'bytes' }, withAddon)).to.equal(undefined)
     }
   })
 
@@ -156,8 +156,8 @@ describe('a pack', () => {
     const { bytes } = unplaced(timed(100))
     const plain = partsOfPack(packFrames(bytes, { content: 'records' })!).records
     const isTaken = (sent: { plain: Uint8Array, zstd: Uint8Array }): boolean[] =>
-      twins.map(native =>
-        Buffer.from(packWith(native, bytes, { content: 'records', sent })!.bytes).includes(Buffer.from(sent.zstd))
+      twins.map(withAddon =>
+        Buffer.from(packFrames(bytes, { content: 'records', sent }, withAddon)!.bytes).includes(Buffer.from(sent.zstd))
       )
     const other = Buffer.concat([plain.subarray(0, -1), Buffer.of(1)])
     const halves = Buffer.concat([streamed(plain.subarray(0, 9), 21), streamed(plain.subarray(9), 21)])
@@ -231,10 +231,15 @@ describe('a pack', () => {
       [forged(parts, Buffer.concat([compressZstd(parts.records)!, fromHex('502a4d1800000000')])), 'one zstd frame']
     ]
 
-    for (const native of twins) {
-      expect(unpackWith(native, parsePack(forged(parts))).length).to.equal(parsePack(forged(parts)).framesBytes)
+    for (const withAddon of twins) {
+      expect(unpackFrames(parsePack(forged(parts)), undefined, withAddon).length).to.equal(
+        parsePack(forged(parts)).framesBytes
+      )
       forgeries.forEach(([bytes, reason], index) => {
-        expect(() => unpackWith(native, parsePack(bytes)), `forgery ${index}`).to.throw(InvalidFrameError, reason)
+        expect(() => unpackFrames(parsePack(bytes), undefined, withAddon), `forgery ${index}`).to.throw(
+          InvalidFrameError,
+          reason
+        )
       })
     }
   })

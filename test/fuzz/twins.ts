@@ -1,11 +1,16 @@
 /** Gives the addon's packs and codecs the same nearly valid input as their twins in TypeScript, and compares them. */
 import { InvalidFrameError } from '../../src/base/errors.js'
-import { compressZstd, decodeInJavaScript, decompressWithoutAddon, isPortableZstd } from '../../src/chain/codecs.js'
-import { canPack, framesOf, packFrames, parsePack, toHex } from '../../src/chain/index.js'
+import {
+  compressLz4,
+  compressZstd,
+  decodeInJavaScript,
+  decompressWithoutAddon,
+  isPortableZstd
+} from '../../src/chain/codecs.js'
+import { canPack, framesOf, packFrames, parsePack, toHex, unpackFrames } from '../../src/chain/index.js'
 import { nativeCodecs, nativePacks } from '../../src/chain/native.js'
-import { packWith, unpackWith } from '../../src/chain/pack.js'
 import { PACK_AT } from '../../src/chain/pack-layout.js'
-import { compressLz4, lz4 } from '../../src/features/kafka/compression.js'
+import { lz4 } from '../../src/features/kafka/compression.js'
 import { KafkaError } from '../../src/features/kafka/errors.js'
 import { randomInteger } from '../../src/replication/random.js'
 import { producer, unplacedFrame } from '../chain/examples.js'
@@ -62,8 +67,8 @@ function compareUnpacking (bytes: Buffer): boolean {
   const own = alone(bytes)
   const output = Buffer.allocUnsafeSlow(bytes.length < 28 ? 0 : bytes.readUInt32LE(PACK_AT.framesBytes) % 65_536)
   const isTaken = nativePacks!.unpack(own, output)
-  const [found, expected] = [nativePacks, undefined].map(native =>
-    unless(InvalidFrameError, () => unpackWith(native, parsePack(own)))
+  const [found, expected] = [true, false].map(withAddon =>
+    unless(InvalidFrameError, () => unpackFrames(parsePack(own), undefined, withAddon))
   )
   same(found, expected, 'the frames')
   if (expected != null && parsePack(own).content != null) {
@@ -80,13 +85,13 @@ function comparePacking (frames: Buffer, content: Content, random: Random): bool
   if (all.length === 0 || all.some(({ height }, index) => index > 0 && height !== all[index - 1]!.end)) {
     return false
   }
-  const [found, expected] = [nativePacks, undefined].map(native => packWith(native, frames, { content }))
+  const [found, expected] = [true, false].map(withAddon => packFrames(frames, { content }, withAddon))
   if (expected?.content != null) { // only TypeScript checks the names of headers, which either form preserves
     same(found?.bytes, expected.bytes, 'the packs')
   }
   for (const pack of [found, expected].filter(each => each != null)) {
-    for (const native of [nativePacks, undefined]) {
-      same(unpackWith(native, parsePack(pack.bytes)), frames, 'the frames before and after')
+    for (const withAddon of [true, false]) {
+      same(unpackFrames(parsePack(pack.bytes), undefined, withAddon), frames, 'the frames before and after')
     }
   }
 

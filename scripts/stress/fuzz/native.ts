@@ -1,4 +1,4 @@
-/** Frames and packs that are nearly right, each in memory of its own length, for the native code. Run by `sanitized.ts`. */
+/** Input that is nearly right, in memory of its own length, for the native code. Run by `sanitized.ts`. */
 import '../../../src/base/polyfill.js'
 import { addon } from '../../../src/base/addon.js'
 import { nativeChain, nativePacks } from '../../../src/chain/native.js'

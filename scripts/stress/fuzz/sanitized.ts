@@ -39,7 +39,7 @@ export async function sanitized (folder: string): Promise<Sanitized | { readonly
     join(ROOT, 'native', name)
   )
   const { libzstd } = await import(join(ROOT, 'scripts/build/libzstd.js')) as {
-    libzstd(compiler: string[]): Promise<{ objects: string[], flags: string[] }>
+    libzstd: (compiler: string[]) => Promise<{ objects: string[], flags: string[] }>
   }
   const { objects, flags } = await libzstd([compiler, '-fsanitize=address'])
   const built = spawnSync(compiler, [...FLAGS, ...flags, `-I${headers}`, '-o', file, ...sources, ...objects], {

@@ -25,8 +25,8 @@ import {
   Scratch,
   TIME_SPAN_MS_MAX
 } from '../../chain/kafka-records.js'
-import { compressZstd } from '../../chain/codecs.js'
-import { compressLz4, decompressRecords } from './compression.js'
+import { compressLz4, compressZstd } from '../../chain/codecs.js'
+import { decompressRecords } from './compression.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { Content, Frame, Sequence, Survivor } from '../../chain/index.js'
 

@@ -1,8 +1,9 @@
 /** Decompresses record batches. Each decoder stops at a limit, since a few bytes can stand for gigabytes. */
 import { gunzipSync } from 'node:zlib'
 import { snappyUncompressor } from 'hysnappy'
-import { decompressZstd, nativeLz4, zstdWindowWork } from '../../chain/codecs.js'
-import { Codec, concat } from '../../chain/index.js'
+import { decompressZstd, natively, zstdWindowWork } from '../../chain/codecs.js'
+import { Codec, concat, dataViewOf } from '../../chain/index.js'
+import { nativeCodecs } from '../../chain/native.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { Decompressed } from '../../chain/native.js'
 
@@ -13,7 +14,7 @@ const CODECS: ReadonlyArray<((bytes: Uint8Array) => Uint8Array) | undefined> = [
   bytes => bytes,
   gunzip,
   snappy,
-  bytes => nativeLz4 == null ? lz4(bytes) : checked('lz4', nativeLz4.decompress(bytes, UNPACKED_BYTES_MAX)),
+  bytes => nativeCodecs == null ? lz4(bytes) : checked('lz4', natively('unlz4', bytes, UNPACKED_BYTES_MAX)),
   bytes => checked('zstd', decompressZstd(bytes, UNPACKED_BYTES_MAX))
 ]
 
@@ -54,11 +55,6 @@ export function windowWork (codec: number, bytes: Uint8Array): number {
   return codec === Codec.zstd as number ? zstdWindowWork(bytes, UNPACKED_BYTES_MAX) : 0
 }
 
-/** Returns the bytes as one LZ4 frame; undefined without the addon. */
-export function compressLz4 (bytes: Uint8Array): Uint8Array | undefined {
-  return nativeLz4?.compress(bytes)
-}
-
 function checked (codec: string, result: Decompressed): Uint8Array {
   if (typeof result === 'string') {
     throw result === 'too large' ? tooLarge() : damaged(codec)
@@ -91,7 +87,7 @@ function snappy (bytes: Uint8Array): Uint8Array {
     return snappyBlock(bytes, UNPACKED_BYTES_MAX)
   }
 
-  const view = viewOf(bytes)
+  const view = dataViewOf(bytes)
   const blocks: Uint8Array[] = []
   let left = UNPACKED_BYTES_MAX
   for (let at = SNAPPY_HEADER_BYTES; at < bytes.length;) {
@@ -139,7 +135,7 @@ function snappyBlock (bytes: Uint8Array, bytesMax: number): Uint8Array {
  * output.
  */
 export function lz4 (bytes: Uint8Array): Uint8Array {
-  const view = viewOf(bytes)
+  const view = dataViewOf(bytes)
   const output = new Output()
   let at = 0
   while (at < bytes.length) {
@@ -243,8 +239,4 @@ class Output {
     grown.set(this.#bytes.subarray(0, this.#at))
     this.#bytes = grown
   }
-}
-
-function viewOf (bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -1,14 +1,9 @@
 import { createHash } from 'node:crypto'
 import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
+import { compressLz4 } from '../../../src/chain/codecs.js'
 import { canPack, fromHex, toText } from '../../../src/chain/index.js'
-import {
-  compressLz4,
-  decompressRecords,
-  lz4,
-  UNPACKED_BYTES_MAX,
-  windowWork
-} from '../../../src/features/kafka/compression.js'
+import { decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { lacks } from '../../needs.js'
 import type { KafkaError } from '../../../src/features/kafka/errors.js'

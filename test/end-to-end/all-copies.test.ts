@@ -319,7 +319,7 @@ describe('erasing a record', () => {
 
     expect([await filesWith(cluster.dir, secret), await filesWith(cluster.dir, seedOf(frame))]).to.deep.equal([[], []])
     for (const { token } of [results[0]!, results[2]!]) {
-      for (const source of ['', ' --from-archive archive', ' --from-archive backup']) {
+      for (const source of ['', ' --archive archive', ' --archive backup']) {
         await writeFile(join(cluster.dir, 'proof.json'), await catenary(`prove visits ${token}${source}`))
         await catenary(`verify-proof proof.json --stream ${stream.id}`)
       }

@@ -5,7 +5,7 @@
  */
 import { unlessAborted } from '../../base/abort.js'
 import { BusyError, ClosedError, UnknownSegmentError } from '../../base/errors.js'
-import { endOfFrames } from '../../chain/index.js'
+import { partsOf } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { CertifiedSeal, Height, SegmentId, StreamId } from '../../chain/index.js'
@@ -177,7 +177,10 @@ async function* copy (offer: Offer, segment: SegmentId, from: Height, signal: Ab
     if (frames.length === 0) {
       throw declined()
     }
-    next = endOfFrames(frames)
-    yield { type: 'frames', bytes: frames }
+    // one by one, because all of them may exceed the limit of an event
+    for (const { bytes, end } of partsOf(frames)) {
+      next = end
+      yield { type: 'frames', bytes }
+    }
   }
 }

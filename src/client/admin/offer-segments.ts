@@ -1,7 +1,7 @@
 /** Serves a stream's seals and sealed segments to a node, which asks for those that it can't get from other nodes. */
 import { retry } from '../../base/retry.js'
 import { CatenaryError, StreamUnavailableError } from '../../base/errors.js'
-import { concat, decodeGenesis, FRAME_BYTES_MAX, namedBySeal, NONCE_BYTES } from '../../chain/index.js'
+import { concat, decodeGenesis, FRAME_BYTES_MAX, namedBySeal, NONCE_BYTES, packFrames } from '../../chain/index.js'
 import { lruCache } from '../../base/lru-cache.js'
 import type { CertifiedSeal, Frame, SegmentId, StreamId } from '../../chain/index.js'
 import type { CopyRequest } from '../../protocols/copy/service.js'
@@ -165,7 +165,12 @@ class PartServer {
       this.#reach(segment, end)
     }
 
-    return concat(frames.map(({ bytes }) => bytes))
+    // a pack tells the node to keep the segment packed
+    return concat(
+      frames.map(({ bytes, codec }) =>
+        (codec == null ? undefined : packFrames(bytes, { content: undefined, codec })?.bytes) ?? bytes
+      )
+    )
   }
 
   async #sealed (segment: SegmentId): Promise<SourceSegment | undefined> {

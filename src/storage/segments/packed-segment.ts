@@ -393,9 +393,7 @@ function checked (path: string, { offset, length, checksum }: Extent, bytes: Uin
   return bytes
 }
 
-function partOf (bytes: Uint8Array): Pack | Frame {
-  return isPack(bytes) ? new Pack(bytes) : new Frame(bytes)
-}
+const partOf = (bytes: Uint8Array): Pack | Frame => isPack(bytes) ? new Pack(bytes) : new Frame(bytes)
 
 async function rebuild ({ disk, clock }: SegmentContext, path: string, header: SegmentHeader): Promise<SealPlace> {
   return await usingFile(disk, path, 'write', async file => await rebuildEnding(file, header, clock))

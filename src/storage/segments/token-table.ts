@@ -61,7 +61,7 @@ export class TokenTableBuilder {
     const shift = bucketShiftOf(count)
     /** for each bucket: first the number of its entries, and then the offset of its next one */
     const places = new Uint32Array(tokenPagesOf(count) * BUCKETS)
-    await inSlices((from, to) => countBuckets(this.#entries.words.subarray(from, to), shift, places))
+    await inSlices((from, to) => this.#entries.words.subarray(from, to).forEach(word => places[word >>> shift]!++))
 
     const table = allocate(tokenTableBytes(count))
     const view = new DataView(table.buffer, table.byteOffset, table.length)
@@ -85,12 +85,6 @@ export class TokenTableBuilder {
 
 function newEntries (count: number): Entries {
   return { words: new Uint32Array(count), chunks: new Uint16Array(count) }
-}
-
-function countBuckets (words: Uint32Array, shift: number, counts: Uint32Array): void {
-  for (let index = 0; index < words.length; index++) {
-    counts[words[index]! >>> shift]!++
-  }
 }
 
 /** Writes the entries `[from, to)` to the next free place of their bucket. */

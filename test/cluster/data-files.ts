@@ -5,7 +5,7 @@ import { InvalidFrameError } from '../../src/base/errors.js'
 import { BlockKind, headersOf, parsePack, partsOf, seedOf, unpackFrames } from '../../src/chain/index.js'
 import { framesIn } from '../../src/storage/segments/packed-format.js'
 
-/** Returns the result of `hashOfSegmentFile` for a stream's segments on a node with a number below `before`, by name. */
+/** Returns `hashOfSegmentFile` of a stream's segments on a node with a number below `before`, by name. */
 export async function dataFiles (data: string, stream: string, before: number): Promise<Map<string, string>> {
   const folder = join(data, 'streams', stream)
   const hashes = new Map<string, string>()

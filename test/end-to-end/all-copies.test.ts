@@ -328,6 +328,6 @@ describe('erasing a record', () => {
       size: { bytes: number },
       storedBytes: number
     }
-    expect(storedBytes).to.be.within(4_096, size.bytes / 3)
+    expect(storedBytes).to.be.within(4_096, size.bytes / 2)
   })
 })

@@ -226,7 +226,7 @@ export function lowestRowOf (parts: readonly Part[]): number {
   return Math.max(0, Math.min(OMITTED_ROWS_MAX, 31 - Math.clz32(MERGED_BYTES / leafBytes)))
 }
 
-/** Writes the ending after the parts of all frames of an index, and makes the file durable. Returns its size in bytes. */
+/** Writes the ending after the parts with an index's frames, and syncs the file. Returns its size in bytes. */
 export async function writeEnding (
   file: DiskFile,
   parts: readonly Part[],

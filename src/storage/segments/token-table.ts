@@ -132,7 +132,7 @@ export function tokenPageWith (hash: Uint8Array, blocks: number): number {
   return wordOf(hash) >>> bucketShiftOf(blocks) >>> BUCKET_BITS
 }
 
-/** Returns the numbers of the chunks that may have the block with a hash, according to its page, which may be invalid. */
+/** Returns the chunks that may have the block with a hash, according to its page, which may be invalid. */
 export function chunksIn (page: Uint8Array, hash: Uint8Array, blocks: number): number[] {
   const view = new DataView(page.buffer, page.byteOffset, page.length)
   const [word, shift] = [wordOf(hash), bucketShiftOf(blocks)]

@@ -20,8 +20,8 @@ export interface WriteSegmentOptions extends StoreOptions {
   /** the certificate of the segment's seal, whose signatures the caller has verified */
   readonly certificate: Certificate
   /**
-   * Returns all frames of the segment, in pieces of whole frames and packs. It is called twice, and must return the same bytes. A
-   * piece only has to stay unchanged until the next one is requested.
+   * Returns all frames of the segment, in pieces of whole frames and packs. It is called twice, and must return the
+   * same bytes. A piece only has to stay unchanged until the next one is requested.
    */
   readonly frames: () => AsyncIterable<Uint8Array> | Iterable<Uint8Array>
   /** the stream's blocks whose data is left out, ascending @default none */

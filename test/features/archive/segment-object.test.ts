@@ -142,7 +142,7 @@ describe("a segment's object", () => {
     await expectFailure(second.verifySample(systemClock, { due }), ArchiveDamagedError, 'erasure is not due')
   })
 
-  it('keeps packs, and makes only those anew that have data which is due', async function () {
+  it('keeps packs, and makes only those again that have data which is due', async function () {
     if (!canPack) {
       lacks(this, 'the addon')
     }

@@ -212,6 +212,15 @@ describe('a packed segment', () => {
     expect((await packsOf(store))[0]!.codec).to.equal(Codec.none)
   })
 
+  it('leaves its seal out of packs, so that readers of packs find the next segment', async () => {
+    append(store, lines(10, 100))
+    store.append(frameAfter(tipOf(store), lines(1, 1_000), BlockKind.seal))
+    await store.seal()
+
+    const parts = await store.readPacks(BASE, store.end, Infinity)
+    expect(parts!.map(part => part instanceof Pack)).to.deep.equal([true, false])
+  })
+
   it('gives a pack no codec that one of its frames lacked', async () => {
     append(store, lines(10, 100), Codec.zstd)
     append(store, lines(10, 100), 'plain')

@@ -117,16 +117,18 @@ export function framesIn (stored: Pack | Frame): Uint8Array {
 
 /**
  * Returns consecutive frames as parts. Frames that fit a Kafka batch don't share a pack with others, and those that
- * don't get smaller stay as they are.
+ * don't get smaller stay as they are. So does a seal: whoever passes packs on reads where the next segment begins.
  */
 export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, codec: Codec): Array<Pack | Frame> {
   const frames = [...headersOf(bytes)]
   const parts: Array<Pack | Frame> = []
+  const formOf = (frame: Frame) => frame.kind === BlockKind.seal ? 'seal' : fitsBatch(frame)
   for (let first = 0, next = 1, from = 0, to = 0; next <= frames.length; next++) {
     const frame = frames[next]
     to += frames[next - 1]!.length
-    if (frame == null || to - from + frame.length > MERGED_BYTES || fitsBatch(frame) !== fitsBatch(frames[first]!)) {
-      const pack = packFrames(bytes.subarray(from, to), { content, codec })
+    const form = formOf(frames[first]!)
+    if (frame == null || to - from + frame.length > MERGED_BYTES || formOf(frame) !== form) {
+      const pack = form === 'seal' ? undefined : packFrames(bytes.subarray(from, to), { content, codec })
       parts.push(...pack == null ? frames.slice(first, next) : [pack])
       ;[first, from] = [next, to]
     }

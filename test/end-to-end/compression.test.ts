@@ -155,6 +155,33 @@ describe('compressed streams', () => {
     expect(await fetch('middle', { bytesMax: 1 })).to.deep.include({ values: valuesOf(0, 10), next: 10 })
   })
 
+  it("split a merged batch that exceeds its partition's limit, also after the records of another one", async () => {
+    const stream = await create('second')
+    await produce('second', Codec.gzip, valuesOf(0, 10), valuesOf(10, 10))
+    await merge(stream, 20)
+    // one node has to lead both topics
+    let first = ''
+    for (let number = 0; first === ''; number++) {
+      const other = await create(`first-${number}`)
+      first = (await other.info()).master?.peerId === (await stream.info()).master?.peerId ? other.name : ''
+    }
+    await produce(first, Codec.gzip, valuesOf(0, 1))
+    const partitionMaxBytes = (await fetch('second')).batches[0]!.bytes.length - 1
+    const partitions = [{ partition: 0, fetchOffset: 0, partitionMaxBytes }]
+    const topics = [first, 'second'].map(topic => ({ topic, partitions }))
+    const request = { replicaId: -1, maxBytes: 1024 * 1024, sessionEpoch: -1, topics }
+    const counts = await ofLeader(async broker => {
+      const both = (await broker.ask('Fetch', 11, request)).responses!.map(({ partitions }) => partitions![0]!)
+      const errorCode = both[0]!.errorCode || both[1]!.errorCode
+      return {
+        errorCode,
+        next: both.map(({ records }) => recordsOf(batchesOf(records).map(({ plain }) => plain)).next)
+      }
+    })
+
+    expect(counts.next).to.deep.equal([1, 10])
+  })
+
   it('never serve an erased record from a pack', async () => {
     const stream = await create('erased')
     await produce('erased', Codec.lz4, valuesOf(0, 300))

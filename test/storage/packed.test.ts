@@ -267,6 +267,15 @@ describe('a packed segment', () => {
     expect(extensions(storage)).to.deep.equal(['packed'])
   })
 
+  it('leaves no frames in memory when it is removed', async () => {
+    append(store, [MARKER])
+    await seal(store)
+    texts(store)
+    await storage.remove(segment)
+
+    expect(storage.unpacked.size).to.equal(0)
+  })
+
   it('stays plain if its second file fails', async () => {
     fill(store)
     await commit()

@@ -21,9 +21,6 @@ import type { Content } from './settings.js'
 export { Pack, PACK_HEADER_BYTES } from './pack-layout.js'
 export { fitsBatch } from './pure-pack.js'
 
-/** most bytes of the frames in a pack */
-export const PACK_FRAMES_BYTES_MAX = FRAME_BYTES_MAX
-
 export interface PackOptions {
   /** that of the stream; without it, the pack has no batch */
   readonly content: Content | undefined
@@ -45,7 +42,7 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
   const { content, codec = Codec.zstd } = options
   const native = withAddon ? nativePacks : undefined
   const range = rangeOf(frames)
-  invariant(range != null && frames.length <= PACK_FRAMES_BYTES_MAX, () => 'frames have gaps, or exceed a pack')
+  invariant(range != null && frames.length <= FRAME_BYTES_MAX, () => 'frames have gaps, or exceed a pack')
   if (!canPack) {
     return undefined
   }
@@ -64,7 +61,7 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
   }
 
   if (content != null && native != null) {
-    scratch ??= allocate(recordsBytesMax(PACK_FRAMES_BYTES_MAX))
+    scratch ??= allocate(recordsBytesMax(FRAME_BYTES_MAX))
     const length = native.pack(frames, content === 'records', scratch, sent?.plain, sent?.zstd)
     if (length !== 0) {
       scratch[PACK_AT.codec] = codec
@@ -126,7 +123,7 @@ export function parsePack (bytes: Uint8Array): Pack {
   }
   const pack = new Pack(bytes.subarray(0, length))
   const { framesBytes, count } = pack
-  if (framesBytes <= length || framesBytes < FRAME_HEADER_BYTES || framesBytes > PACK_FRAMES_BYTES_MAX) {
+  if (framesBytes <= length || framesBytes < FRAME_HEADER_BYTES || framesBytes > FRAME_BYTES_MAX) {
     throw invalidPack(`of ${length} bytes can't have ${framesBytes} bytes of frames`, PACK_AT.framesBytes)
   }
   if (checksumOf(pack.bytes) !== view.getUint32(PACK_AT.checksum, true)) {
@@ -204,7 +201,7 @@ export function unpackAll (bytes: Uint8Array, bytesMax: number): Uint8Array {
     return bytes
   }
   const parts = [...partsOf(bytes)]
-  const length = parts.reduce((sum, part) => sum + (part instanceof Pack ? part.framesBytes : part.length), 0)
+  const length = parts.reduce((sum, part) => sum + framesBytesOf(part), 0)
   if (length > bytesMax) {
     throw invalidPack(`and the others with it have ${length} bytes of frames, over the limit of ${bytesMax}`, at)
   }
@@ -220,6 +217,11 @@ export function unpackAll (bytes: Uint8Array, bytesMax: number): Uint8Array {
   }
 
   return frames
+}
+
+/** Returns the bytes of a frame, or of the frames in a pack. */
+export function framesBytesOf (part: Pack | Frame): number {
+  return part instanceof Pack ? part.framesBytes : part.length
 }
 
 /** Returns the pack's batch with zstd, which aliases it; undefined if it has none for a stream of this content. */

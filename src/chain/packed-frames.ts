@@ -3,7 +3,7 @@ import { InvalidFrameError } from '../base/errors.js'
 import { canPack } from './codecs.js'
 import { frameLengthAt } from './frame-parser.js'
 import { framesOf } from './frames.js'
-import { isPack, Pack, partsOf, unpackFrames } from './pack.js'
+import { framesBytesOf, isPack, Pack, partsOf, unpackFrames } from './pack.js'
 import { PACK_AT, PACK_HEADER_BYTES } from './pack-layout.js'
 import type { Frame } from './frame.js'
 
@@ -33,11 +33,6 @@ export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
   }
 
   return frames
-}
-
-/** Returns the bytes of a frame, or of the frames in a pack. */
-export function framesBytesOf (part: Pack | Frame): number {
-  return part instanceof Pack ? part.framesBytes : part.length
 }
 
 /** Returns the bytes that a run of packs and frames states it has unpacked. Invalid bytes count as they are. */

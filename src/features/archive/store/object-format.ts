@@ -19,11 +19,11 @@ import {
   erasedRanges,
   follows,
   FRAME_BYTES_MAX,
+  framesBytesOf,
   framesOf,
   HASH_BYTES,
   HashTree,
   idToHash,
-  Pack,
   VERIFY_AHEAD_BYTES_MIN,
   verifyAhead,
   verifyFrame
@@ -40,6 +40,7 @@ import type {
   Frame,
   Height,
   HeightRange,
+  Pack,
   Timestamp
 } from '../../../chain/index.js'
 
@@ -240,7 +241,7 @@ export class ObjectEnding {
 
   #addToChunk (part: Pack | Frame, timestamp: Timestamp): void {
     const { length, height, end } = part
-    const framesBytes = part instanceof Pack ? part.framesBytes : length
+    const framesBytes = framesBytesOf(part)
     const chunk = this.#chunks.at(-1)
     if (chunk != null && chunk.framesBytes + framesBytes <= CHUNK_BYTES_MAX) {
       chunk.length += length

@@ -305,7 +305,7 @@ describe('the matrix of features', () => {
     },
 
     async 'an offline read of a backup' (model, { name, partitions, settings }) {
-      await using archive = await openArchive(join(folder, 'backup'), { acceptErased: name === 'erased' })
+      await using archive = await openArchive(join(folder, 'backup'), { acceptErased: name.includes('erased') })
       const read = async (partition: number): Promise<Entry[]> =>
         (await collect((await archive.openStream(partitions[partition]!.id)).stream())).map(entryOf)
       if (settings.compact == null) {

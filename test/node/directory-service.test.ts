@@ -113,6 +113,7 @@ describe('a node that has copied only the first segment of a stream from removed
       const service = new NodeDirectoryService({
         access: { check: async () => {} },
         shards: { findTrimmed: async () => undefined, isLocked: () => false, owner: () => undefined },
+        storage: { storedBytes: () => undefined },
         segments: {
           has: () => true,
           of: () => [first],

@@ -82,7 +82,7 @@ async function scrub (store: SegmentStore): Promise<boolean> {
   }
   expect(last?.end).to.equal(store.end)
 
-  return last!.indexMade === true
+  return last?.indexMade === true
 }
 
 /** Makes the disk fail from an operation on, while a function runs. Returns true if that didn't get so far. */

@@ -117,7 +117,7 @@ export function framesIn (stored: Pack | Frame): Uint8Array {
 
 /**
  * Returns consecutive frames as parts. Frames that fit a Kafka batch don't share a pack with others, and those that
- * don't get smaller stay as they are. So does a seal: whoever passes packs on reads where the next segment begins.
+ * don't get smaller stay as they are. So does a seal: Fetch reads from it where the next segment begins.
  */
 export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, codec: Codec): Array<Pack | Frame> {
   const frames = [...headersOf(bytes)]

@@ -29,7 +29,10 @@ describe('a packed stream on simulated nodes', () => {
         const stream = await cluster.until(cluster.operator.createStream('orders', settings))
         const kept: string[] = []
         for (let round = 0; round < ROUNDS; round++) {
-          const texts = Array.from({ length: RECORDS }, (_, index) => `${index === 7 ? 'secret' : 'kept'} ${round} ${index}`)
+          const texts = Array.from(
+            { length: RECORDS },
+            (_, index) => `${index === 7 ? 'secret' : 'kept'} ${round} ${index}`
+          )
           const writing = (async () => {
             for (const text of texts) {
               const result = await stream.append(text.padEnd(RECORD_BYTES))
@@ -48,7 +51,9 @@ describe('a packed stream on simulated nodes', () => {
         const blocks = await cluster.until(collect(stream.stream({ fresh: true })))
         expect(blocks.map(({ data }) => toText(data).trimEnd())).to.deep.equal(kept)
         for (const machine of cluster.machines) {
-          const withSecret = [...machine.disk.files].filter(([, { memory, size }]) => contains(memory.subarray(0, size), 'secret'))
+          const withSecret = [...machine.disk.files].filter(([, { memory, size }]) =>
+            contains(memory.subarray(0, size), 'secret')
+          )
           expect(withSecret.map(([path]) => path)).to.deep.equal([])
           expect(filesOf(machine, '.packed').length).to.be.at.least(ROUNDS)
           expect(filesOf(machine, '.index').filter(path => path.includes(stream.id))).to.deep.equal([])

@@ -163,7 +163,7 @@ export function checkSettings (settings: Settings): void {
     throw new InvalidDescriptorError(`content ${String(settings.content)} is neither bytes nor records`)
   }
   if (settings.compression != null && !COMPRESSIONS.includes(settings.compression)) {
-    throw new InvalidDescriptorError(`compression ${settings.compression} is none of ${COMPRESSIONS.join(', ')}`)
+    throw new InvalidDescriptorError(`compression ${settings.compression} is not one of ${COMPRESSIONS.join(', ')}`)
   }
   if (settings.erasable === true && kindOf(settings.name).holds === 'state') {
     throw new InvalidDescriptorError(

@@ -19,7 +19,7 @@ export interface SegmentFiles {
   writtenBytes: number
   /** size of the index file; 0 while the segment is open */
   indexBytes: number
-  /** the extension of the file with packs, which is `packed` once it is complete; undefined if there is none */
+  /** the extension of the file with packs, which is `packed` once it is complete; undefined without that file */
   packFile?: 'packing' | 'packed' | undefined
   /** size of that file */
   packedBytes: number

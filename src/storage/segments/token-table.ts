@@ -151,7 +151,7 @@ export function chunksIn (page: Uint8Array, hash: Uint8Array, blocks: number): n
   return [...chunks]
 }
 
-/** Returns the height of the block with a hash in verified frames; undefined if there is none. */
+/** Returns the height of the block with a hash in verified frames; undefined if they lack it. */
 export function heightAmong (frames: readonly Frame[], hash: Uint8Array): Height | undefined {
   const word = wordOf(hash)
   for (const frame of frames) {

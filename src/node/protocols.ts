@@ -83,6 +83,7 @@ export function createHub (options: ProtocolsOptions): ReplicateHub {
     network,
     service: traffic,
     shards,
+    pressure: options.admission.pressure,
     clock,
     onError: (err, peer) => {
       // the component that dials members already logs that they are unreachable

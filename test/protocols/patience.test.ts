@@ -28,6 +28,13 @@ describe('the patience with another node', () => {
     expect(graces).to.deep.equal([0, 6_000, 9_400])
   })
 
+  it('expects stalls while its own node is overloaded', () => {
+    const patience = new Patience()
+    patience.decay(0, true)
+
+    expect(patience.graceMs).to.equal(3_400)
+  })
+
   it('is gone after 280 heartbeats without a late message', () => {
     const patience = new Patience()
     gracesAfter([Infinity, Infinity, Infinity], patience)

@@ -19,6 +19,8 @@ const DECAY = 0.99
  * node with thousands of shards without warning. The other nodes have about as many as this one.
  */
 const [FEW_SHARDS, GAP_MS_PER_SHARD] = [1_000, 0.5]
+/** least gap that an overloaded node expects, in ms: the others likely have the same load, and stall as suddenly */
+const OVERLOADED_GAP_MS = 1_000
 
 export class Patience {
   #gapMs = USUAL_GAP_MS
@@ -33,9 +35,10 @@ export class Patience {
     this.#gapMs = Math.max(this.#gapMs, Math.min(gapMs, GROWTH_MAX * this.#gapMs, GAP_MS_MAX))
   }
 
-  /** Call this once per heartbeat, with the number of this node's open shards. */
-  decay (shards: number): void {
-    const expectedMs = USUAL_GAP_MS + Math.max(0, shards - FEW_SHARDS) * GAP_MS_PER_SHARD
+  /** Call this once per heartbeat, with the number of this node's open shards and whether it is overloaded. */
+  decay (shards: number, isOverloaded = false): void {
+    const usualMs = isOverloaded ? OVERLOADED_GAP_MS : USUAL_GAP_MS
+    const expectedMs = usualMs + Math.max(0, shards - FEW_SHARDS) * GAP_MS_PER_SHARD
     this.#gapMs = Math.max(Math.min(expectedMs, GAP_MS_MAX), this.#gapMs * DECAY)
   }
 }

@@ -22,13 +22,17 @@ import type { Frame } from '../../src/chain/index.js'
 
 const root = join(import.meta.dirname, '../../..')
 const example = frames['frame-data'] as Frame
-/** the addon's chain without hashing two blocks side by side, as on other processors */
-const nativeEach = nativeChain == null
-  ? undefined
-  : { ...nativeChain, link: (nativeChain as FrameChain & { readonly linkEach: FrameChain['link'] }).linkEach }
-const chains = Object.entries({ pure: pureChain, native: nativeChain, 'native, block by block,': nativeEach }).filter((
-  entry
-): entry is [string, FrameChain] => entry[1] != null)
+/** Returns the addon's chain with the instructions of other processors. */
+function nativeWith (link: 'linkEach' | 'linkInLanes'): FrameChain | undefined {
+  return nativeChain && { ...nativeChain, link: Reflect.get(nativeChain, link) as FrameChain['link'] }
+}
+
+const chains = Object.entries({
+  pure: pureChain,
+  native: nativeChain,
+  'native, block by block,': nativeWith('linkEach'),
+  'native, in lanes,': nativeWith('linkInLanes')
+}).filter((entry): entry is [string, FrameChain] => entry[1] != null)
 
 /** What `link` gives, with a margin around each output that must stay as it was. */
 function linked (
@@ -138,6 +142,13 @@ for (const [name, chain] of chains) {
       expect(linked(chain, frame.bytes, frame.count)?.hashes).to.equal(
         hex(Buffer.concat(modelBlocks(frame.bytes).map(block => block.hash)))
       )
+    })
+
+    it('hashes blocks of unequal lengths, some of them erased, like one at a time', () => {
+      const data = Array.from({ length: 75 }, (_, index) => Buffer.alloc(index ** 3 % 1_500, index))
+      const { bytes } = withErased(unplacedFrame(data), 3, 31, 32, 74)
+
+      expect(linked(chain, bytes, data.length)).to.deep.equal(linked(pureChain, bytes, data.length) ?? 'a valid frame')
     })
 
     it('returns the hashes of the blocks before each multiple of 16 in height', () => {
@@ -291,8 +302,8 @@ if (nativeChain != null) {
           const count = bytes.length < FRAME_HEADER_BYTES ? 1 : Math.min(Buffer.from(bytes).readUInt32LE(12), 32)
 
           expect(native.isBody(bytes)).to.equal(pureChain.isBody(bytes))
-          expect(linked(native, bytes, count)).to.deep.equal(linked(pureChain, bytes, count))
-          expect(linked(nativeEach!, bytes, count)).to.deep.equal(linked(pureChain, bytes, count))
+          const [expected, ...found] = chains.map(([, chain]) => linked(chain, bytes, count))
+          expect(found).to.deep.equal([expected, expected, expected])
           const [some, others] = [new Int32Array(count), new Int32Array(count)]
           expect(native.keys(bytes, some)).to.equal(pureChain.keys(bytes, others))
         }),

@@ -10,7 +10,7 @@ import { FILE_BYTES, filled, HALF_BYTES, journaled, textOf } from './journaled.j
 import type { DiskFile } from '../../src/storage/disk/disk.js'
 
 /** of what is written over a half to make it empty */
-const NO_BATCH_BYTES = 56
+const NO_BATCH_BYTES = 28
 
 function broken (syscall: string): Error {
   return Object.assign(new Error(`EIO: ${syscall}`), { code: 'EIO', syscall })

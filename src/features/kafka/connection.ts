@@ -8,6 +8,7 @@ import { decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
 import { ApiVersionsApi } from './messages/api-versions.js'
 import { ReceivedBytes } from './received-bytes.js'
+import { Rounds } from './rounds.js'
 import { hasVersion } from './schema.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/clock.js'
@@ -47,8 +48,6 @@ const LAST_RESPONSES_MS = 500
 /** each request begins with its length */
 const LENGTH_BYTES = 4
 const HEADER_BYTES_MIN = 10
-/** processed as they arrive; of all other requests, only one is processed at a time */
-const CONCURRENT: readonly ApiName[] = ['Produce', 'Heartbeat']
 /** these wait for their turn on an overloaded node. The others are cheap, or keep groups and transactions alive */
 const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
 
@@ -65,6 +64,8 @@ export interface ConnectionOptions {
   readonly hasAnyRight: (peer: string) => boolean
   readonly onLogin?: (peer: string) => void
   readonly admission: Pick<Admission, 'pass' | 'run'>
+  /** @default never */
+  readonly isShortOfCpu?: () => boolean
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -87,6 +88,7 @@ export class Connection {
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
   readonly #lane = new Lane()
+  readonly #rounds: Rounds
   #inFlight = 0
   /** requests that were begun since the node last had time for something else */
   #begun = 0
@@ -106,6 +108,7 @@ export class Connection {
     const { socket, clock, peer } = options
     this.openedMs = clock.nowMs()
     this.#options = options
+    this.#rounds = new Rounds(clock, options.isShortOfCpu ?? (() => false))
     this.#peer = peer
     this.#host = socket.remoteAddress ?? ''
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
@@ -348,8 +351,11 @@ export class Connection {
       )
       return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
     }
-    // a response is made only when the ones before were taken, so that a slow client costs no memory
-    this.#send(api, header, CONCURRENT.includes(api.name) ? run() : this.#sent.then(run), size)
+    // any other response is made only when the ones before were taken, so that a slow client costs no memory
+    const response = api.name === 'Produce'
+      ? this.#rounds.run(size, run)
+      : api.name === 'Heartbeat' ? run() : this.#sent.then(run)
+    this.#send(api, header, response, size)
   }
 
   #send<Name extends ApiName> (

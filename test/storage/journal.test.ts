@@ -54,7 +54,7 @@ describe('batches of the journal', () => {
       damaged[at]! ^= 1
       expect(isInvalid(damaged), `byte ${at}`).to.equal(true)
     }
-    expect(isInvalid(Buffer.from(whole).fill(0, secondAt, secondAt + 60))).to.equal(true)
+    expect(isInvalid(Buffer.from(whole).fill(0, secondAt, secondAt + NO_BATCH.length + 4))).to.equal(true)
 
     expect([isInvalid(), isInvalid(whole), isInvalid(...third, ...first, ...second)]).to.eql([false, false, false])
     const emptied = Buffer.concat([...first, ...second, zeros]).fill(0, 0, NO_BATCH.length)

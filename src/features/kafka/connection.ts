@@ -354,7 +354,9 @@ export class Connection {
     // any other response is made only when the ones before were taken, so that a slow client costs no memory
     const response = api.name === 'Produce'
       ? this.#rounds.run(size, run)
-      : api.name === 'Heartbeat' ? run() : this.#sent.then(run)
+      : api.name === 'Heartbeat'
+      ? run()
+      : this.#sent.then(run)
     this.#send(api, header, response, size)
   }
 

@@ -35,7 +35,12 @@ for (let seed = firstSeed; performance.now() < endsAtMs; seed++) {
   }
   if (isBody) {
     const count = alone.readUInt32LE(12)
-    nativeChain.link(alone, Buffer.alloc(32), new Uint32Array(2 * count), Buffer.allocUnsafeSlow(32 * count))
+    const [found, expected] = [Buffer.alloc(32), Buffer.alloc(32)]
+    nativeChain.link(alone, found, new Uint32Array(2 * count), Buffer.allocUnsafeSlow(32 * count))
+    pureChain.link(alone, expected)
+    if (!found.equals(expected)) {
+      throw new Error(`seed ${seed}: the native chain computes other hashes for ${frame.toString('hex')}`)
+    }
   }
   nativeBatches?.toBatch(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length))
   nativeBatches?.toBatches(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length), new Uint32Array(2))

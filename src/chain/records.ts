@@ -6,9 +6,6 @@ import { MalformedRecordError } from '../base/errors.js'
 import { bytesEqual, concat, fromText, toText } from './bytes.js'
 import { sha256 } from './sha256.js'
 
-/** most bytes of a header's name, in UTF-8 */
-export const HEADER_NAME_BYTES_MAX = 255
-
 /** bits of the attributes */
 const NO_VALUE = 1
 const HAS_TIME = 2
@@ -21,7 +18,7 @@ const ABSENT = -1
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 export interface RecordHeader {
-  /** several headers may have the same name */
+  /** it may be empty, and several headers may have the same name */
   readonly name: string
   /** undefined if the header has no value, which differs from an empty one */
   readonly value?: Uint8Array
@@ -57,10 +54,10 @@ export function encodeRecord ({ key, headers, value, time }: StreamRecord): Uint
     varint(headers.length)
   ]
   for (const [index, header] of headers.entries()) {
-    const name = fromText(header.name)
-    if (name.length === 0 || name.length > HEADER_NAME_BYTES_MAX || !header.name.isWellFormed()) {
-      throw new MalformedRecordError(wrongName(index, name.length), 0)
+    if (!header.name.isWellFormed()) {
+      throw new MalformedRecordError(`the name of header ${index} is not UTF-8`, 0)
     }
+    const name = fromText(header.name)
     parts.push(varint(name.length), name, ...lengthAndBytes(header.value))
   }
   if (value != null) {
@@ -196,12 +193,7 @@ class RecordCursor {
   }
 
   skipName (index: number): number {
-    const at = this.#at
-    const length = this.#varint('length', 'a name')
-    if (length === 0 || length > HEADER_NAME_BYTES_MAX) {
-      throw new MalformedRecordError(wrongName(index, length), at)
-    }
-    const from = this.#skip(length, 'the name of a header')
+    const from = this.#skip(this.#varint('length', 'a name'), 'the name of a header')
     if (!isText(this.#bytes, from, this.#at)) {
       throw new MalformedRecordError(`the name of header ${index} is not UTF-8`, from)
     }
@@ -296,8 +288,4 @@ function varint (value: number): Uint8Array {
   }
 
   return Uint8Array.of(...bytes, value)
-}
-
-function wrongName (index: number, length: number): string {
-  return `the name of header ${index} has ${length} bytes of UTF-8, not 1 to ${HEADER_NAME_BYTES_MAX}`
 }

@@ -41,8 +41,7 @@ const WRONG: ReadonlyArray<readonly [hex: string, message: string]> = [
   ['00 ff ff ff ff 7f', 'the length of the key is not written as it must be (at byte 1)'],
   ['00 80 80 80 80 80 01', 'the length of the key has more than 5 bytes (at byte 1)'],
   ['00 00', 'it ends within the number of headers (at byte 2)'],
-  ['00 00 01 00', 'the name of header 0 has 0 bytes of UTF-8, not 1 to 255 (at byte 3)'],
-  ['00 00 01 80 02', 'the name of header 0 has 256 bytes of UTF-8, not 1 to 255 (at byte 3)'],
+  ['00 00 01 80 02', 'the name of a header has 256 bytes, and 0 are left (at byte 5)'],
   ['00 00 01 01 ff 00', 'the name of header 0 is not UTF-8 (at byte 4)'],
   ['01 00 00 61', '1 bytes after a tombstone, which has no value (at byte 3)']
 ]
@@ -73,21 +72,18 @@ describe('a record', () => {
     for (const time of [-1, 0.5, 2 ** 48, NaN]) {
       expect(() => encodeRecord({ headers: [], time })).to.throw(MalformedRecordError, 'time')
     }
-    for (const name of ['', 'é'.repeat(128), '\ud800']) {
-      expect(() => encodeRecord({ headers: [header, { name }] })).to.throw(MalformedRecordError, 'the name of header 1')
-    }
+    expect(() => encodeRecord({ headers: [header, { name: '\ud800' }] }))
+      .to.throw(MalformedRecordError, 'the name of header 1')
   })
 
   it('is decoded as it was encoded, and its key can be read separately', () => {
     const part = fc.option(fc.uint8Array(), { nil: undefined })
     const headers = fc.array(
       fc.record({
-        name: fc.string({ minLength: 1, maxLength: 60, unit: 'grapheme' }).filter(name =>
-          name.isWellFormed() && Buffer.byteLength(name) <= 255
-        ),
+        name: fc.string({ maxLength: 100, size: 'max', unit: 'grapheme' }).filter(name => name.isWellFormed()),
         value: part
       }),
-      { maxLength: 64 }
+      { maxLength: 16 }
     )
     const time = fc.option(fc.nat({ max: 2 ** 48 - 1 }), { nil: undefined })
     fc.assert(fc.property(fc.record({ key: part, headers, value: part, time }), record => {

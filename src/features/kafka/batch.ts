@@ -6,7 +6,6 @@ import {
   BlockCursor,
   Codec,
   concat,
-  encodeRecord,
   FRAME_HEADER_BYTES,
   FrameBuilder,
   NO_PRODUCER,
@@ -73,14 +72,19 @@ const SURVIVORS_BATCH_BYTES = 16 * 1024
  * all cases, this times the size of the frame is enough
  */
 const GROWTH_MAX = 1.02
-/** the key and the value of a control record that commits a transaction */
-const MARKER = { key: Uint8Array.of(0, 0, 0, 1), value: new Uint8Array(6), headers: [] }
 
 export interface BatchProducer {
   readonly id: number
   readonly epoch: number
   /** of the first record, from 0 to 2³¹ - 1; then it starts at 0 again */
   readonly sequence: number
+}
+
+/** The offsets `[from, to)` of a batch whose records are all gone, and its time; -1 if that isn't known. */
+export interface Emptied {
+  readonly from: number
+  readonly to: number
+  readonly timeMs: number
 }
 
 /** A batch that a client sent. Its records are still compressed. */
@@ -240,8 +244,7 @@ export function toFramesEach (
 
 /**
  * Returns a frame of data as batches: one, unless its times are too far apart. The first offset is the frame's height.
- * Erased blocks are left out, and keep their offsets. If the last one is erased, a control record takes its place:
- * librdkafka only commits a position after something that it has received.
+ * Erased blocks are left out as Kafka's cleaner does it: the batch still covers their offsets.
  */
 export function toBatches (frame: Frame, content: Content): Uint8Array {
   if (nativeBatches != null && !frame.hasErased) {
@@ -282,7 +285,7 @@ export function compressBatches (batches: Uint8Array, codec: Codec): Uint8Array 
     end = at + LENGTH_END + view.getInt32(at + 8)
     const plain = batches.subarray(at + BATCH_HEADER_BYTES, end)
     const records = codec === Codec.zstd ? compressZstd(plain) : compressLz4(plain)
-    if (records == null || records.length >= plain.length || (view.getInt16(at + CRC_END) & CONTROL_BIT) !== 0) {
+    if (records == null || records.length >= plain.length) {
       results.push(batches.subarray(at, end))
     } else {
       results.push(concat([batches.subarray(at, at + BATCH_HEADER_BYTES), records]))
@@ -311,10 +314,8 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
   const frameTime = Math.floor(frame.timestamp / 1000)
   let batch = { start: 0, offset: frame.height, count: 0, base: frameTime, earliest: frameTime, latest: frameTime }
   output.at = BATCH_HEADER_BYTES
-  let isLastErased = false
   for (const cursor = new BlockCursor(frame); cursor.next();) {
-    isLastErased = cursor.isErased
-    if (isLastErased) {
+    if (cursor.isErased) {
       continue
     }
     const { data, height } = cursor
@@ -333,24 +334,7 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
     batch.latest = Math.max(batch.latest, time)
     addRecord(output, data, content, time - batch.base, height - batch.offset)
   }
-  if (isLastErased) {
-    if (batch.count > 0) {
-      endBatch(output, batch, frame.end - 1)
-      output.reserve(BATCH_HEADER_BYTES)
-      output.at += BATCH_HEADER_BYTES
-    }
-    const marker = {
-      start: output.at - BATCH_HEADER_BYTES,
-      offset: frame.end - 1,
-      count: 1,
-      base: frameTime,
-      latest: frameTime
-    }
-    addRecord(output, encodeRecord(MARKER), 'records', 0, 0)
-    endBatch(output, marker, frame.end, CONTROL_BIT)
-  } else {
-    endBatch(output, batch, frame.end)
-  }
+  endBatch(output, batch, frame.end)
 
   return output.bytes.subarray(0, output.at)
 }
@@ -387,14 +371,16 @@ export function batchOfSurvivors (
   return { batch: output.bytes.slice(0, output.at), to }
 }
 
-/** Returns a batch with a control record, which takes a client past an offset whose record is gone. */
-export function markerBatch (offset: number): Uint8Array {
-  const output = new Scratch()
-  output.at = BATCH_HEADER_BYTES
-  addRecord(output, encodeRecord(MARKER), 'records', 0, 0)
-  endBatch(output, { start: 0, offset, count: 1, base: 0, latest: 0 }, offset + 1, CONTROL_BIT)
+/**
+ * Returns a batch without records, which takes a client past offsets whose records are gone. Kafka's cleaner leaves one
+ * like it at the end of what it has cleaned.
+ */
+export function emptyBatch ({ from, to, timeMs }: Emptied, hasAppendTime: boolean): Uint8Array {
+  const bytes = new Uint8Array(BATCH_HEADER_BYTES)
+  const header = { start: 0, offset: from, count: 0, base: -1, latest: timeMs }
+  endBatch({ bytes, at: bytes.length }, header, to, hasAppendTime ? APPEND_TIME_BIT : 0)
 
-  return output.bytes.subarray(0, output.at)
+  return bytes
 }
 
 /** Returns the time of each record of a frame, in ms: its own, or that of its block; -1 if it is erased. */

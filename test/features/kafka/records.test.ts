@@ -155,7 +155,7 @@ describe('records of Kafka clients', () => {
     expect(await valuesOf(stream)).to.equal('a-b')
   })
 
-  it('are fetched beyond the limit if only erased ones fit, and an erased last one becomes a control record', async () => {
+  it('are fetched beyond the limit if only erased ones fit, and only an erased last one leaves an empty batch', async () => {
     const stream = await create('erased')
     const tokens = []
     for (const value of ['first', 'second', 'third', 'fourth']) {
@@ -169,9 +169,15 @@ describe('records of Kafka clients', () => {
       return Buffer.from(responses![0]!.partitions![0]!.records as unknown as Uint8Array)
     }
 
-    expect((await fetch(0)).includes('third')).to.equal(true)
-    const last = await fetch(3)
-    expect([last.readBigInt64BE(0), last.readInt16BE(21), last.readInt32BE(57)]).to.deep.equal([3n, 0x20, 1])
+    /** Returns the first offset, the attributes and the number of records of each batch. */
+    const headersOf = (bytes: Buffer): unknown[] =>
+      bytes.length === 0 ? [] : [
+        [bytes.readBigInt64BE(0), bytes.readInt16BE(21), bytes.readInt32BE(57)],
+        ...headersOf(bytes.subarray(12 + bytes.readInt32BE(8)))
+      ]
+
+    expect(headersOf(await fetch(0))).to.deep.equal([[2n, 0, 1]])
+    expect(headersOf(await fetch(3))).to.deep.equal([[3n, 0, 0]])
   })
 
   describe('in a fetch session', () => {

@@ -62,6 +62,8 @@ const CODEC_BITS = 7
 const APPEND_TIME_BIT = 0x08
 const TRANSACTIONAL_BIT = 0x10
 const CONTROL_BIT = 0x20
+/** the first versions of Produce that have record batches, and zstd */
+const [BATCHES_FROM, ZSTD_FROM] = [3, 7]
 
 /** most bytes that a block needs besides those of its record in the batch */
 const BLOCK_EXTRA_BYTES = 64
@@ -99,12 +101,12 @@ export interface Batch {
   readonly records: Uint8Array
 }
 
-/** Reads and checks the single batch of a partition. @throws {KafkaError} naming what is wrong */
-export function parseBatch (bytes: Uint8Array): Batch {
+/** Reads and checks a partition's only batch in this version of Produce. @throws {KafkaError} naming what is wrong */
+export function parseBatch (bytes: Uint8Array, version = ZSTD_FROM): Batch {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (bytes.length > CRC_END && view.getInt8(16) < BATCH_MAGIC) {
     throw new KafkaError(
-      KAFKA.unsupportedForMessageFormat,
+      version < BATCHES_FROM ? KAFKA.unsupportedForMessageFormat : KAFKA.invalidRecord,
       `Message format ${view.getInt8(16)} isn't supported. Use a client for Kafka 0.11 or later`
     )
   }
@@ -112,7 +114,11 @@ export function parseBatch (bytes: Uint8Array): Batch {
     bytes.length < BATCH_HEADER_BYTES || view.getInt8(16) !== BATCH_MAGIC ||
     view.getInt32(8) + LENGTH_END !== bytes.length
   ) {
-    throw new KafkaError(KAFKA.corruptMessage, `Expected one complete record batch, got ${bytes.length} bytes`)
+    const hasOne = bytes.length >= BATCH_HEADER_BYTES && view.getInt32(8) + LENGTH_END >= bytes.length
+    throw new KafkaError(
+      hasOne ? KAFKA.corruptMessage : KAFKA.invalidRecord,
+      `Expected one complete record batch, got ${bytes.length} bytes`
+    )
   }
   if (crc32c(bytes.subarray(CRC_END)) !== view.getUint32(17)) {
     throw new KafkaError(KAFKA.corruptMessage, 'The checksum of the record batch is wrong')
@@ -124,6 +130,9 @@ export function parseBatch (bytes: Uint8Array): Batch {
       KAFKA.invalidRecord,
       `A batch of ${count} records has ${view.getInt32(23)} as its last offset delta, or is a control batch`
     )
+  }
+  if ((attributes & CODEC_BITS) === Codec.zstd && version < ZSTD_FROM) {
+    throw new KafkaError(KAFKA.unsupportedCompressionType, `zstd needs version ${ZSTD_FROM} of Produce, not ${version}`)
   }
 
   return {

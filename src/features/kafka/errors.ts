@@ -80,25 +80,29 @@ export const KAFKA = {
   fetchSessionIdNotFound: 70,
   invalidFetchSessionEpoch: 71,
   topicDeletionDisabled: 73,
+  unsupportedCompressionType: 76,
   offsetNotAvailable: 78,
   memberIdRequired: 79,
   preferredLeaderNotAvailable: 80,
   groupMaxSizeReached: 81,
   fencedInstanceId: 82,
   electionNotNeeded: 84,
+  noReassignmentInProgress: 85,
   groupSubscribedToTopic: 86,
   invalidRecord: 87,
   unstableOffsetCommit: 88,
   producerFenced: 90,
   unknownTopicId: 100,
   transactionalIdNotFound: 105,
+  fetchSessionTopicIdError: 106,
   fencedMemberEpoch: 110,
   unreleasedInstanceId: 111,
   unsupportedAssignor: 112,
   staleMemberEpoch: 113,
   mismatchedEndpointType: 114,
   unsupportedEndpointType: 115,
-  invalidRegularExpression: 128
+  invalidRegularExpression: 128,
+  rebootstrapRequired: 129
 } as const
 
 /** A message may quote a request, and must fit into a string of the protocol. */

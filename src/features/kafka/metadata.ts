@@ -8,7 +8,7 @@ import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from '../../node/listener.js'
 import { awaitPartitions, clusterOperations, partitionsIn, topicOperations } from './topic-access.js'
-import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
+import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
 import type { StreamId } from '../../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
@@ -143,9 +143,8 @@ export class Metadata {
     const listed = isAll
       ? this.#visibleTopics(peer).map(name => ({ topicId: '', name }))
       : distinct(topics, ({ topicId, name }) => isTopicId(topicId) ? topicId : name ?? '')
-    const firstOf = topicsById(catalog)
     const answers = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<TopicResponse> => {
-      const first = isTopicId(id) ? firstOf(id) : undefined
+      const first = isTopicId(id) ? topicById(catalog, id) : undefined
       const byId = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : undefined
       const topic = isTopicId(id) ? byId : name
       if (topic == null) {

@@ -18,6 +18,7 @@ import { Producers } from './producers.js'
 import { quotaWaitMs } from './quota-wait.js'
 import { RequestDeadline } from './request-deadline.js'
 import { allowedPartition, awaitPartitions, startOf } from './topic-access.js'
+import { nameOfId } from './topic-ids.js'
 import { checkRecords, policyOf, RecordError } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../../protocols/append/service.js'
@@ -112,8 +113,8 @@ export class Produce {
   delayMs ({ topicData }: RequestOf<'Produce'>, { peer }: Session): number {
     const { catalog, access } = this.#runtime
     const streams = (): StreamId[] =>
-      topicData.flatMap(({ name, partitionData }) =>
-        partitionData.flatMap(({ index }) => partitionOf(catalog, name, index)?.stream ?? [])
+      topicData.flatMap(({ name, topicId, partitionData }) =>
+        partitionData.flatMap(({ index }) => partitionOf(catalog, name || nameOfId(catalog, topicId), index)?.stream ?? [])
       )
 
     return quotaWaitMs(access.rates, peer, 'append', streams)
@@ -121,6 +122,10 @@ export class Produce {
 
   /** Without a transactional id, a client always gets a new id, and its former one stays valid. */
   async #init (request: RequestOf<'InitProducerId'>, session: Session): Promise<ResponseOf<'InitProducerId'>> {
+    if (request.transactionalId == null && (request.producerId === -1) !== (request.producerEpoch === -1)) {
+      return { errorCode: KAFKA.invalidRequest, producerEpoch: -1 }
+    }
+
     return request.transactionalId != null
       ? await this.#options.transactional.init(request.transactionalId, request, session)
       : { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
@@ -304,7 +309,7 @@ export class Produce {
     const timeoutMs = request.ack === 'quorum' && shards.length > 1
       ? request.timeoutMs
       : Math.max(request.timeoutMs, OWN_WRITE_MS)
-    const batch = parseBatch(records)
+    const batch = parseBatch(records, request.session.version)
     const numbers: Numbers = batch.producer == null || batch.isTransactional
       ? { name: '', sequence: 0 }
       : this.#producers.numbersOf(batch.producer, owner, place)

@@ -10,7 +10,7 @@ import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
 import { awaitTopic, demandAdmin, demandNodeAdmin } from './topic-access.js'
 import { checkConfigs, describeTopic, REPLICATION_DEFAULT, settingsFor, storedConfigs } from './topic-configs.js'
-import { isReserved, isTopicId, isTopicName, partitionsOf, topicId, topicsById } from './topics.js'
+import { isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
 import type { Settings, StreamId } from '../../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
@@ -246,7 +246,6 @@ export class TopicAdmin {
     { peer, version }: Session
   ): Promise<ResponseOf<'DeleteTopics'>> {
     const { access, catalog } = this.#runtime
-    const firstOf = topicsById(catalog)
     const asked = version >= 6 ? topics : topicNames.map(name => ({ name, topicId: '' }))
     const repeated = repeatedKeys(asked, ({ topicId, name }) => name ?? topicId)
 
@@ -254,7 +253,7 @@ export class TopicAdmin {
       responses: await Promise.all(
         distinct(asked, ({ topicId, name }) => name ?? topicId).map(
           async ({ name, topicId }): Promise<DeletedTopic> => {
-            const first = name == null ? firstOf(topicId) : undefined
+            const first = name == null ? topicById(catalog, topicId) : undefined
             const topic = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : name
             try {
               checkOnce(repeated, name ?? topicId)

@@ -1,6 +1,6 @@
 /** The streams that Kafka clients see as topics: those whose names Kafka accepts, each with its partitions. */
 import { CATALOG_NAME, idToHash, partitionName, toHex, wholeNameOf } from '../../chain/index.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 
 /** what Kafka accepts as the name of a topic */
@@ -51,21 +51,33 @@ export function allTopics (catalog: Pick<CatalogActor, 'streams'>): NamedStream[
   return [...catalog.streams].filter(({ name }) => isTopicName(name))
 }
 
+const ids = new WeakMap<NamedStream, string>()
+
 /** Returns a topic's id as hex digits: clients notice by it that a topic was deleted and created again. */
 export function topicId ([first]: readonly NamedStream[]): string {
-  return first == null ? '' : toHex(idToHash(first.stream).subarray(0, TOPIC_ID_BYTES))
+  if (first != null && !ids.has(first)) {
+    ids.set(first, toHex(idToHash(first.stream).subarray(0, TOPIC_ID_BYTES)))
+  }
+
+  return first == null ? '' : ids.get(first)!
 }
 
-/**
- * Returns a function that finds partition 0 of a topic by its id. It reads the catalog once, when it is first called.
- */
-export function topicsById (catalog: Pick<CatalogActor, 'streams'>): (id: string) => NamedStream | undefined {
-  let byId: Map<string, NamedStream> | undefined
+/** the names of a catalog's topics by their ids, and the catalog's end when they were listed */
+const indexes = new WeakMap<object, { readonly end: Height, readonly names: ReadonlyMap<string, string> }>()
 
-  return id => {
-    byId ??= new Map(allTopics(catalog).map(first => [topicId([first]), first]))
-    return byId.get(id)
+/** Returns partition 0 of the topic with an id. Only an unknown id makes it read all topics again. */
+export function topicById (
+  catalog: Pick<CatalogActor, 'byName' | 'end' | 'streams'>,
+  id: string
+): NamedStream | undefined {
+  let index = indexes.get(catalog)
+  if (index == null || (!index.names.has(id) && index.end !== catalog.end)) {
+    index = { end: catalog.end, names: new Map(allTopics(catalog).map(first => [topicId([first]), first.name])) }
+    indexes.set(catalog, index)
   }
+  const first = catalog.byName(index.names.get(id) ?? '')
+
+  return first != null && topicId([first]) === id ? first : undefined
 }
 
 /** Returns the topic that a stream belongs to, and its partition; undefined if clients don't see it as one. */

@@ -100,6 +100,9 @@ export type GroupEvent =
   | Sender & {
     readonly type: 'sync',
     readonly request: number,
+    /** the group's type and protocol, as far as the member states them */
+    readonly kind?: string | null,
+    readonly protocol?: string | null,
     readonly assignments: ReadonlyArray<{ readonly member: string, readonly assignment: Uint8Array }>
   }
   | Sender & { readonly type: 'heartbeat', readonly request: number }
@@ -250,7 +253,7 @@ class Run {
       ? phase === 'stable' && electProtocol([...members.values()]) === protocol
       : isSame && (phase === 'syncing' || (phase === 'stable' && leader !== member.id))
     if (isSettled) {
-      this.#answer(request, this.#joined(member, version, isReturn))
+      this.#answer(request, this.#joined(member, version, isReturn ? before.id : undefined))
       return
     }
 
@@ -268,11 +271,15 @@ class Run {
     this.#endJoinIfComplete()
   }
 
-  sync ({ request, assignments, ...sender }: GroupEvent & { type: 'sync' }): void {
+  sync ({ request, assignments, kind, protocol, ...sender }: GroupEvent & { type: 'sync' }): void {
     const group = this.#group
     const member = memberOf(group, sender)
     if (typeof member === 'number' || group.phase === 'joining') {
       this.#answer(request, { errorCode: typeof member === 'number' ? member : KAFKA.rebalanceInProgress })
+      return
+    }
+    if ((kind ?? group.type) !== group.type || (protocol ?? group.protocol) !== group.protocol) {
+      this.#answer(request, { errorCode: KAFKA.inconsistentGroupProtocol })
       return
     }
     member.heardMs = this.#nowMs
@@ -368,7 +375,7 @@ class Run {
 
   #joinError ({ member: id, instance, sessionMs, kind, protocols }: Join, before: Member | undefined): number {
     const { members, invited, type } = this.#group
-    const others = [...members.values()].filter(member => member !== before)
+    const all = [...members.values()]
     if (sessionMs < SESSION_MS_MIN || sessionMs > SESSION_MS_MAX) {
       return KAFKA.invalidSessionTimeout
     }
@@ -380,8 +387,8 @@ class Run {
     }
     if (
       protocols.length === 0 || protocols.length > PROTOCOLS_MAX || kind === '' ||
-      (others.length > 0 &&
-        (kind !== type || !protocols.some(({ name }) => others.every(other => supports(other, name)))))
+      (all.length > 0 &&
+        (kind !== type || !protocols.some(({ name }) => all.every(member => supports(member, name)))))
     ) {
       return KAFKA.inconsistentGroupProtocol
     }
@@ -489,7 +496,7 @@ class Run {
       const request = member.joining!
       member.joining = undefined
       member.heardMs = this.#nowMs
-      this.#answer(request, this.#joined(member, member.joinVersion, false))
+      this.#answer(request, this.#joined(member, member.joinVersion))
     }
   }
 
@@ -505,8 +512,9 @@ class Run {
     this.isChanged = true
   }
 
-  /** @param isReturn - the member has restarted, and the assignment stays as it is */
-  #joined ({ id }: Member, version: number, isReturn: boolean): Omit<Answer, 'request'> {
+  /** @param formerId - is set if the member has restarted, and the assignment stays as it is */
+  #joined ({ id }: Member, version: number, formerId?: string): Omit<Answer, 'request'> {
+    const isReturn = formerId != null
     const { generation, type, protocol, leader, members } = this.#group
     const isLeader = leader === id && (!isReturn || version >= SKIPPED_FROM)
 
@@ -515,7 +523,7 @@ class Run {
       protocolType: type,
       protocolName: protocol,
       // an older client that is named as the leader would compute a new assignment
-      leader: leader === id && !isLeader ? '' : leader,
+      leader: leader === id && !isLeader ? formerId : leader,
       skipAssignment: isLeader && isReturn,
       memberId: id,
       members: isLeader

@@ -222,7 +222,7 @@ export class Groups {
       kind: protocolType,
       // copied, because a view would keep the whole request in memory
       protocols: protocols.map(({ name, metadata }) => ({ name, metadata: new Uint8Array(metadata) })),
-      newId: `${client === '' ? 'member' : client}-${this.#runtime.clock.randomHex(NEW_ID_BYTES)}`,
+      newId: `${groupInstanceId ?? (client === '' ? 'member' : client)}-${this.#runtime.clock.randomHex(NEW_ID_BYTES)}`,
       client,
       host: `/${session.host}`,
       version: session.version
@@ -232,11 +232,12 @@ export class Groups {
   }
 
   async #sync (request: RequestOf<'SyncGroup'>, session: Session): Promise<ResponseOf<'SyncGroup'>> {
+    const { protocolType: kind, protocolName: protocol } = request
     const assignments = request.assignments.map(({ memberId, assignment }) => ({
       member: memberId,
       assignment: new Uint8Array(assignment)
     }))
-    const event: Request = { type: 'sync', ...senderOf(request), assignments }
+    const event: Request = { type: 'sync', ...senderOf(request), assignments, kind, protocol }
 
     return await this.#settle(request.groupId, event, session, KAFKA.rebalanceInProgress)
   }
@@ -535,7 +536,8 @@ export class Groups {
             const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `Group ${groupId} not found.` }
             return { groupId, groupState: 'Dead', ...session.version >= 6 ? error : allowed }
           }
-          const { phase, type, protocol, members } = found.state
+          const { phase, type, members } = found.state
+          const protocol = phase === 'stable' ? found.state.protocol : ''
           return {
             groupId,
             groupState: PHASES[phase],

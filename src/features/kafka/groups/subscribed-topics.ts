@@ -48,7 +48,7 @@ export class SubscribedTopics {
         end: catalog.end,
         unchanged,
         byName: new Map(topics.map(first => [first.name, first])),
-        byId: new Map(topics.map(first => [idOf(first), first]))
+        byId: new Map(topics.map(first => [topicId([first]), first]))
       }
     }
 
@@ -92,7 +92,7 @@ export class SubscribedTopics {
         const found = [...new Set([...topics, ...matches.get(pattern)?.names ?? []])].sort()
           .flatMap(name => byName.get(name) ?? [])
           .filter(({ stream }) => !isLoggedIn || access.may(peer, 'read', { stream }))
-          .map(first => ({ id: idOf(first), partitions: catalog.partitionCount(first.stream) }))
+          .map(first => ({ id: topicId([first]), partitions: catalog.partitionCount(first.stream) }))
         resolved.set(key, found.filter(({ partitions }) => partitions > 0))
       }
       return resolved.get(key)!
@@ -104,7 +104,7 @@ export class SubscribedTopics {
     const { catalog } = this.#runtime
     const found = topicOf(catalog, stream)
 
-    return found == null ? '' : partitionId(idOf(partitionOf(catalog, found.topic, 0)!), found.partition)
+    return found == null ? '' : partitionId(topicId([partitionOf(catalog, found.topic, 0)!]), found.partition)
   }
 
   /** Returns the stream of a partition; undefined if its topic no longer exists. */
@@ -116,19 +116,8 @@ export class SubscribedTopics {
   }
 }
 
-/** the ids of topics, because a snapshot needs them all */
-const ids = new WeakMap<NamedStream, string>()
-
-function idOf (first: NamedStream): string {
-  if (!ids.has(first)) {
-    ids.set(first, topicId([first]))
-  }
-
-  return ids.get(first)!
-}
-
-/** @throws {KafkaError} */
-function compile (pattern: string): RE2JS {
+/** Compiles a client's regular expression. @throws {KafkaError} if it is invalid or too large */
+export function compile (pattern: string): RE2JS {
   let expression: RE2JS | undefined
   try {
     expression = Buffer.byteLength(pattern) > PATTERN_BYTES_MAX ? undefined : RE2JS.compile(pattern)

@@ -4,11 +4,13 @@ import { bool, defineApi, int16, int32, int64, string, structs } from '../schema
 export const ApiVersionsApi = defineApi({
   name: 'ApiVersions',
   key: 18,
-  versions: '0-4',
+  versions: '0-5',
   flexible: '3+',
   request: {
     clientSoftwareName: string({ versions: '3+' }),
-    clientSoftwareVersion: string({ versions: '3+' })
+    clientSoftwareVersion: string({ versions: '3+' }),
+    clusterId: string({ versions: '5+', nullable: '5+' }),
+    nodeId: int32({ versions: '5+', default: -1 })
   },
   response: {
     errorCode: int16(),

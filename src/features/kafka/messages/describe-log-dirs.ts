@@ -4,7 +4,7 @@ import { array, bool, defineApi, int16, int32, int64, string, structs } from '..
 export const DescribeLogDirsApi = defineApi({
   name: 'DescribeLogDirs',
   key: 35,
-  versions: '0-4',
+  versions: '0-5',
   flexible: '2+',
   request: {
     topics: structs({ topic: string(), partitions: array(int32()) }, { nullable: '0+' })
@@ -25,7 +25,8 @@ export const DescribeLogDirsApi = defineApi({
         })
       }),
       totalBytes: int64({ versions: '4+', default: -1 }),
-      usableBytes: int64({ versions: '4+', default: -1 })
+      usableBytes: int64({ versions: '4+', default: -1 }),
+      isCordoned: bool({ versions: '5+' })
     })
   }
 })

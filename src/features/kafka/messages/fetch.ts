@@ -1,14 +1,14 @@
-import { array, defineApi, int16, int32, int64, int8, records, string, struct, structs } from '../schema.js'
+import { array, defineApi, int16, int32, int64, int8, records, string, struct, structs, uuid } from '../schema.js'
 
 /** Reads record batches from partitions, and waits for them if there are none yet. */
 export const FetchApi = defineApi({
   name: 'Fetch',
   key: 1,
-  versions: '4-12',
+  versions: '4-18',
   flexible: '12+',
   request: {
     clusterId: string({ versions: '12+', nullable: '12+', tag: 0 }),
-    replicaId: int32({ default: -1 }),
+    replicaId: int32({ versions: '4-14', default: -1 }),
     maxWaitMs: int32(),
     minBytes: int32(),
     maxBytes: int32({ default: 2 ** 31 - 1 }),
@@ -16,7 +16,8 @@ export const FetchApi = defineApi({
     sessionId: int32({ versions: '7+' }),
     sessionEpoch: int32({ versions: '7+', default: -1 }),
     topics: structs({
-      topic: string(),
+      topic: string({ versions: '4-12' }),
+      topicId: uuid({ versions: '13+' }),
       partitions: structs({
         partition: int32(),
         currentLeaderEpoch: int32({ versions: '9+', default: -1 }),
@@ -26,7 +27,10 @@ export const FetchApi = defineApi({
         partitionMaxBytes: int32()
       })
     }),
-    forgottenTopicsData: structs({ topic: string(), partitions: array(int32()) }, { versions: '7+' }),
+    forgottenTopicsData: structs(
+      { topic: string({ versions: '7-12' }), topicId: uuid({ versions: '13+' }), partitions: array(int32()) },
+      { versions: '7+' }
+    ),
     rackId: string({ versions: '11+' })
   },
   response: {
@@ -34,7 +38,8 @@ export const FetchApi = defineApi({
     errorCode: int16({ versions: '7+' }),
     sessionId: int32({ versions: '7+' }),
     responses: structs({
-      topic: string(),
+      topic: string({ versions: '4-12' }),
+      topicId: uuid({ versions: '13+' }),
       partitions: structs({
         partitionIndex: int32(),
         errorCode: int16(),

@@ -4,7 +4,7 @@ import { defineApi, int16, int32, int64, int8, string, structs } from '../schema
 export const ListOffsetsApi = defineApi({
   name: 'ListOffsets',
   key: 2,
-  versions: '1-10',
+  versions: '1-11',
   flexible: '6+',
   request: {
     replicaId: int32(),

@@ -4,12 +4,13 @@ import { array, defineApi, int16, int32, int64, string, structs } from '../schem
 export const ListTransactionsApi = defineApi({
   name: 'ListTransactions',
   key: 66,
-  versions: '0-1',
+  versions: '0-2',
   flexible: '0+',
   request: {
     stateFilters: array(string()),
     producerIdFilters: array(int64()),
-    durationFilter: int64({ versions: '1+', default: -1 })
+    durationFilter: int64({ versions: '1+', default: -1 }),
+    transactionalIdPattern: string({ versions: '2+', nullable: '2+' })
   },
   response: {
     throttleTimeMs: int32(),

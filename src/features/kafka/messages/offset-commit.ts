@@ -1,10 +1,10 @@
-import { defineApi, int16, int32, int64, string, structs } from '../schema.js'
+import { defineApi, int16, int32, int64, string, structs, uuid } from '../schema.js'
 
 /** Stores a group's offsets. */
 export const OffsetCommitApi = defineApi({
   name: 'OffsetCommit',
   key: 8,
-  versions: '1-9',
+  versions: '1-10',
   flexible: '8+',
   request: {
     groupId: string(),
@@ -13,7 +13,8 @@ export const OffsetCommitApi = defineApi({
     groupInstanceId: string({ versions: '7+', nullable: '7+' }),
     retentionTimeMs: int64({ versions: '2-4', default: -1 }),
     topics: structs({
-      name: string(),
+      name: string({ versions: '0-9' }),
+      topicId: uuid({ versions: '10+' }),
       partitions: structs({
         partitionIndex: int32(),
         committedOffset: int64(),
@@ -26,7 +27,8 @@ export const OffsetCommitApi = defineApi({
   response: {
     throttleTimeMs: int32({ versions: '3+' }),
     topics: structs({
-      name: string(),
+      name: string({ versions: '0-9' }),
+      topicId: uuid({ versions: '10+' }),
       partitions: structs({ partitionIndex: int32(), errorCode: int16() })
     })
   }

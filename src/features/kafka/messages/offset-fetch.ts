@@ -1,10 +1,10 @@
-import { array, bool, defineApi, int16, int32, int64, string, structs } from '../schema.js'
+import { array, bool, defineApi, int16, int32, int64, string, structs, uuid } from '../schema.js'
 
 /** Reads the stored offsets of groups. */
 export const OffsetFetchApi = defineApi({
   name: 'OffsetFetch',
   key: 9,
-  versions: '1-9',
+  versions: '1-10',
   flexible: '6+',
   request: {
     groupId: string({ versions: '1-7' }),
@@ -14,7 +14,10 @@ export const OffsetFetchApi = defineApi({
         groupId: string(),
         memberId: string({ versions: '9+', nullable: '9+' }),
         memberEpoch: int32({ versions: '9+', default: -1 }),
-        topics: structs({ name: string(), partitionIndexes: array(int32()) }, { nullable: '0+' })
+        topics: structs(
+          { name: string({ versions: '0-9' }), topicId: uuid({ versions: '10+' }), partitionIndexes: array(int32()) },
+          { nullable: '0+' }
+        )
       },
       { versions: '8+' }
     ),
@@ -40,7 +43,8 @@ export const OffsetFetchApi = defineApi({
       {
         groupId: string(),
         topics: structs({
-          name: string(),
+          name: string({ versions: '0-9' }),
+          topicId: uuid({ versions: '10+' }),
           partitions: structs({
             partitionIndex: int32(),
             committedOffset: int64(),

@@ -1,23 +1,25 @@
-import { defineApi, int16, int32, int64, records, string, struct, structs } from '../schema.js'
+import { defineApi, int16, int32, int64, records, string, struct, structs, uuid } from '../schema.js'
 
 /** Appends record batches to partitions. */
 export const ProduceApi = defineApi({
   name: 'Produce',
   key: 0,
-  versions: '0-11',
+  versions: '0-13',
   flexible: '9+',
   request: {
     transactionalId: string({ versions: '3+', nullable: '3+' }),
     acks: int16(),
     timeoutMs: int32(),
     topicData: structs({
-      name: string(),
+      name: string({ versions: '0-12' }),
+      topicId: uuid({ versions: '13+' }),
       partitionData: structs({ index: int32(), records: records({ nullable: '0+' }) })
     })
   },
   response: {
     responses: structs({
-      name: string(),
+      name: string({ versions: '0-12' }),
+      topicId: uuid({ versions: '13+' }),
       partitionResponses: structs({
         index: int32(),
         errorCode: int16(),

@@ -6,6 +6,7 @@ import { Refusal } from '../../transactions/rules/refusal.js'
 import { idOfKey, kafkaKey } from '../../transactions/rules/transaction-state.js'
 import { KAFKA, KafkaError } from '../errors.js'
 import { streamNameOfGroup } from '../groups/group-streams.js'
+import { compile } from '../groups/subscribed-topics.js'
 import { allowedPartition } from '../topic-access.js'
 import { topicOf } from '../topics.js'
 import { ConnectionRule } from './connection-rule.js'
@@ -230,7 +231,7 @@ export class TransactionalProducers {
 
   /** Lists the ids of this node's coordinators that the client may use. Other nodes list the others. */
   async #list (
-    { stateFilters, producerIdFilters, durationFilter }: RequestOf<'ListTransactions'>,
+    { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }: RequestOf<'ListTransactions'>,
     { peer }: Session
   ): Promise<ResponseOf<'ListTransactions'>> {
     const { catalog, shards, services, self } = this.#runtime
@@ -238,6 +239,7 @@ export class TransactionalProducers {
     const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
       .filter(stream => shards.tail(stream)?.role === 'master')
     try {
+      const pattern = transactionalIdPattern == null || transactionalIdPattern === '' ? undefined : compile(transactionalIdPattern)
       const lists = await Promise.all(here.map(async stream => {
         const coordinator = await services.transaction.coordinator(stream, self)
         const { wallMs } = coordinator.now
@@ -246,7 +248,7 @@ export class TransactionalProducers {
             (states.size === 0 || states.has(stateOf(stored))) &&
             (producers.size === 0 || producers.has(stored.producer!.id)) &&
             (durationFilter < 0 || (stored.phase !== 'idle' && wallMs - stored.beganMs > durationFilter)) &&
-            mayUseId(this.#runtime, idOfKey(key), peer)
+            mayUseId(this.#runtime, idOfKey(key), peer) && pattern?.testExact(idOfKey(key)) !== false
           )
         )
       }))
@@ -258,8 +260,8 @@ export class TransactionalProducers {
           transactionState: stateOf(stored)
         }))
       }
-    } catch {
-      return { errorCode: KAFKA.coordinatorLoadInProgress }
+    } catch (err) {
+      return { errorCode: err instanceof KafkaError ? err.code : KAFKA.coordinatorLoadInProgress }
     }
   }
 

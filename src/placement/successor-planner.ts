@@ -14,6 +14,8 @@ export interface SuccessorPlannerOptions {
   readonly descriptor: Descriptor
   /** peers whose shard of the present segment is known to be lost */
   readonly lost: () => ReadonlySet<string>
+  /** the nodes that an admin has chosen for the stream, the preferred master first */
+  readonly assigned: () => readonly string[] | undefined
 }
 
 /** How the next segment differs from the present one. */
@@ -31,7 +33,7 @@ export interface Successor {
 /**
  * Reserves disk space for the next segment's shards before the present segment is sealed, so that a seal names shards
  * that were available a moment ago. They are the present shards if they can reserve space, and others in place of those
- * that can't; the master is this node if it has a shard.
+ * that can't; the master is this node if it has a shard. Assigned nodes take the place of the present ones.
  */
 export class SuccessorPlanner {
   readonly #options: SuccessorPlannerOptions
@@ -142,18 +144,19 @@ export class SuccessorPlanner {
     }
     this.#capacity = capacity
     const key: ReservationKey = { stream, number: descriptor.number + 1, nonce: this.#nonce }
+    const assigned = placement.shardsOn(this.#options.assigned(), settings)
     // if there will be fewer shards, keep this one
-    const present = replication < descriptor.shards.length || wanted != null
+    const present = assigned ?? (replication < descriptor.shards.length || wanted != null
       ? [...descriptor.shards].sort((a, b) => Number(b.peerId === self) - Number(a.peerId === self))
-      : [...descriptor.shards]
+      : [...descriptor.shards])
     if (wanted != null && present.every(({ peerId }) => peerId !== wanted.peerId)) {
       present.unshift(wanted) // replaces another shard, in the same zone if possible
     }
     const attempt = ++this.#attempts
     const isSuperseded = (): boolean => this.#attempts !== attempt
     const placed = await placement.reserve({ key, capacity, settings, present, lost: lost(), keptFrom, isSuperseded })
-    const best = [wanted?.peerId, self].find(peerId => peerId != null && placed.promised.includes(peerId)) ??
-      placed.promised[0]
+    const best = [wanted?.peerId, assigned?.[0]?.peerId, self]
+      .find(peerId => peerId != null && placed.promised.includes(peerId)) ?? placed.promised[0]
     const master = placed.shards.findIndex(({ peerId }) => peerId === best)
     const plan: SuccessorPlan = { shards: placed.shards, master, capacity, settings }
     this.#plan = { plan, settings, key, placed, renewAtMs: clock.nowMs() + LEASE_MS / 2 }

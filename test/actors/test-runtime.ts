@@ -32,6 +32,7 @@ export class TestRuntime extends ShardRuntime {
       removedAt: () => undefined,
       isBeforeReturn: () => false,
       partitionCount: () => 1,
+      assignedTo: () => undefined,
       lastRecoveryOf: () => undefined,
       checkSeal: () => {},
       recoveryKeys: [],

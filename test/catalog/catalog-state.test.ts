@@ -882,6 +882,20 @@ describe('grants in the catalog', () => {
     }
   })
 
+  it("a stream's admin assigns it to different members, and a snapshot keeps that", () => {
+    const { id, streamId } = hashOf(streamGenesis(ALICE, 'a'))
+    const assign = (author: string, ...peers: string[]): CatalogCommand =>
+      signed(author, { shardsAssigned: { streamId, peers } })
+    apply(state, grant(OPERATOR, ALICE, 'create', 'a'), streamNamed(ALICE, 'a'))
+
+    expect(
+      apply(state, assign(ALICE, NODE), assign(BOB), assign(ALICE, BOB), assign(ALICE, NODE, NODE)).map(err =>
+        err?.name
+      )
+    ).to.deep.equal([undefined, 'NotAllowedError', 'InvalidArgumentError', 'InvalidArgumentError'])
+    expect(partOf(decodeState(encodeState(state)), streams).byId.get(id)!.assigned).to.deep.equal({ peers: [NODE] })
+  })
+
   it('groups and removed streams have no access lists of their own', () => {
     const group = groupStreamName('a', 'billing')
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))

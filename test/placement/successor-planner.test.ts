@@ -19,13 +19,18 @@ interface Change {
   readonly away?: string
   /** the nodes' current zones, if they differ from those in the present segment */
   readonly zones?: string
+  /** peer ids of the nodes that the stream is assigned to */
+  readonly assigned?: readonly string[]
 }
 
 /** The planner of the first node, which masters the present segment. */
 function plannerOf (
   storage: MemoryStorage,
   peers: RoomPeers,
-  { shards, replication }: { readonly shards: readonly Shard[], readonly replication: number }
+  { shards, replication, assigned }: Pick<Change, 'assigned'> & {
+    readonly shards: readonly Shard[],
+    readonly replication: number
+  }
 ): SuccessorPlanner {
   const [log, clock, self] = [memoryLog(), systemClock, '0']
   const settings = { name: 'orders', replication, segmentBytes: 65_536 }
@@ -36,7 +41,8 @@ function plannerOf (
     clock,
     stream: someId(1),
     descriptor: { capacity: 1024, number: 0, shards, settings } as unknown as Descriptor,
-    lost: () => new Set()
+    lost: () => new Set(),
+    assigned: () => assigned
   })
 }
 
@@ -49,7 +55,10 @@ describe('the shards of the next segment', () => {
    * Peer ids, the master's first, if the first three of the nodes have the present segment, and the first of them
    * masters it.
    */
-  async function next (all: readonly Shard[], { master, away, replication = 3, zones }: Change): Promise<string> {
+  async function next (
+    all: readonly Shard[],
+    { master, away, replication = 3, zones, assigned }: Change
+  ): Promise<string> {
     const storage = await MemoryStorage.make({ incarnation: INCARNATION })
     const peers = {
       members: () => zones == null ? all : nodes(zones),
@@ -63,13 +72,23 @@ describe('the shards of the next segment', () => {
         return { incarnation: INCARNATION }
       }
     } as unknown as RoomPeers
-    const { shards, master: at } = await plannerOf(storage, peers, { shards: all.slice(0, 3), replication }).prepare({
-      master
-    })
+    const { shards, master: at } = await plannerOf(storage, peers, { shards: all.slice(0, 3), replication, assigned })
+      .prepare({
+        master
+      })
     await storage.close()
 
     return [shards[at]!, ...shards.filter((_, index) => index !== at)].map(({ peerId }) => peerId).join('')
   }
+
+  it('are on the assigned nodes in their order, whatever their zones, while the assignment can apply', async () => {
+    const all = nodes('abcaa')
+
+    expect(await next(all, { assigned: [...'430'] })).to.equal('430')
+    expect(await next(all, { assigned: [...'430'], away: '3' }), 'one is down').to.equal('012')
+    expect(await next(all, { assigned: [...'439'] }), 'one is no member').to.equal('012')
+    expect(await next(all, { assigned: [...'43'] }), 'the replication has changed').to.equal('012')
+  })
 
   it('keep the reservation of a node that was too slow for an earlier plan', async () => {
     const storage = await MemoryStorage.make({ incarnation: INCARNATION })

@@ -1,5 +1,5 @@
 import type { Genesis, Height, Settings, StreamId, Timestamp } from '../../chain/index.js'
-import type { ArchivingRecord, KafkaConfigs } from '../../chain/pb/catalog.pb.js'
+import type { ArchivingRecord, KafkaConfigs, PeerList } from '../../chain/pb/catalog.pb.js'
 
 /** A stream that the catalog has named. */
 export interface NamedStream {
@@ -30,6 +30,8 @@ export interface NamedStream {
   readonly archiving?: ArchivingRecord
   /** the settings that an admin has signed for added partitions, with the highest count that one has asked for */
   readonly allowedGrowth?: Settings
+  /** the nodes that an admin has chosen for it, the preferred master first */
+  readonly assigned?: PeerList
 }
 
 export interface Streams {

@@ -53,6 +53,20 @@ export function checkShards (added: readonly NamedStream[], { part }: ApplyConte
   return undefined
 }
 
+/** Checks that a stream with data is assigned to different members. */
+export function checkAssigned (
+  { name }: NamedStream,
+  peers: readonly string[],
+  { part }: ApplyContext
+): CatenaryError | undefined {
+  return kindOf(name).holds === 'data' &&
+      new Set(peers.filter(peer => part(members).members.has(peer))).size === peers.length
+    ? undefined
+    : new InvalidArgumentError(
+      `${name} can't be assigned to these nodes: that needs a stream with data, and different members`
+    )
+}
+
 /** Checks the creator's permission for a new stream, a pipeline's stream, or further partitions. */
 export function checkMayCreate (
   part: Streams,

@@ -41,6 +41,7 @@ import { recoveryKeys } from './recovery-keys.js'
 import { GROWTH, quotaOf, roomOf, withAmounts, withPayer, withQuota } from './stream-quotas.js'
 import {
   checkAdmin,
+  checkAssigned,
   checkCompanion,
   checkGroups,
   checkMayAddPartitions,
@@ -255,6 +256,17 @@ export const streams: CatalogModule<Streams> = {
       })
     },
 
+    shardsAssigned: (part, { streamId, peers }, standing) => {
+      const named = byHash(part, streamId)
+      if (named == null || named.purgeAt != null) {
+        return new StreamNotFoundError('to assign')
+      }
+
+      return checkAdmin(named, 'assign', standing) ?? checkAssigned(named, peers, standing) ?? (() => {
+        replace(part, { ...named, assigned: { peers } })
+      })
+    },
+
     kafkaConfigsSet: (part, { streamId, entries }, standing) => {
       const named = byHash(part, streamId)
       if (named == null || named.purgeAt != null) {
@@ -426,7 +438,8 @@ export const streams: CatalogModule<Streams> = {
         kafkaConfigs,
         kafkaStart,
         archiving,
-        allowedGrowth
+        allowedGrowth,
+        assigned
       }
     ) => ({
       payer,
@@ -439,7 +452,8 @@ export const streams: CatalogModule<Streams> = {
       kafkaConfigs,
       kafkaStart,
       archiving,
-      allowedGrowth
+      allowedGrowth,
+      assigned
     })),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
@@ -452,7 +466,7 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (const { genesis, height, allowedGrowth, ...record } of streams) {
+    for (const { genesis, height, allowedGrowth, assigned, ...record } of streams) {
       const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
@@ -469,7 +483,8 @@ export const streams: CatalogModule<Streams> = {
         ...(kafkaConfigs == null ? {} : { kafkaConfigs }),
         ...(kafkaStart == null ? {} : { kafkaStart }),
         ...(archiving == null ? {} : { archiving }),
-        ...(allowedGrowth == null ? {} : { allowedGrowth })
+        ...(allowedGrowth == null ? {} : { allowedGrowth }),
+        ...(assigned == null ? {} : { assigned })
       })
     }
 
@@ -559,11 +574,12 @@ function namedBy (genesisBytes: Uint8Array, height: Height): NamedStream | Caten
     // a copy, because the argument may be a view of a whole frame
     const bytes = Uint8Array.from(genesisBytes)
     const genesis = decodeGenesis(bytes)
-    const { name } = genesis.descriptor.settings
+    const { shards, settings: { name } } = genesis.descriptor
+    const assigned = genesis.isAssigned === true ? { assigned: { peers: shards.map(({ peerId }) => peerId) } } : {}
 
     return isHashId(name)
       ? new InvalidArgumentError(`Invalid stream name ${name}: it looks like the id of a stream`)
-      : { stream: streamIdOf(bytes), name, genesis, genesisBytes: bytes, height }
+      : { stream: streamIdOf(bytes), name, genesis, genesisBytes: bytes, height, ...assigned }
   } catch (err) {
     if (err instanceof CatenaryError) {
       return err

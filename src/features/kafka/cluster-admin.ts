@@ -2,10 +2,13 @@
  * Answers the requests of tools that operate a cluster. The cluster places replicas and leaders itself, and has its own
  * permissions and quotas, so most answers are those of a broker that has nothing to do, or no authorizer.
  */
+import { BALANCE_EVERY_MS } from '../../actors/maintenance/master-balancer.js'
+import { isPlacedOn } from '../../placement/holders.js'
 import { distinctPartitions } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { allowedPartition } from './topic-access.js'
 import { allTopics } from './topics.js'
+import type { NamedStream } from '../../cluster/catalog.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { Metadata } from './metadata.js'
 import type { GatewayRuntime } from './runtime.js'
@@ -13,6 +16,8 @@ import type { Handlers, Session } from './session.js'
 
 /** stands for the node's data directory, whose path clients don't learn */
 const LOG_DIR = '/data'
+/** the kind of election that asks for the first replica */
+const PREFERRED = 0
 const NO_AUTHORIZER = {
   errorCode: KAFKA.securityDisabled,
   errorMessage: 'There are no ACLs. Use catenary grant, catenary revoke and catenary access'
@@ -25,7 +30,6 @@ export class ClusterAdmin {
   readonly handlers: Handlers<
     | 'DescribeLogDirs'
     | 'ElectLeaders'
-    | 'ListPartitionReassignments'
     | 'DescribeClientQuotas'
     | 'AlterClientQuotas'
     | 'DescribeAcls'
@@ -34,7 +38,6 @@ export class ClusterAdmin {
   > = {
     DescribeLogDirs: async (request, session) => this.#refusal(session) ?? await this.#logDirs(request, session),
     ElectLeaders: async (request, session) => await this.#elect(request, session),
-    ListPartitionReassignments: (_, session) => this.#refusal(session) ?? {},
     DescribeClientQuotas: (_, session) => this.#refusal(session) ?? { entries: [] },
     AlterClientQuotas: ({ entries }) => ({ entries: entries.map(({ entity }) => ({ ...NO_QUOTAS, entity })) }),
     DescribeAcls: () => NO_AUTHORIZER,
@@ -43,9 +46,9 @@ export class ClusterAdmin {
   }
 
   readonly #runtime: Runtime
-  readonly #metadata: Pick<Metadata, 'leaderOf'>
+  readonly #metadata: Pick<Metadata, 'leaderOf' | 'shardsOf' | 'until'>
 
-  constructor (runtime: Runtime, metadata: Pick<Metadata, 'leaderOf'>) {
+  constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
     this.#metadata = metadata
   }
@@ -85,8 +88,7 @@ export class ClusterAdmin {
     }
   }
 
-  /** Holds no election, because a partition's leader is always its preferred one. */
-  async #elect ({ topicPartitions }: RequestOf<'ElectLeaders'>, session: Session): Promise<ResponseOf<'ElectLeaders'>> {
+  async #elect ({ topicPartitions, electionType, timeoutMs }: RequestOf<'ElectLeaders'>, session: Session): Promise<ResponseOf<'ElectLeaders'>> {
     const { access, catalog } = this.#runtime
     const { peer } = session
     const unseen = distinctPartitions<number>(index => index)
@@ -100,14 +102,34 @@ export class ClusterAdmin {
           const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
           const errorCode = typeof named === 'number'
             ? named
-            : await this.#metadata.leaderOf(named.stream, session) == null
-            ? KAFKA.preferredLeaderNotAvailable
-            : KAFKA.electionNotNeeded
+            : await this.#awaitLeader(named, electionType === PREFERRED ? timeoutMs : undefined, session)
           return { partitionId: partition, errorCode }
         })
       )
     })))
 
     return { ...this.#refusal(session), replicaElectionResults }
+  }
+
+  /**
+   * Holds no election: any leader is the preferred one, unless the partition is assigned, and then the master returns
+   * it on its own.
+   *
+   * @param timeoutMs - how long to wait for that; undefined if any leader will do
+   */
+  async #awaitLeader (named: NamedStream, timeoutMs: number | undefined, session: Session): Promise<number> {
+    const peers = named.assigned?.peers
+    const preferred = timeoutMs != null && isPlacedOn(this.#metadata.shardsOf(named), peers) ? peers![0] : undefined
+    const isLed = async (): Promise<boolean> => {
+      const leader = await this.#metadata.leaderOf(named.stream, session)
+      return leader != null && leader === (preferred ?? leader)
+    }
+    if (await isLed()) {
+      return KAFKA.electionNotNeeded
+    }
+
+    return preferred != null && await this.#metadata.until(isLed, Math.min(timeoutMs!, 1.5 * BALANCE_EVERY_MS), session)
+      ? KAFKA.none
+      : KAFKA.preferredLeaderNotAvailable
   }
 }

@@ -4,12 +4,13 @@ import { isStreamName } from '../../chain/index.js'
 import { addWithin } from '../../base/add-within.js'
 import { withDeadline } from '../../base/deadline.js'
 import { BusyError, DeadlineError } from '../../base/errors.js'
+import { isPlacedOn } from '../../placement/holders.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { splitAddress } from '../../node/listener.js'
 import { awaitPartitions, clusterOperations, partitionsIn, topicOperations } from './topic-access.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Shard, StreamId } from '../../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
@@ -27,6 +28,8 @@ const [BROKERS, CONTROLLERS] = [1, 2]
 /** so long after its creation, a stream's first master may not have reported yet, in microseconds */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
+/** how often a request looks whether a partition has moved, in ms */
+const MOVED_EVERY_MS = 50
 /** most problems that are remembered, so that each is logged once */
 const PROBLEMS_MAX = 1024
 
@@ -104,6 +107,30 @@ export class Metadata {
     }
 
     return known ?? (session == null ? undefined : await this.#lookUp(stream))
+  }
+
+  /** Returns the shards of a partition's newest segment, as far as this node knows. */
+  shardsOf ({ stream, genesis }: NamedStream): readonly Shard[] {
+    const { directory, shards } = this.#runtime
+
+    return (shards.tail(stream)?.descriptor ?? directory.cache.readTail(stream) ?? genesis.descriptor).shards
+  }
+
+  /** Returns the ids by which Kafka clients know these nodes. */
+  idsOf (peers: readonly string[]): number[] {
+    return peers.flatMap(peer => this.#runtime.catalog.member(peer)?.number ?? [])
+  }
+
+  /** Waits up to this many ms until this node knows of a move. Returns false if it doesn't. */
+  async until (hasMoved: () => boolean | Promise<boolean>, ms: number, { signal }: Session): Promise<boolean> {
+    const { clock } = this.#runtime
+    for (const untilMs = clock.nowMs() + ms; !await hasMoved(); await clock.delay(MOVED_EVERY_MS, signal)) {
+      if (clock.nowMs() >= untilMs || signal.aborted) {
+        return false
+      }
+    }
+
+    return true
   }
 
   /** Asks other nodes for a leader. A lookup serves all clients, and continues after they have stopped waiting. */
@@ -292,28 +319,29 @@ export class Metadata {
       )
     }
     const replicas = this.#replicasOf(named, leader == null ? undefined : master)
-    const idsOf = (peers: readonly string[]): number[] =>
-      peers.flatMap(peer => this.#runtime.catalog.member(peer)?.number ?? [])
 
     return {
       errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
       partitionIndex,
       leaderId: leader ?? NO_LEADER,
-      replicaNodes: idsOf(replicas),
-      isrNodes: idsOf(replicas.filter(peer => this.#isUp(peer))),
-      offlineReplicas: idsOf(replicas.filter(peer => !this.#isUp(peer)))
+      replicaNodes: this.idsOf(replicas),
+      isrNodes: this.idsOf(replicas.filter(peer => this.#isUp(peer))),
+      offlineReplicas: this.idsOf(replicas.filter(peer => !this.#isUp(peer)))
     }
   }
 
   /**
-   * Returns the nodes of a partition's newest segment, the leader first. A segment that was opened while nodes were
-   * down may have too few: those nodes are then listed too, so that monitors see what is missing.
+   * Returns the nodes of a partition's newest segment: as they were assigned, or else the leader first. One that was
+   * opened while nodes were down may have too few: those are then listed too, so that monitors see what is missing.
    */
-  #replicasOf ({ stream, genesis }: NamedStream, leader: string | undefined): string[] {
-    const { directory, members, shards } = this.#runtime
-    const own = shards.tail(stream)?.descriptor
-    const peers = (own ?? directory.cache.readTail(stream) ?? genesis.descriptor).shards.map(({ peerId }) => peerId)
-    const { replication } = (own ?? genesis.descriptor).settings
+  #replicasOf (named: NamedStream, leader: string | undefined): string[] {
+    const { members, shards } = this.#runtime
+    const present = this.shardsOf(named)
+    const peers = present.map(({ peerId }) => peerId)
+    if (isPlacedOn(present, named.assigned?.peers)) {
+      return peers
+    }
+    const { replication } = (shards.tail(named.stream) ?? named.genesis).descriptor.settings
     const down = peers.length < replication
       ? members.all().map(({ peerId }) => peerId).filter(peer => !this.#isUp(peer))
       : []

@@ -27,6 +27,7 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
   ],
   DescribeLogDirs: ({ topics }) => ['find', topics],
   ElectLeaders: ({ topicPartitions }) => ['find', topicPartitions],
+  AlterPartitionReassignments: ({ topics }) => ['find', topics],
   DeleteTopics: ({ topics }) => ['find', topics],
   DeleteRecords: ({ topics }) => ['find', topics],
   DescribeProducers: ({ topics }) => ['read', topics],

@@ -16,7 +16,7 @@ import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { CatalogWriter } from '../../cluster/catalog-writer.js'
 import type { Directory } from '../../directory/directory.js'
 import type { CommittedPosition } from '../groups/rules/types.js'
-import type { AdminService } from '../../protocols/admin/calls.js'
+import type { Assignments } from '../../node/services/stream-creator.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
 import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
@@ -46,6 +46,7 @@ export interface GatewayRuntime {
     | 'member'
     | 'rules'
     | 'kafkaDefaults'
+    | 'lastRecoveryOf'
     | 'archive' |
     'archivedBelow'
   >
@@ -98,8 +99,8 @@ export interface GatewayRuntime {
   }
   /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
   readonly creator: {
-    create(request: CreateStreamRequest, peer: string, configs?: KafkaConfigs): Promise<StreamCreated>,
-    addPartitions: AdminService['addPartitions'],
+    create(request: CreateStreamRequest, peer: string, configs?: KafkaConfigs, on?: Assignments): Promise<StreamCreated>,
+    addPartitions(request: AddPartitionsRequest, peer: string, on?: Assignments): Promise<StreamId[]>,
     /** Checks a request like `addPartitions`, and changes nothing. */
     checkAddPartitions(request: AddPartitionsRequest, peer: string): Promise<void>
   }

@@ -4,14 +4,17 @@ import { withDeadline } from '../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../base/errors.js'
 import { SHARDS_MAX, whyNotPartitions } from '../../chain/index.js'
 import { resolveSettings } from '../../client/options.js'
+import { shardsWanted } from '../../placement/holders.js'
 import { ANONYMOUS } from './anonymous.js'
 import { checkArchiveConfigs, nonDefaultArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
 import { distinct, repeatedKeys } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
+import { peersOf } from './reassignments.js'
 import { awaitTopic, demandAdmin, demandNodeAdmin } from './topic-access.js'
 import { checkConfigs, describeTopic, REPLICATION_DEFAULT, settingsFor, storedConfigs } from './topic-configs.js'
-import { isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
+import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
 import type { Settings, StreamId } from '../../chain/index.js'
+import type { Assignments } from '../../node/services/stream-creator.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
@@ -26,7 +29,7 @@ const NONCE_BYTES = 16
 
 type Runtime = Pick<
   GatewayRuntime,
-  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'members' | 'shards'
+  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'hub' | 'members'
 >
 
 type NewTopic = ItemOf<RequestOf<'CreateTopics'>['topics']>
@@ -63,7 +66,7 @@ export class TopicAdmin {
   }
 
   async #createTopics (
-    { topics, validateOnly }: RequestOf<'CreateTopics'>,
+    { topics, timeoutMs, validateOnly }: RequestOf<'CreateTopics'>,
     session: Session
   ): Promise<ResponseOf<'CreateTopics'>> {
     const repeated = repeatedKeys(topics, ({ name }) => name)
@@ -74,7 +77,7 @@ export class TopicAdmin {
           const { name } = topic
           try {
             checkOnce(repeated, name)
-            return { name, ...await this.#createTopic(topic, validateOnly, session) }
+            return { name, ...await this.#within(timeoutMs, async () => await this.#createTopic(topic, validateOnly, session)) }
           } catch (err) {
             return { name, ...adminFailure(err, KAFKA.invalidConfig) }
           }
@@ -84,7 +87,7 @@ export class TopicAdmin {
   }
 
   async #createTopic (topic: NewTopic, validateOnly: boolean, { peer }: Session): Promise<CreatedTopic> {
-    const { access, catalog, catalogStream, members } = this.#runtime
+    const { access, catalog, catalogStream, clock, members } = this.#runtime
     const { name } = topic
     if (!isTopicName(name) || isReserved(name)) {
       throw new KafkaError(
@@ -101,7 +104,14 @@ export class TopicAdmin {
     if (partitionsOf(catalog, name).length > 0) {
       throw new KafkaError(KAFKA.topicAlreadyExists, `Topic ${name} exists`)
     }
-    const { count, replication } = this.#layoutOf(topic)
+    const twin = (/[._]/.test(name) ? allTopics(catalog) : []).find(other =>
+      other.name.length === name.length && other.name !== name &&
+      other.name.replaceAll('.', '_') === name.replaceAll('.', '_') && access.may(peer, 'find', { stream: other.stream })
+    )
+    if (twin != null) {
+      throw new KafkaError(KAFKA.invalidTopic, `${name} would get the same names in metrics as ${twin.name}. Use another name`)
+    }
+    const { count, replication, assigned } = this.#layoutOf(topic)
     const configs = checkConfigs(topic.configs)
     checkArchiveConfigs(catalog, configs)
     const settings = settingsOf(name, configs, replication, peer)
@@ -110,22 +120,24 @@ export class TopicAdmin {
       demandNodeAdmin(this.#runtime, { name }, KAFKA.invalidConfig)
     }
     if (!validateOnly) {
-      await setArchiveConfigs(this.#runtime, await this.#create(settings, count, configs, peer), configs, archiving)
+      const stream = await this.#create(settings, count, configs, peer, assigned)
+      await setArchiveConfigs(this.#runtime, stream, configs, archiving)
     }
 
     return {
-      topicId: topicId(partitionsOf(catalog, name)),
+      topicId: validateOnly ? clock.randomHex(NONCE_BYTES) : topicId(partitionsOf(catalog, name)),
       numPartitions: count,
       replicationFactor: Math.min(replication, members.all().length),
       configs: describeTopic(configs, settings).map(({ name, value, configSource }) => ({ name, value, configSource }))
     }
   }
 
-  /** Returns the numbers of a new topic's partitions and replicas. @throws {KafkaError} */
+  /** Returns the numbers of a new topic's partitions and replicas, and their nodes. @throws {KafkaError} */
   #layoutOf (
     { name, numPartitions, replicationFactor, assignments }: NewTopic
-  ): { count: number, replication: number } {
+  ): { count: number, replication: number, assigned: Assignments | undefined } {
     const { catalog, members } = this.#runtime
+    let assigned: Assignments | undefined
     if (assignments.length > 0) {
       if (numPartitions !== -1 || replicationFactor !== -1) {
         throw new KafkaError(
@@ -138,7 +150,7 @@ export class TopicAdmin {
         throw new KafkaError(KAFKA.invalidReplicaAssignment, 'An assignment must number its partitions from 0')
       }
       ;[numPartitions, replicationFactor] = [assignments.length, assignments[0]!.brokerIds.length]
-      this.#checkAssignments(assignments, replicationFactor)
+      assigned = new Map(assignments.map(one => [one.partitionIndex, peersOf(this.#runtime, one.brokerIds, replicationFactor)]))
     }
     const count = numPartitions === -1 ? catalog.kafkaDefaults.partitions : numPartitions
     const reason = whyNotPartitions(name, count, { withGroups: false })
@@ -153,31 +165,25 @@ export class TopicAdmin {
       )
     }
 
-    return { count, replication: replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor }
+    return { count, replication: replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor, assigned }
   }
 
-  /** Checks assignments as Kafka does. Only their counts have an effect, because the cluster places the replicas. */
-  #checkAssignments (assignments: ReadonlyArray<{ readonly brokerIds: readonly number[] }>, replicas: number): void {
-    const { catalog, members } = this.#runtime
-    const nodes = new Set(members.all().map(({ peerId }) => catalog.member(peerId)?.number))
-    const isValid = replicas > 0 &&
-      assignments.every(({ brokerIds }) =>
-        brokerIds.length === replicas && new Set(brokerIds.filter(id => nodes.has(id))).size === replicas
-      )
-    if (!isValid) {
-      throw new KafkaError(
-        KAFKA.invalidReplicaAssignment,
-        `Each partition needs ${Math.max(1, replicas)} different replicas among the nodes ${[...nodes].join(', ')}`
-      )
+  /** Runs a change within a request's timeout. As in Kafka, it isn't begun without any time, and may end later. */
+  async #within<T> (timeoutMs: number, change: () => Promise<T>): Promise<T> {
+    const late = (): Error => new KafkaError(KAFKA.requestTimedOut, `The request's timeout of ${timeoutMs} ms is over`)
+    if (timeoutMs <= 0) {
+      throw late()
     }
+
+    return await withDeadline(this.#runtime.clock, timeoutMs, { late }, change)
   }
 
-  async #create (settings: Settings, count: number, configs: Configs, peer: string): Promise<StreamId> {
+  async #create (settings: Settings, count: number, configs: Configs, peer: string, on?: Assignments): Promise<StreamId> {
     const { creator, clock } = this.#runtime
     const nonce = clock.randomHex(NONCE_BYTES)
     const request = { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce }
     const { stream } = await this.#retrying(async () =>
-      await creator.create(request, peer, configs.size === 0 ? undefined : storedConfigs(configs))
+      await creator.create(request, peer, configs.size === 0 ? undefined : storedConfigs(configs), on)
     )
 
     return stream
@@ -191,7 +197,7 @@ export class TopicAdmin {
   }
 
   async #createPartitions (
-    { topics, validateOnly }: RequestOf<'CreatePartitions'>,
+    { topics, timeoutMs, validateOnly }: RequestOf<'CreatePartitions'>,
     session: Session
   ): Promise<ResponseOf<'CreatePartitions'>> {
     const repeated = repeatedKeys(topics, ({ name }) => name)
@@ -202,7 +208,7 @@ export class TopicAdmin {
           const { name } = topic
           try {
             checkOnce(repeated, name)
-            await this.#addPartitions(topic, validateOnly, session)
+            await this.#within(timeoutMs, async () => await this.#addPartitions(topic, validateOnly, session))
             return { name }
           } catch (err) {
             return { name, ...adminFailure(err, KAFKA.invalidPartitions) }
@@ -217,14 +223,15 @@ export class TopicAdmin {
     validateOnly: boolean,
     { peer }: Session
   ): Promise<void> {
-    const { catalog, client, creator, members, shards } = this.#runtime
-    const { stream, genesis } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
+    const { catalog, client, creator, members } = this.#runtime
+    const { stream } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
     const added = count - catalog.partitionCount(stream)
     if (added === 0) {
       throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
     }
     await creator.checkAddPartitions({ stream, partitions: count }, peer)
     demandNodeAdmin(this.#runtime, { name, stream }, KAFKA.policyViolation)
+    let assigned: Assignments | undefined
     if (assignments != null) {
       if (assignments.length !== added) {
         throw new KafkaError(
@@ -232,17 +239,18 @@ export class TopicAdmin {
           `${added} partitions are added, but ${assignments.length} are assigned`
         )
       }
-      const { replication } = (shards.tail(stream) ?? genesis).descriptor.settings
-      this.#checkAssignments(assignments, Math.min(replication, members.all().length))
+      const { settings } = await (await client.openPartition(stream)).info({ last: 1 })
+      const replicas = shardsWanted(settings, members.all())
+      assigned = new Map(assignments.map(({ brokerIds }, at) => [count - added + at, peersOf(this.#runtime, brokerIds, replicas)]))
     }
     if (!validateOnly) {
       await this.#retrying(async () => await (await client.openPartition(stream)).allowPartitions(count))
-      await this.#retrying(async () => await creator.addPartitions({ stream, partitions: count }, peer))
+      await this.#retrying(async () => await creator.addPartitions({ stream, partitions: count }, peer, assigned))
     }
   }
 
   async #deleteTopics (
-    { topics, topicNames }: RequestOf<'DeleteTopics'>,
+    { topics, topicNames, timeoutMs }: RequestOf<'DeleteTopics'>,
     { peer, version }: Session
   ): Promise<ResponseOf<'DeleteTopics'>> {
     const { access, catalog } = this.#runtime
@@ -263,7 +271,7 @@ export class TopicAdmin {
               if (topic == null) {
                 throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
               }
-              return { name: topic, topicId: await this.#delete(topic, topicId, peer) }
+              return { name: topic, topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, peer)) }
             } catch (err) {
               return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest) }
             }

@@ -82,7 +82,7 @@ export interface StreamCreatorOptions {
   readonly catalogStream: Pick<CatalogStream, 'append' | 'catchUp' | 'recheck'>
   readonly changeQuota: ChangeQuota
   readonly members: Pick<Members, 'all'>
-  readonly placement: Pick<Placement, 'reserveNew' | 'assignNew' | 'release'>
+  readonly placement: Pick<Placement, 'reserveNew' | 'assignNew' | 'checkNew' | 'release'>
   readonly shards: Pick<ShardManager, 'open'>
   readonly peers: Pick<ShardPeers, 'open'>
   /** the node's own client */
@@ -90,9 +90,13 @@ export interface StreamCreatorOptions {
   readonly clock: Clock
 }
 
+/** The nodes of new partitions by their numbers, the preferred master first. */
+export type Assignments = ReadonlyMap<number, readonly string[]>
+
 /** A new stream whose shards aren't chosen yet. */
 interface Draft extends Pick<Genesis, 'creator' | 'nonce' | 'partitionOf' | 'companionOf'> {
   readonly settings: Settings
+  readonly assignments?: Assignments | undefined
 }
 
 export class StreamCreator {
@@ -111,15 +115,16 @@ export class StreamCreator {
   async create (
     { settings, nonce }: CreateStreamRequest,
     creator: string,
-    kafkaConfigs?: KafkaConfigs
+    kafkaConfigs?: KafkaConfigs,
+    assignments?: Assignments
   ): Promise<StreamCreated> {
     const { catalog } = this.#options
     const count = partitionCountOf(settings)
-    const draft = { settings, creator, nonce }
+    const draft = { settings, creator, nonce, assignments }
     this.#checkRequest(draft)
     if (catalog.byName(settings.name) == null) {
       await this.#admit(draft)
-      await (count === 1
+      await (count === 1 && assignments == null
         ? this.#nameReserved(draft, kafkaConfigs)
         : this.#nameAll(draftsOf(draft, 0, count), kafkaConfigs))
     }
@@ -148,7 +153,7 @@ export class StreamCreator {
    * @throws {InvalidArgumentError} for an invalid, lower or unsigned count, or a stream that can't grow
    * @throws {StreamUnavailableError} {@link StreamLockedError} if a partition couldn't be sealed with the new count
    */
-  async addPartitions (request: AddPartitionsRequest, creator: string): Promise<StreamId[]> {
+  async addPartitions (request: AddPartitionsRequest, creator: string, assignments?: Assignments): Promise<StreamId[]> {
     const { catalog, catalogStream, clock } = this.#options
     await catalogStream.catchUp()
     const whole = this.#checkGrowth(request)
@@ -158,7 +163,7 @@ export class StreamCreator {
       if (settings == null) {
         throw new UnsignedGrowthError(whole.name, request.partitions)
       }
-      const draft = { settings, creator, nonce: clock.randomHex(NONCE_BYTES), partitionOf: whole.stream }
+      const draft = { settings, creator, nonce: clock.randomHex(NONCE_BYTES), partitionOf: whole.stream, assignments }
       const from = namedPartitionsOf(catalog.allStreams, whole).length
       await this.#admit(draftsOf(draft, from, from + 1)[0]!)
       await this.#checkPartitions(before, request.partitions)
@@ -359,11 +364,12 @@ export class StreamCreator {
    * in the meantime.
    */
   async #nameAll (drafts: readonly Draft[], kafkaConfigs?: KafkaConfigs): Promise<void> {
-    const { settings } = drafts[0]!
-    const shards = await this.#options.placement.assignNew(drafts.map(({ settings }) => settings.name), {
-      capacity: firstCapacity(settings),
-      replication: settings.replication
-    })
+    const { placement } = this.#options
+    const { settings, assignments } = drafts[0]!
+    const [capacity, names] = [firstCapacity(settings), drafts.map(({ settings }) => settings.name)]
+    const shards = await (assignments == null
+      ? placement.assignNew(names, { capacity, replication: settings.replication })
+      : placement.checkNew(settings.name, drafts.map(one => assignments.get(one.settings.partition ?? 0)!), capacity))
     const first = this.#genesis(drafts[0]!, shards[0]!)
     const geneses = drafts.map((draft, index) =>
       index === 0 ? first : this.#genesis(
@@ -430,7 +436,7 @@ export class StreamCreator {
     )
   }
 
-  #genesis ({ settings, ...origin }: Draft, shards: readonly Shard[]): Uint8Array {
+  #genesis ({ settings, assignments, ...origin }: Draft, shards: readonly Shard[]): Uint8Array {
     const { catalog: { recoveryKeys }, clock } = this.#options
     const descriptor: Descriptor = {
       number: 0,
@@ -445,7 +451,7 @@ export class StreamCreator {
     }
     checkFits(descriptor)
 
-    return encodeGenesis({ ...origin, descriptor, createdAt: clock.nowMicros() })
+    return encodeGenesis({ ...origin, descriptor, createdAt: clock.nowMicros(), isAssigned: assignments != null })
   }
 
   async #open (streams: readonly NamedStream[]): Promise<void> {

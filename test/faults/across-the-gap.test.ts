@@ -3,10 +3,12 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { LostBlocksError } from '../../src/base/errors.js'
+import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { RawClient } from '../features/kafka/raw-client.js'
 import { needs } from '../needs.js'
 import type { Recovery } from '../../src/chain/index.js'
 import type { Group, Stream, Writer } from '../../src/api/surface.js'
@@ -95,6 +97,28 @@ describe('across the gap of a recovery', () => {
     await eventually('it has the new blocks', async () => (await copies()).length >= 5)
 
     expect(await copies()).to.deep.equal([...OLD, ...NEW])
+  })
+
+  it("the lag of a Kafka group doesn't count the gap", async () => {
+    const first = await RawClient.connect(Number(brokers.split(/[:,]/)[1]))
+    const groupId = 'billing'
+    const committed = await eventually('a coordinator stores the offset', async () => {
+      const { errorCode, port } = await first.ask('FindCoordinator', 2, { key: groupId })
+      if (errorCode !== KAFKA.none) {
+        return undefined
+      }
+      const kafka = await RawClient.connect(port!)
+      await kafka.ask('OffsetCommit', 7, {
+        groupId,
+        topics: [{ name: 'orders', partitions: [{ committedOffset: 3 }] }]
+      })
+      const { topics } = await kafka.ask('OffsetFetch', 5, { groupId, topics: null })
+      kafka.close()
+      return topics![0]?.partitions![0]
+    })
+    first.close()
+
+    expect(committed.committedOffset).to.equal(recovery.resumeAt)
   })
 
   it('a Kafka consumer continues with the first new record (where kcat is installed)', async function () {

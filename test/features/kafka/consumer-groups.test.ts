@@ -79,6 +79,7 @@ describe('groups of the consumer protocol', () => {
         byName: (name: string) =>
           name.startsWith('/') ? { stream: 'groups' } : all().find(named => named.name === name),
         byStream,
+        lastRecoveryOf: () => undefined,
         partitionCount: (id: string) => topics.get(wholeOf(id))?.length ?? 0
       },
       client: { openPartition: async () => stream },

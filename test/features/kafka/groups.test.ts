@@ -57,6 +57,7 @@ describe('groups of Kafka clients', () => {
         byName: () => named,
         byStream: () => isLagging ? undefined : named,
         whyGone: () => undefined,
+        lastRecoveryOf: () => undefined,
         partitionCount: () => 1
       },
       catalogStream: { catchUp: async () => await Promise.reject(new Error('no majority')) },

@@ -17,6 +17,7 @@ import { MEMBERS_MAX } from './classic.js'
 import { describeConsumers, heartbeatOf, heartbeatResponse } from './consumer-requests.js'
 import { Coordinator } from './coordinator.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from './group-streams.js'
+import { offsetsAfterGaps } from './offsets-after-gaps.js'
 import { SubscribedTopics } from './subscribed-topics.js'
 import { callMaster } from '../../transactions/client/transactions.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -437,10 +438,11 @@ export class Groups {
             throw new KafkaError(KAFKA.coordinatorLoadInProgress, "This node can't read the catalog")
           })
         }
+        const reported = await offsetsAfterGaps(this.#runtime, coordinator.offsetsOf(groupId), session)
         const offsets = coordinator.offsetsOf(groupId)
         const unstable = request.requireStable ? coordinator.pending.streamsOf(groupId) : new Set<StreamId>()
         const asked = topics ?? this.#topicsWith(new Set([...offsets.keys(), ...unstable]), session)
-        const found = this.#offsets(asked, { offsets, unstable }, session)
+        const found = this.#offsets(asked, { offsets, unstable, reported }, session)
         await this.#confirm(groupId, coordinator)
         return { groupId, topics: found }
       } catch (err) {
@@ -462,9 +464,10 @@ export class Groups {
 
   #offsets (
     topics: readonly OffsetsTopic[],
-    { offsets, unstable }: {
+    { offsets, unstable, reported }: {
       readonly offsets: ReadonlyMap<StreamId, Offset>,
-      readonly unstable: ReadonlySet<StreamId>
+      readonly unstable: ReadonlySet<StreamId>,
+      readonly reported: (stream: StreamId, offset: number) => number
     },
     { peer }: Session
   ): GroupOffsets['topics'] {
@@ -482,7 +485,7 @@ export class Groups {
           return { partitionIndex, ...NO_OFFSET, errorCode: KAFKA.unstableOffsetCommit }
         }
         const { offset = -1, metadata = '' } = offsets.get(named.stream) ?? {}
-        return { partitionIndex, committedOffset: offset, metadata }
+        return { partitionIndex, committedOffset: reported(named.stream, offset), metadata }
       })
     }))
   }

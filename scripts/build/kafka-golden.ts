@@ -18,7 +18,9 @@ const FILLINGS = { request: ['full', 'nulls'], response: ['full', 'nulls', 'spar
 
 function hexOf (api: Api, version: number, side: keyof typeof FILLINGS, filling: Filling): string {
   const sample = sampleOf(api[side], { version, filling, side: 'response' })
-  const bytes = Buffer.concat(encodeResponse({ ...api, response: api[side] }, version, CORRELATION, sample).parts)
+  // unlike the response to ApiVersions, its request has the usual header
+  const name = side === 'request' ? side : api.name
+  const bytes = Buffer.concat(encodeResponse({ ...api, name, response: api[side] }, version, CORRELATION, sample).parts)
   if (side === 'response') {
     return bytes.toString('hex')
   }

@@ -535,7 +535,7 @@ describe('transactions', () => {
         await one.add('fenced')
         await one.produce('fenced', [id])
         await end(id)
-        expect(await one.end('commit'), id).to.equal(KAFKA.invalidProducerEpoch)
+        expect(await one.end('commit'), id).to.equal(KAFKA.producerFenced)
         expect(await one.init({ continues: true }), id).to.equal(id === 'successor' ? KAFKA.producerFenced : KAFKA.none)
       }
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Starts the three Kafka brokers whose answers are recorded, runs a command, and removes the cluster. Needs Java 17 or
-# later, and KAFKA_LIBS, a folder with Kafka's jars. The brokers listen from PORT on; the first one also uses PORT + 3
-# and PORT + 4.
+# later, and KAFKA_LIBS, a folder with Kafka's jars and slf4j-simple. The brokers listen from PORT on; the first one
+# also uses PORT + 3 and PORT + 4.
 #
 #   with-kafka.sh 19092 ./run.sh --print 127.0.0.1:19092 > kafka-4.4.txt
 set -euo pipefail

@@ -2,13 +2,11 @@
  * Answers the requests of tools that operate a cluster. The cluster places replicas and leaders itself, and has its own
  * permissions and quotas, so most answers are those of a broker that has nothing to do, or no authorizer.
  */
-import { BALANCE_EVERY_MS } from '../../actors/maintenance/master-balancer.js'
 import { isPlacedOn } from '../../placement/holders.js'
 import { distinctPartitions } from './distinct.js'
 import { KAFKA } from './errors.js'
 import { allowedPartition } from './topic-access.js'
 import { allTopics } from './topics.js'
-import type { NamedStream } from '../../cluster/catalog.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { Metadata } from './metadata.js'
 import type { GatewayRuntime } from './runtime.js'
@@ -46,7 +44,7 @@ export class ClusterAdmin {
   }
 
   readonly #runtime: Runtime
-  readonly #metadata: Pick<Metadata, 'leaderOf' | 'shardsOf' | 'until'>
+  readonly #metadata: Pick<Metadata, 'leaderOf' | 'shardsOf'>
 
   constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
@@ -88,7 +86,11 @@ export class ClusterAdmin {
     }
   }
 
-  async #elect ({ topicPartitions, electionType, timeoutMs }: RequestOf<'ElectLeaders'>, session: Session): Promise<ResponseOf<'ElectLeaders'>> {
+  /** Holds no election: any leader is the preferred one, or else returns an assigned partition to that on its own. */
+  async #elect (
+    { topicPartitions, electionType }: RequestOf<'ElectLeaders'>,
+    session: Session
+  ): Promise<ResponseOf<'ElectLeaders'>> {
     const { access, catalog } = this.#runtime
     const { peer } = session
     const unseen = distinctPartitions<number>(index => index)
@@ -100,36 +102,23 @@ export class ClusterAdmin {
       partitionResult: await Promise.all(
         unseen(topic, partitions).map(async partition => {
           const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
-          const errorCode = typeof named === 'number'
-            ? named
-            : await this.#awaitLeader(named, electionType === PREFERRED ? timeoutMs : undefined, session)
-          return { partitionId: partition, errorCode }
+          if (typeof named === 'number') {
+            return { partitionId: partition, errorCode: named }
+          }
+          const leader = await this.#metadata.leaderOf(named.stream, session)
+          const peers = named.assigned?.peers
+          const preferred = electionType === PREFERRED && isPlacedOn(this.#metadata.shardsOf(named), peers)
+            ? peers![0]
+            : leader
+          const isLed = leader != null && leader === preferred
+          return {
+            partitionId: partition,
+            errorCode: isLed ? KAFKA.electionNotNeeded : KAFKA.preferredLeaderNotAvailable
+          }
         })
       )
     })))
 
     return { ...this.#refusal(session), replicaElectionResults }
-  }
-
-  /**
-   * Holds no election: any leader is the preferred one, unless the partition is assigned, and then the master returns
-   * it on its own.
-   *
-   * @param timeoutMs - how long to wait for that; undefined if any leader will do
-   */
-  async #awaitLeader (named: NamedStream, timeoutMs: number | undefined, session: Session): Promise<number> {
-    const peers = named.assigned?.peers
-    const preferred = timeoutMs != null && isPlacedOn(this.#metadata.shardsOf(named), peers) ? peers![0] : undefined
-    const isLed = async (): Promise<boolean> => {
-      const leader = await this.#metadata.leaderOf(named.stream, session)
-      return leader != null && leader === (preferred ?? leader)
-    }
-    if (await isLed()) {
-      return KAFKA.electionNotNeeded
-    }
-
-    return preferred != null && await this.#metadata.until(isLed, Math.min(timeoutMs!, 1.5 * BALANCE_EVERY_MS), session)
-      ? KAFKA.none
-      : KAFKA.preferredLeaderNotAvailable
   }
 }

@@ -71,7 +71,11 @@ const TABLE: Record<
   readonly [values: Values, fallback?: string | number | bigint | boolean, ofBroker?: string]
 > = {
   'cleanup.policy': [listOf('a list of delete and compact', /^(delete|compact)$/), 'delete', 'log.cleanup.policy'],
-  'compression.gzip.level': [int(-1, 9), -1, 'compression.gzip.level'],
+  'compression.gzip.level': [
+    { ...int(-1, 9), expected: '-1, or 1 to 9', isValid: text => /^(-1|[1-9])$/.test(text) },
+    -1,
+    'compression.gzip.level'
+  ],
   'compression.lz4.level': [int(1, 17), 9, 'compression.lz4.level'],
   'compression.type': [
     oneOf('producer', 'uncompressed', 'gzip', 'snappy', 'lz4', 'zstd'),

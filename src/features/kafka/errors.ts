@@ -101,6 +101,7 @@ export const KAFKA = {
   staleMemberEpoch: 113,
   mismatchedEndpointType: 114,
   unsupportedEndpointType: 115,
+  transactionAbortable: 120,
   invalidRegularExpression: 128,
   rebootstrapRequired: 129
 } as const

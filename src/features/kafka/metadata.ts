@@ -28,8 +28,6 @@ const [BROKERS, CONTROLLERS] = [1, 2]
 /** so long after its creation, a stream's first master may not have reported yet, in microseconds */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
-/** how often a request looks whether a partition has moved, in ms */
-const MOVED_EVERY_MS = 50
 /** most problems that are remembered, so that each is logged once */
 const PROBLEMS_MAX = 1024
 
@@ -119,18 +117,6 @@ export class Metadata {
   /** Returns the ids by which Kafka clients know these nodes. */
   idsOf (peers: readonly string[]): number[] {
     return peers.flatMap(peer => this.#runtime.catalog.member(peer)?.number ?? [])
-  }
-
-  /** Waits up to this many ms until this node knows of a move. Returns false if it doesn't. */
-  async until (hasMoved: () => boolean | Promise<boolean>, ms: number, { signal }: Session): Promise<boolean> {
-    const { clock } = this.#runtime
-    for (const untilMs = clock.nowMs() + ms; !await hasMoved(); await clock.delay(MOVED_EVERY_MS, signal)) {
-      if (clock.nowMs() >= untilMs || signal.aborted) {
-        return false
-      }
-    }
-
-    return true
   }
 
   /** Asks other nodes for a leader. A lookup serves all clients, and continues after they have stopped waiting. */

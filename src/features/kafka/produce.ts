@@ -114,7 +114,9 @@ export class Produce {
     const { catalog, access } = this.#runtime
     const streams = (): StreamId[] =>
       topicData.flatMap(({ name, topicId, partitionData }) =>
-        partitionData.flatMap(({ index }) => partitionOf(catalog, name || nameOfId(catalog, topicId), index)?.stream ?? [])
+        partitionData.flatMap(({ index }) =>
+          partitionOf(catalog, name || nameOfId(catalog, topicId), index)?.stream ?? []
+        )
       )
 
     return quotaWaitMs(access.rates, peer, 'append', streams)

@@ -16,8 +16,8 @@ import type { Handlers, Session } from './session.js'
 
 /** how many partitions of a request are changed concurrently */
 const CONCURRENCY = 16
-/** how long a request waits for its moves, in ms. Then ListPartitionReassignments reports the rest */
-const MOVES_WAIT_MS = 5_000
+/** how long a request waits for its moves, and how often it looks, in ms. ListPartitionReassignments reports the rest */
+const [MOVES_WAIT_MS, MOVES_EVERY_MS] = [5_000, 50]
 
 type Runtime = Pick<
   GatewayRuntime,
@@ -38,7 +38,9 @@ export function peersOf (
   if (ids.length !== count || peers.length !== count || count < 1 || count > SHARDS_MAX) {
     throw new KafkaError(
       KAFKA.invalidReplicaAssignment,
-      `A partition needs ${Math.min(Math.max(1, count), SHARDS_MAX)} different replicas among the nodes that are up and not leaving: ${[...nodes.keys()].join(', ')}`
+      `A partition needs ${
+        Math.min(Math.max(1, count), SHARDS_MAX)
+      } different replicas among the nodes that are up and not leaving: ${[...nodes.keys()].join(', ')}`
     )
   }
 
@@ -52,7 +54,7 @@ export class Reassignments {
   }
 
   readonly #runtime: Runtime
-  readonly #metadata: Pick<Metadata, 'idsOf' | 'leaderOf' | 'shardsOf' | 'until'>
+  readonly #metadata: Pick<Metadata, 'idsOf' | 'leaderOf' | 'shardsOf'>
 
   constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
@@ -60,6 +62,7 @@ export class Reassignments {
   }
 
   async #alter (request: Request, session: Session): Promise<ResponseOf<'AlterPartitionReassignments'>> {
+    const { clock } = this.#runtime
     const { topics, timeoutMs, allowReplicationFactorChange } = request
     const unseen = distinctPartitions<Omit<Asked, 'topic'>>(({ partitionIndex }) => partitionIndex)
     const moves: Array<() => boolean> = []
@@ -76,7 +79,10 @@ export class Reassignments {
       })
       responses.push({ name: topic, partitions: results })
     }
-    await this.#metadata.until(() => moves.every(isDone => isDone()), Math.min(timeoutMs / 2, MOVES_WAIT_MS), session)
+    const untilMs = clock.nowMs() + Math.min(timeoutMs / 2, MOVES_WAIT_MS)
+    while (!moves.every(isDone => isDone()) && clock.nowMs() < untilMs && !session.signal.aborted) {
+      await clock.delay(MOVES_EVERY_MS, session.signal)
+    }
 
     return { allowReplicationFactorChange, responses }
   }
@@ -122,18 +128,20 @@ export class Reassignments {
     const asked = topics && new Map(topics.map(({ name, partitionIndexes }) => [name, new Set(partitionIndexes)]))
     const visible = allTopics(catalog).filter(({ stream }) => access.may(session.peer, 'find', { stream }))
     const listed = await Promise.all(visible.map(async ({ name }) => {
-      const partitions = await Promise.all(partitionsOf(catalog, name).map(async (named, partitionIndex) => {
-        if (named.assigned == null || (asked != null && asked.get(name)?.has(partitionIndex) !== true)) {
-          return []
-        }
-        await this.#metadata.leaderOf(named.stream, session) // finds its newest segment
-        const present = this.#metadata.idsOf(this.#metadata.shardsOf(named).map(({ peerId }) => peerId))
-        const wanted = this.#metadata.idsOf(named.assigned.peers)
-        const addingReplicas = wanted.filter(id => !present.includes(id))
-        const removingReplicas = present.filter(id => !wanted.includes(id))
-        const replicas = [...wanted, ...removingReplicas]
-        return this.#isMoving(named) ? { partitionIndex, replicas, addingReplicas, removingReplicas } : []
-      }))
+      const partitions = await Promise.all(
+        partitionsOf(catalog, name).map(async (named, partitionIndex) => {
+          if (named.assigned == null || (asked != null && asked.get(name)?.has(partitionIndex) !== true)) {
+            return []
+          }
+          await this.#metadata.leaderOf(named.stream, session) // finds its newest segment
+          const present = this.#metadata.idsOf(this.#metadata.shardsOf(named).map(({ peerId }) => peerId))
+          const wanted = this.#metadata.idsOf(named.assigned.peers)
+          const addingReplicas = wanted.filter(id => !present.includes(id))
+          const removingReplicas = present.filter(id => !wanted.includes(id))
+          const replicas = [...wanted, ...removingReplicas]
+          return this.#isMoving(named) ? { partitionIndex, replicas, addingReplicas, removingReplicas } : []
+        })
+      )
       return { name, partitions: partitions.flat() }
     }))
 

@@ -99,7 +99,12 @@ export interface GatewayRuntime {
   }
   /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
   readonly creator: {
-    create(request: CreateStreamRequest, peer: string, configs?: KafkaConfigs, on?: Assignments): Promise<StreamCreated>,
+    create(
+      request: CreateStreamRequest,
+      peer: string,
+      configs?: KafkaConfigs,
+      on?: Assignments
+    ): Promise<StreamCreated>,
     addPartitions(request: AddPartitionsRequest, peer: string, on?: Assignments): Promise<StreamId[]>,
     /** Checks a request like `addPartitions`, and changes nothing. */
     checkAddPartitions(request: AddPartitionsRequest, peer: string): Promise<void>

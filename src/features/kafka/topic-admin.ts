@@ -77,7 +77,10 @@ export class TopicAdmin {
           const { name } = topic
           try {
             checkOnce(repeated, name)
-            return { name, ...await this.#within(timeoutMs, async () => await this.#createTopic(topic, validateOnly, session)) }
+            return {
+              name,
+              ...await this.#within(timeoutMs, async () => await this.#createTopic(topic, validateOnly, session))
+            }
           } catch (err) {
             return { name, ...adminFailure(err, KAFKA.invalidConfig) }
           }
@@ -106,10 +109,14 @@ export class TopicAdmin {
     }
     const twin = (/[._]/.test(name) ? allTopics(catalog) : []).find(other =>
       other.name.length === name.length && other.name !== name &&
-      other.name.replaceAll('.', '_') === name.replaceAll('.', '_') && access.may(peer, 'find', { stream: other.stream })
+      other.name.replaceAll('.', '_') === name.replaceAll('.', '_') &&
+      access.may(peer, 'find', { stream: other.stream })
     )
     if (twin != null) {
-      throw new KafkaError(KAFKA.invalidTopic, `${name} would get the same names in metrics as ${twin.name}. Use another name`)
+      throw new KafkaError(
+        KAFKA.invalidTopic,
+        `${name} would get the same names in metrics as ${twin.name}. Use another name`
+      )
     }
     const { count, replication, assigned } = this.#layoutOf(topic)
     const configs = checkConfigs(topic.configs)
@@ -150,7 +157,9 @@ export class TopicAdmin {
         throw new KafkaError(KAFKA.invalidReplicaAssignment, 'An assignment must number its partitions from 0')
       }
       ;[numPartitions, replicationFactor] = [assignments.length, assignments[0]!.brokerIds.length]
-      assigned = new Map(assignments.map(one => [one.partitionIndex, peersOf(this.#runtime, one.brokerIds, replicationFactor)]))
+      assigned = new Map(
+        assignments.map(one => [one.partitionIndex, peersOf(this.#runtime, one.brokerIds, replicationFactor)])
+      )
     }
     const count = numPartitions === -1 ? catalog.kafkaDefaults.partitions : numPartitions
     const reason = whyNotPartitions(name, count, { withGroups: false })
@@ -178,7 +187,13 @@ export class TopicAdmin {
     return await withDeadline(this.#runtime.clock, timeoutMs, { late }, change)
   }
 
-  async #create (settings: Settings, count: number, configs: Configs, peer: string, on?: Assignments): Promise<StreamId> {
+  async #create (
+    settings: Settings,
+    count: number,
+    configs: Configs,
+    peer: string,
+    on?: Assignments
+  ): Promise<StreamId> {
     const { creator, clock } = this.#runtime
     const nonce = clock.randomHex(NONCE_BYTES)
     const request = { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce }
@@ -241,7 +256,9 @@ export class TopicAdmin {
       }
       const { settings } = await (await client.openPartition(stream)).info({ last: 1 })
       const replicas = shardsWanted(settings, members.all())
-      assigned = new Map(assignments.map(({ brokerIds }, at) => [count - added + at, peersOf(this.#runtime, brokerIds, replicas)]))
+      assigned = new Map(
+        assignments.map(({ brokerIds }, at) => [count - added + at, peersOf(this.#runtime, brokerIds, replicas)])
+      )
     }
     if (!validateOnly) {
       await this.#retrying(async () => await (await client.openPartition(stream)).allowPartitions(count))
@@ -271,7 +288,10 @@ export class TopicAdmin {
               if (topic == null) {
                 throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
               }
-              return { name: topic, topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, peer)) }
+              return {
+                name: topic,
+                topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, peer))
+              }
             } catch (err) {
               return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest) }
             }

@@ -3,6 +3,7 @@ import { COMPACT_LAG_MS_MIN, majority, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX 
 import { checkConfigsSize } from '../../cluster/state/kafka-configs.js'
 import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from './errors.js'
+import { HEARTBEAT_EVERY_MS, SESSION_MS } from './groups/consumer.js'
 import { resolveCompact } from '../../client/options.js'
 import type { Compact, Compression, Settings } from '../../chain/index.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
@@ -27,6 +28,8 @@ const COMPRESSION_OF = new Map<string | undefined, Compression>([
   ['uncompressed', 'none'],
   ['zstd', 'zstd']
 ])
+/** the configs of brokers that have no default in Kafka, so that they aren't listed as synonyms */
+const UNSET_IN_BROKERS = /^log\.(flush\.interval|retention|roll|roll\.jitter)\.ms$/
 const OFFSETS_RETENTION_MINUTES = 7 * 24 * 60
 
 /** The values of the configs that are set on a topic, by name. */
@@ -65,6 +68,9 @@ export function checkConfigs (given: ReadonlyArray<{ readonly name: string, read
     }
     return [name, name === 'compression.type' && !COMPRESSION_OF.has(value.trim()) ? 'producer' : value.trim()]
   }))
+  if (Number(configs.get('min.compaction.lag.ms')) > Number(configs.get('max.compaction.lag.ms'))) {
+    throw new KafkaError(KAFKA.invalidConfig, 'min.compaction.lag.ms must not be above max.compaction.lag.ms')
+  }
   const tooLarge = checkConfigsSize(storedConfigs(configs))
   if (tooLarge != null) {
     throw new KafkaError(KAFKA.invalidConfig, tooLarge.message)
@@ -161,6 +167,31 @@ export function describeTopic (configs: Configs, { replication }: Pick<Settings,
       ? []
       : { name, value, configType, configSource: configs.has(name) ? SOURCE.topic : SOURCE.default }
   })
+}
+
+/** Returns where a config gets its value from, in the order of precedence: a topic's own, and then the broker's. */
+export function synonymsOf (
+  { name, value, configSource: source }: DescribedConfig,
+  isOfTopic: boolean
+): Array<{ name: string, value: string | undefined, source: number }> {
+  const { ofBroker, default: fallback } = (isOfTopic ? TOPIC_CONFIGS.get(name) : undefined) ?? {}
+  const isSet = !isOfTopic || source !== SOURCE.default
+
+  return [
+    ...isSet ? [{ name, value, source }] : [],
+    ...ofBroker == null || UNSET_IN_BROKERS.test(ofBroker)
+      ? []
+      : [{ name: ofBroker, value: isSet ? fallback : value, source: SOURCE.default }]
+  ]
+}
+
+/** Returns the configs of any group, which can't be changed. */
+export function describeGroup (): DescribedConfig[] {
+  return Object.entries({
+    'consumer.heartbeat.interval.ms': HEARTBEAT_EVERY_MS,
+    'consumer.session.timeout.ms': SESSION_MS
+  })
+    .map(([name, ms]) => ({ name, value: `${ms}`, configType: CONFIG_TYPE.int, configSource: SOURCE.default }))
 }
 
 /** Returns the configs of a node, from which tools learn the defaults for topics. */

@@ -104,14 +104,13 @@ describe('a Kafka record batch', () => {
     expect([...frame!.data()].map(toText)).to.deep.equal(['a', ''])
   })
 
-  it('covers the offsets of erased blocks without their records, even if no other record is left', () => {
+  it('covers the offsets of erased blocks without their records, as after a cleaning by Kafka', () => {
     const frame = placed(['a', 'b', 'c'].map(fromText))
     // of each batch: the first offset, the distance to the last one, the number of records, and the attributes
     for (
       const [erased, expected] of [
         [[1], [[7n, 2, 2, 0]]],
-        [[0, 2], [[7n, 1, 1, 0], [9n, 0, 1, 0x20]]],
-        [[0, 1, 2], [[9n, 0, 1, 0x20]]]
+        [[0, 2], [[7n, 2, 1, 0]]]
       ] as const
     ) {
       const batches = []
@@ -152,12 +151,12 @@ describe('a Kafka record batch', () => {
       }))
     )).to.equal(KAFKA.corruptMessage)
     expect(codeOf(() => parseBatch(toBatches(frame, 'bytes').subarray(0, -1)))).to.equal(KAFKA.corruptMessage)
-    expect(codeOf(() => parseBatch(new Uint8Array(0)))).to.equal(KAFKA.corruptMessage)
-    expect(codeOf(() =>
-      parseBatch(changed(frame, 'bytes', bytes => {
-        bytes[16] = 1
-      }))
-    )).to.equal(KAFKA.unsupportedForMessageFormat)
+    expect(codeOf(() => parseBatch(new Uint8Array(0)))).to.equal(KAFKA.invalidRecord)
+    const old = changed(frame, 'bytes', bytes => {
+      bytes[16] = 1
+    })
+    expect([2, 3].map(version => codeOf(() => parseBatch(old, version))))
+      .to.deep.equal([KAFKA.unsupportedForMessageFormat, KAFKA.invalidRecord])
   })
 
   it('is rejected, or read, whatever its records consist of', () => {

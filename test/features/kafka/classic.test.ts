@@ -224,7 +224,7 @@ describe('a classic Kafka group', () => {
     const { memberId: before } = fixed.answers.get(first)!
     fixed.sync(before!, { [before!]: 'p0' })
     const { memberId: after, leader, generationId } = fixed.answers.get(fixed.join('', { instance: 'a' }))!
-    expect([generationId, leader]).to.deep.equal([1, ''])
+    expect([generationId, leader]).to.deep.equal([1, before])
     expect(fixed.answers.get(fixed.sync(after!))!.assignment).to.deep.equal(Buffer.from('p0'))
     expect(
       fixed.answers.get(fixed.send({ type: 'heartbeat', generation: 1, member: before, instance: 'a' }))!.errorCode

@@ -309,11 +309,11 @@ describe('the Kafka gateway', () => {
     expect(topics?.flatMap(({ partitions }) => partitions)).to.have.length(1)
   })
 
-  it('reads the catalog once for all topic ids of a request', async () => {
+  it('reads an unchanged catalog once for all topic ids', async () => {
+    scans = 0
     for (const api of ['Metadata', 'DeleteTopics'] as const) {
-      scans = 0
       await ask(api, { topics: ['01', '02', '03'].map(topicId => ({ name: null, topicId })) })
-      expect(scans, api).to.equal(1)
+      expect(scans, api).to.be.at.most(1)
     }
   })
 

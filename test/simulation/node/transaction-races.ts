@@ -231,7 +231,7 @@ const RACES = {
     await successor.join(GROUP)
     const seconds = Math.floor((cluster.timeline.nowMs - sinceMs) / 1000)
     must(seconds === 5, () => `the rebalance has waited for ${seconds} s`)
-    must(await producer.end('commit') === KAFKA.invalidProducerEpoch, () => 'the transaction has survived')
+    must(await producer.end('commit') === KAFKA.producerFenced, () => 'the transaction has survived')
   },
 
   // franz-go 1.22 sends a heartbeat between the offsets and the commit, and none during a rebalance

@@ -12,7 +12,7 @@ export const CreatePartitionsApi = defineApi({
       count: int32(),
       assignments: structs({ brokerIds: array(int32()) }, { nullable: '0+' })
     }),
-    timeoutMs: int32(),
+    timeoutMs: int32({ default: 60_000 }),
     validateOnly: bool()
   },
   response: {

@@ -11,6 +11,10 @@ export const DeleteGroupsApi = defineApi({
   },
   response: {
     throttleTimeMs: int32(),
-    results: structs({ groupId: string(), errorCode: int16(), errorMessage: string({ versions: '3+', nullable: '3+' }) })
+    results: structs({
+      groupId: string(),
+      errorCode: int16(),
+      errorMessage: string({ versions: '3+', nullable: '3+' })
+    })
   }
 })

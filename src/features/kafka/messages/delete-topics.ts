@@ -9,7 +9,7 @@ export const DeleteTopicsApi = defineApi({
   request: {
     topics: structs({ name: string({ nullable: '0+' }), topicId: uuid() }, { versions: '6+' }),
     topicNames: array(string(), { versions: '0-5' }),
-    timeoutMs: int32()
+    timeoutMs: int32({ default: 60_000 })
   },
   response: {
     throttleTimeMs: int32({ versions: '1+' }),

@@ -57,7 +57,7 @@ export class Staging {
    */
   async stage (
     { id, producer, target, end, frames }: TransactionalBatch,
-    { peer, connection }: Session
+    { peer, connection, version }: Session
   ): Promise<Height> {
     const { rates } = this.#runtime.access
     if (!Number.isSafeInteger(producer.id) || producer.epoch < 0 || producer.sequence < 0) {
@@ -85,7 +85,8 @@ export class Staging {
     const results = await Promise.all(staging)
     for (const { refused, message } of results) {
       if (refused != null) {
-        throw new KafkaError(refused === 'busy' ? KAFKA.notEnoughReplicas : REFUSED[refused], message)
+        const code = refused === 'invalidState' && version >= 11 ? KAFKA.transactionAbortable : REFUSED[refused]
+        throw new KafkaError(refused === 'busy' ? KAFKA.notEnoughReplicas : code, message)
       }
     }
 

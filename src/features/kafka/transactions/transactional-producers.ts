@@ -47,8 +47,10 @@ export class TransactionalProducers {
     'AddPartitionsToTxn' | 'AddOffsetsToTxn' | 'EndTxn' | 'DescribeTransactions' | 'ListTransactions'
   > = {
     AddPartitionsToTxn: async (request, session) => await this.#addPartitions(request, session),
-    AddOffsetsToTxn: async (request, session) => ({ errorCode: await this.#code(this.#addGroup(request, session)) }),
-    EndTxn: async (request, session) => ({ errorCode: await this.#code(this.#end(request, session)) }),
+    AddOffsetsToTxn: async (request, session) => ({
+      errorCode: await this.#code(session, this.#addGroup(request, session))
+    }),
+    EndTxn: async (request, session) => ({ errorCode: await this.#code(session, this.#end(request, session)) }),
     DescribeTransactions: async ({ transactionalIds }, session) => ({
       transactionStates: await Promise.all(
         [...new Set(transactionalIds)].map(async id => await this.#describe(id, session))
@@ -108,6 +110,7 @@ export class TransactionalProducers {
     const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : named.stream)
     // as in Kafka, either all are added or none
     const errorCode = await this.#code(
+      session,
       streams.length === found.flat().length
         ? this.#add(request, streams, undefined, session)
         : this.#coordinator(request.transactionalId, session).then(() => {
@@ -239,7 +242,9 @@ export class TransactionalProducers {
     const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
       .filter(stream => shards.tail(stream)?.role === 'master')
     try {
-      const pattern = transactionalIdPattern == null || transactionalIdPattern === '' ? undefined : compile(transactionalIdPattern)
+      const pattern = transactionalIdPattern == null || transactionalIdPattern === ''
+        ? undefined
+        : compile(transactionalIdPattern)
       const lists = await Promise.all(here.map(async stream => {
         const coordinator = await services.transaction.coordinator(stream, self)
         const { wallMs } = coordinator.now
@@ -278,8 +283,10 @@ export class TransactionalProducers {
     return rule
   }
 
-  async #code (handling: Promise<unknown>): Promise<number> {
-    return await handling.then(() => KAFKA.none, (err: unknown) => this.#codeOf(err))
+  async #code ({ version }: Session, handling: Promise<unknown>): Promise<number> {
+    const code = await handling.then(() => KAFKA.none, (err: unknown) => this.#codeOf(err))
+
+    return code === KAFKA.invalidProducerEpoch && version >= 2 ? KAFKA.producerFenced : code
   }
 
   #codeOf (err: unknown): number {

@@ -6,6 +6,7 @@
 
 #define FRAME_HEADER_BYTES 128
 #define FRAME_BYTES_MAX (1024 * 1024)
+#define LARGE_FRAME_BYTES_MAX (8 * 1024 * 1024 + 68 * 1024)
 #define FRAME_BLOCKS_MAX 16384
 #define MAX_SAFE_INTEGER ((UINT64_C(1) << 53) - 1)
 
@@ -72,7 +73,7 @@ static inline bool read_frame(array source, frame *out) {
   out->height = read_u64(source.bytes + AT_HEIGHT);
   out->sequence = read_u64(source.bytes + AT_SEQUENCE);
 
-  return out->length >= FRAME_HEADER_BYTES && out->length <= FRAME_BYTES_MAX && out->length <= source.length &&
+  return out->length >= FRAME_HEADER_BYTES && out->length <= LARGE_FRAME_BYTES_MAX && out->length <= source.length &&
     out->count >= 1 && out->count <= FRAME_BLOCKS_MAX &&
     out->height <= MAX_SAFE_INTEGER - out->count &&
     out->sequence <= MAX_SAFE_INTEGER - (out->sequences ? 0 : out->count - 1);

@@ -78,14 +78,15 @@ export function zstdWindowWork (bytes: Uint8Array, bytesMax: number): number {
 }
 
 /**
- * Returns true if the bytes are one zstd frame that all decoders read alike, given that it has at most `bytesMax`
- * bytes: it needs no dictionary, and its window covers all of them without being too large for a consumer.
+ * Returns true if the bytes are up to `framesMax` zstd frames that all decoders read alike, given that each has at most
+ * `bytesMax` bytes: it needs no dictionary, and its window covers all of them without being too large for a consumer.
  */
-export function isPortableZstd (bytes: Uint8Array, bytesMax: number): boolean {
+export function isPortableZstd (bytes: Uint8Array, bytesMax: number, framesMax = 1): boolean {
   const frame = zstdFrameAt(bytes, 0, bytesMax)
 
-  return frame?.to === bytes.length && (bytes[4]! & 3) === 0 && frame.window <= WINDOW_BYTES_MAX &&
-    frame.window >= (frame.size ?? bytesMax)
+  return frame != null && (bytes[4]! & 3) === 0 && frame.window <= WINDOW_BYTES_MAX &&
+    frame.window >= (frame.size ?? bytesMax) &&
+    (frame.to === bytes.length || (framesMax > 1 && isPortableZstd(bytes.subarray(frame.to), bytesMax, framesMax - 1)))
 }
 
 /** Decodes one frame with `fzstd`. */

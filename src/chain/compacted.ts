@@ -3,10 +3,10 @@
  * segment, the hash before it, and the block as a proof contains it (`docs/reference/formats.md`).
  */
 import { BrokenChainError } from '../base/errors.js'
-import { BLOCK_BYTES_MAX, BlockKind, FRAME_HEADER_BYTES } from './frame.js'
+import { BlockKind, FRAME_HEADER_BYTES } from './frame.js'
 import { FrameBuilder } from './frame-builder.js'
 import { fillFrame } from './frame-chain.js'
-import { PRODUCER_BYTES, SALT_BYTES_MIN, saltBytesOf } from './frame-layout.js'
+import { PRODUCER_BYTES, saltBytesOf } from './frame-layout.js'
 import { hashToId } from './ids.js'
 import { allocate, viewOf } from './native.js'
 import { hashedHeader, PROVEN } from './proof-blocks.js'
@@ -20,9 +20,6 @@ const FIELDS_AT = 2 * HASH_BYTES
 const SALT_AT = FIELDS_AT + PROVEN.body
 /** bytes of a time or a sequence, and of a length */
 const [NUMBER_BYTES, LENGTH_BYTES] = [7, 4]
-
-/** most bytes of a record in a compacted stream: its survivor must fit a frame */
-export const COMPACTED_RECORD_BYTES_MAX = BLOCK_BYTES_MAX - SALT_AT - SALT_BYTES_MIN
 
 /** Returns the size of the survivor of a block with so many bytes of data. */
 export function survivorBytesOf (dataBytes: number): number {
@@ -104,7 +101,13 @@ export class Survivor implements Block {
   toFrame (): Frame {
     const { bytes, data, producer, sequence } = this
     const bytesExpected = FRAME_HEADER_BYTES + bytes.length
-    const builder = new FrameBuilder({ producer, sequence, bytesExpected, isShortLived: true })
+    const builder = new FrameBuilder({
+      producer,
+      sequence,
+      largeBytesMax: data.length,
+      bytesExpected,
+      isShortLived: true
+    })
     builder.add(data, 0, bytes.subarray(SALT_AT, bytes.length - data.length))
     const frame = builder.finish()
     fillFrame(frame, this)

@@ -7,6 +7,7 @@ import {
   AT,
   FLAG_ERASED,
   FLAG_SEQUENCES,
+  LARGE_FRAME_BYTES_MAX,
   LENGTH_ERASED,
   LENGTH_LEFT_OUT,
   LENGTH_MASK,
@@ -53,8 +54,9 @@ export function parseFrame (bytes: Uint8Array): Frame {
   }
 
   const length = view.getUint32(AT.length, true)
-  if (length > FRAME_BYTES_MAX) {
-    throw new InvalidFrameError(`length ${length} is over the limit of ${FRAME_BYTES_MAX}`, AT.length)
+  const limit = lengthMaxOf(view)
+  if (length > limit) {
+    throw new InvalidFrameError(`length ${length} is over the limit of ${limit}`, AT.length)
   }
   if (length % 8 !== 0 || length < FRAME_HEADER_BYTES) {
     throw new InvalidFrameError(`length ${length} can't be`, AT.length)
@@ -172,8 +174,14 @@ export function frameLengthAt (bytes: Uint8Array, at = 0): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset + at, FRAME_HEADER_BYTES)
   const length = view.getUint32(AT.length, true)
 
-  return view.getUint32(0, true) === MAGIC && length >= FRAME_HEADER_BYTES && length <= FRAME_BYTES_MAX &&
+  return view.getUint32(0, true) === MAGIC && length >= FRAME_HEADER_BYTES && length <= lengthMaxOf(view) &&
       length % 8 === 0
     ? length
     : 0
+}
+
+function lengthMaxOf (header: DataView): number {
+  return header.getUint32(AT.count, true) === 1 && header.getUint8(AT.kind) === BlockKind.data
+    ? LARGE_FRAME_BYTES_MAX
+    : FRAME_BYTES_MAX
 }

@@ -2,6 +2,7 @@
  * A generation is the result of one compaction: a plan, the survivors and a manifest, in the stream's companion. A seal
  * introduces it with the votes of the shards that have checked it (`docs/reference/formats.md`).
  */
+import { LARGE_FRAME_BYTES_MAX } from './frame-layout.js'
 import { BrokenChainError, InvalidDescriptorError } from '../base/errors.js'
 import { bytesEqual, concat } from './bytes.js'
 import { firstKeptBy } from './descriptor.js'
@@ -24,7 +25,7 @@ export { MANIFEST_PARTS_MAX }
 export type { Manifest as GenerationManifest, ManifestPart, Plan as CompactionPlan }
 
 /** most bytes of the frames of a part, which a reader keeps in memory until it has verified them */
-export const PART_BYTES_MAX = 17 * 1024 * 1024
+export const PART_BYTES_MAX = 16 * 1024 * 1024 + LARGE_FRAME_BYTES_MAX
 
 /** The segment whose seal may introduce a generation. */
 interface Sealed {

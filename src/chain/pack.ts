@@ -6,7 +6,7 @@
 import { invariant } from '../base/errors.js'
 import { bytesEqual, concat } from './bytes.js'
 import { canPack, Codec, compressZstd, decompressZstd, isPortableZstd } from './codecs.js'
-import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
+import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_FRAME_BYTES_MAX } from './frame.js'
 import { frameLengthAt, parseFrame } from './frame-parser.js'
 import { headersOf } from './frames.js'
 import { BATCH_HEADER_BYTES, finishBatch } from './kafka-records.js'
@@ -34,15 +34,17 @@ export interface PackOptions {
 let scratch: Uint8Array | undefined
 
 /**
- * Packs valid, consecutive frames of at most 1 MiB into new memory. Returns undefined if the pack wouldn't be smaller
- * than they are, or if this platform can't pack.
+ * Packs valid, consecutive frames of at most 1 MiB, or a large frame, into new memory. Returns undefined if the pack
+ * wouldn't be smaller than they are, or if this platform can't pack.
  * `withAddon` is false to compare both implementations.
  */
 export function packFrames (frames: Uint8Array, options: PackOptions, withAddon = true): Pack | undefined {
-  const { content, codec = Codec.zstd } = options
+  const { codec = Codec.zstd } = options
+  const isLarge = frames.length > FRAME_BYTES_MAX
+  const content = isLarge ? undefined : options.content
   const native = withAddon ? nativePacks : undefined
   const range = rangeOf(frames)
-  invariant(range != null && frames.length <= FRAME_BYTES_MAX, () => 'frames have gaps, or exceed a pack')
+  invariant(range != null && !(isLarge && range.isMerged), () => 'frames have gaps, or exceed a pack')
   if (!canPack) {
     return undefined
   }
@@ -70,7 +72,12 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
   }
   const parts = content == null || native != null ? undefined : split(frames, content)
   if (parts == null) {
-    return assemble(undefined, true, compressZstd(frames)!)
+    // each MiB is a zstd frame of its own, so that no decoder needs a larger window
+    const pieces = Array.from(
+      { length: Math.ceil(frames.length / FRAME_BYTES_MAX) },
+      (_, index) => compressZstd(frames.subarray(index * FRAME_BYTES_MAX, (index + 1) * FRAME_BYTES_MAX))!
+    )
+    return assemble(undefined, true, pieces.length === 1 ? pieces[0]! : concat(pieces))
   }
   const zstd = sent != null && bytesEqual(sent.plain, parts.records) ? sent.zstd : compressZstd(parts.records)!
 
@@ -123,7 +130,8 @@ export function parsePack (bytes: Uint8Array): Pack {
   }
   const pack = new Pack(bytes.subarray(0, length))
   const { framesBytes, count } = pack
-  if (framesBytes <= length || framesBytes < FRAME_HEADER_BYTES || framesBytes > FRAME_BYTES_MAX) {
+  const limit = count === 1 && pack.content == null ? LARGE_FRAME_BYTES_MAX : FRAME_BYTES_MAX
+  if (framesBytes <= length || framesBytes < FRAME_HEADER_BYTES || framesBytes > limit) {
     throw invalidPack(`of ${length} bytes can't have ${framesBytes} bytes of frames`, PACK_AT.framesBytes)
   }
   if (checksumOf(pack.bytes) !== view.getUint32(PACK_AT.checksum, true)) {
@@ -157,7 +165,8 @@ export function unpackFrames (pack: Pack, into?: Uint8Array, withAddon = true): 
   const { side, batch } = sectionsOf(bytes)
   const [zstd, recordsMax] = [batch.subarray(BATCH_HEADER_BYTES), recordsBytesMax(framesBytes)]
   const isCompressed = bytes[PACK_AT.isSideCompressed] !== 0
-  if ((isCompressed && !isPortableZstd(side, framesBytes)) || (content != null && !isPortableZstd(zstd, recordsMax))) {
+  const isSidePortable = !isCompressed || isPortableZstd(side, framesBytes, Math.ceil(framesBytes / FRAME_BYTES_MAX))
+  if (!isSidePortable || (content != null && !isPortableZstd(zstd, recordsMax))) {
     throw invalidPack("has a part that isn't one zstd frame with a fitting window", PACK_HEADER_BYTES)
   }
   if (content == null) {
@@ -190,9 +199,10 @@ export function* partsOf (bytes: Uint8Array): Generator<Pack | Frame, void, unde
 /**
  * Returns a run of packs and frames as frames, to parse and verify like any others: `bytes` itself if it has no pack.
  *
+ * @param singleBytesMax - the limit if there is only one part
  * @throws {InvalidFrameError} also if it has a pack and more than `bytesMax` bytes of frames, before it allocates them
  */
-export function unpackAll (bytes: Uint8Array, bytesMax: number): Uint8Array {
+export function unpackAll (bytes: Uint8Array, bytesMax: number, singleBytesMax = bytesMax): Uint8Array {
   let at = 0
   for (let length = 1; length > 0 && at < bytes.length; at += length) {
     length = frameLengthAt(bytes, at)
@@ -202,7 +212,7 @@ export function unpackAll (bytes: Uint8Array, bytesMax: number): Uint8Array {
   }
   const parts = [...partsOf(bytes)]
   const length = parts.reduce((sum, part) => sum + framesBytesOf(part), 0)
-  if (length > bytesMax) {
+  if (length > (parts.length === 1 ? singleBytesMax : bytesMax)) {
     throw invalidPack(`and the others with it have ${length} bytes of frames, over the limit of ${bytesMax}`, at)
   }
   const frames = allocateShared(length)

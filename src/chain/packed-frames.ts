@@ -11,13 +11,13 @@ import type { Frame } from './frame.js'
  * Returns the frames in a run of packs and frames, parsed but not verified. Those from a pack have its `codec`. One
  * that is alone in it has a copy as its `pack`, if that may be passed on: only libzstd is as strict as every reader.
  *
- * @throws {InvalidFrameError} if a part is invalid, or the frames would take more than `bytesMax`
+ * @throws {InvalidFrameError} if a part is invalid, or several would take more than `bytesMax` as frames
  */
 export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
   const frames: Frame[] = []
   let left = bytesMax
   for (const part of partsOf(bytes)) {
-    if ((left -= framesBytesOf(part)) < 0) {
+    if ((left -= framesBytesOf(part)) < 0 && part.length < bytes.length) {
       throw new InvalidFrameError(`the frames take more than ${bytesMax} bytes`, 0)
     }
     if (part instanceof Pack) {

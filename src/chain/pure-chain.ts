@@ -8,7 +8,7 @@ import {
   FLAG_ERASED,
   FLAG_SEQUENCES,
   FRAME_BLOCKS_MAX,
-  FRAME_BYTES_MAX,
+  LARGE_FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
   LENGTH_ERASED,
   LENGTH_LEFT_OUT,
@@ -103,7 +103,7 @@ function headerOf (bytes: Uint8Array): Header | undefined {
   const isSequenced = (flags & FLAG_SEQUENCES) !== 0
   const height = readUint64(view, AT.height)
   const sequence = readUint64(view, AT.sequence)
-  const isPossible = length >= FRAME_HEADER_BYTES && length <= FRAME_BYTES_MAX && length <= bytes.length &&
+  const isPossible = length >= FRAME_HEADER_BYTES && length <= LARGE_FRAME_BYTES_MAX && length <= bytes.length &&
     count >= 1 && count <= FRAME_BLOCKS_MAX &&
     Number.isSafeInteger(height + count) && Number.isSafeInteger(sequence + (isSequenced ? 0 : count - 1))
 

@@ -1,5 +1,4 @@
-import { MalformedRecordError, TooLargeError } from '../base/errors.js'
-import { COMPACTED_RECORD_BYTES_MAX } from './compacted.js'
+import { MalformedRecordError } from '../base/errors.js'
 import { BlockCursor } from './frame.js'
 import { partitionOfRecord } from './partitioner.js'
 import { checkRecord, keyRangeOfRecord } from './records.js'
@@ -35,9 +34,6 @@ export function checkRecordFrame (frame: Frame, { isCompacted, placement }: Reco
         'it has no key, which a compacted stream requires. Give each record a key: on the command line, with --key-separator',
         0
       )
-    }
-    if (isCompacted && cursor.dataBytes > COMPACTED_RECORD_BYTES_MAX) {
-      throw new TooLargeError('A record of a compacted stream', cursor.dataBytes, COMPACTED_RECORD_BYTES_MAX)
     }
     const home = placement && partitionOfRecord(cursor.data, placement.partitions)
     if (home != null && home !== placement!.partition) {

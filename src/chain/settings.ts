@@ -1,7 +1,7 @@
 /** A stream's settings, as each of its descriptors carries them. */
 import { InvalidDescriptorError } from '../base/errors.js'
 import { bytesEqual } from './bytes.js'
-import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES } from './frame.js'
+import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_BLOCK_BYTES_MAX } from './frame.js'
 import { isPeerId } from './ids.js'
 import { Settings } from './pb/descriptor.pb.js'
 import { PARTITIONS_MAX, PEERS_MAX, SHARDS_MAX } from './pb/options.pb.js'
@@ -20,6 +20,9 @@ export const COMPACT_LAG_MS_MIN = 120_000
 export const COMPRESSIONS = ['producer', 'zstd', 'none'] as const
 /** most bytes of a stream's name */
 export const STREAM_NAME_BYTES_MAX = 255
+
+/** most bytes that a survivor or a staged record has besides the record's data */
+const WRAPPING_BYTES_MAX = 2048
 
 /** describes valid stream names */
 export const STREAM_NAME_WORDS = `1 to ${STREAM_NAME_BYTES_MAX} printable ASCII characters without spaces`
@@ -60,6 +63,14 @@ let collator: Intl.Collator | undefined
 /** Orders names as people do: a stream comes before those that belong to it, and `orders/2` before `orders/10`. */
 export function compareNames (a: string, b: string): number {
   return (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b)
+}
+
+/**
+ * Returns the most bytes of data that a block may have if it exceeds the stream's frames; 0 if none may. Survivors and
+ * staged records may come from any stream.
+ */
+export function largeBytesMaxOf ({ name, blockBytesMax = 0 }: Pick<Settings, 'name' | 'blockBytesMax'>): number {
+  return kindOf(name).chargedTo === 'contents' ? LARGE_BLOCK_BYTES_MAX + WRAPPING_BYTES_MAX : blockBytesMax
 }
 
 /** Returns the number of partitions that these settings state. */
@@ -156,6 +167,9 @@ export function checkSettings (settings: Settings): void {
   checkRange('replication', settings.replication, 1, SHARDS_MAX)
   checkRange('segment bytes', settings.segmentBytes, SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX)
   checkRange('frame bytes', settings.frameBytesMax, FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX)
+  if (settings.blockBytesMax != null) {
+    checkRange('block bytes', settings.blockBytesMax, FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX)
+  }
   if (settings.durability !== 'sync' && settings.durability !== 'interval') {
     throw new InvalidDescriptorError(`durability ${String(settings.durability)} is neither sync nor interval`)
   }
@@ -185,7 +199,7 @@ export function checkSettings (settings: Settings): void {
     checkRange(`number of ${role}`, peers.length, 0, PEERS_MAX)
     const wrong = peers.find(peer => peer !== '*' && !isPeerId(peer))
     if (wrong != null) {
-      throw new InvalidDescriptorError(`${role} has ${wrong}, which is neither a peer id nor *`)
+      throw new InvalidDescriptorError(`${role} has ${wrong}, which is neither an Ed25519 peer id nor *`)
     }
   }
   for (const [name, value] of Object.entries(settings.retention ?? {})) {

@@ -1,6 +1,6 @@
 /** Checks that blocks contain the data of files, whichever options `append` had for splitting them. */
 import { readFile } from 'node:fs/promises'
-import { BLOCK_BYTES_MAX, bytesEqual } from '../chain/index.js'
+import { LARGE_BLOCK_BYTES_MAX, bytesEqual } from '../chain/index.js'
 import { BlockInput } from './input.js'
 import type { ProvenBlock } from '../chain/index.js'
 import type { InputOptions, Source } from './input.js'
@@ -24,7 +24,7 @@ export class DataCheck {
     this.#paths = paths
     this.#ways = WAYS.flatMap(way => [false, true].map(ofFirstWriter => {
       return new Way(
-        new BlockInput(sources, { ...way, skip, blockBytesMax: BLOCK_BYTES_MAX, interrupt }),
+        new BlockInput(sources, { ...way, skip, blockBytesMax: LARGE_BLOCK_BYTES_MAX, interrupt }),
         way,
         ofFirstWriter,
         way.binary ? data => data : toBlock

@@ -33,6 +33,7 @@ function comparable (settings: Settings): Record<string, string> {
     replication,
     segmentBytes,
     frameBytesMax,
+    blockBytesMax: settings.blockBytesMax ?? 'not set',
     durability,
     compression: settings.compression ?? 'producer',
     keyIndex: settings.keyIndex === true,

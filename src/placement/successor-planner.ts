@@ -1,4 +1,4 @@
-import { isSameShard, majority, nextCapacity } from '../chain/index.js'
+import { isSameShard, majority, nextCapacity, SEGMENT_BYTES_MIN } from '../chain/index.js'
 import { LEASE_MS } from './placement.js'
 import type { Clock } from '../base/clock.js'
 import type { Descriptor, ReservationKey, Settings, Shard, StreamId } from '../chain/index.js'
@@ -41,6 +41,7 @@ export class SuccessorPlanner {
   #nonce: string
   #settings: Settings
   #capacity: number | undefined
+  #capacityMin = 0
   #plan: {
     readonly plan: SuccessorPlan,
     readonly settings: Settings,
@@ -57,6 +58,12 @@ export class SuccessorPlanner {
     this.#settings = options.descriptor.settings
   }
 
+  /** Makes the next segment large enough for frames of so many bytes and its seal, even if its settings are smaller. */
+  need (bytes: number): void {
+    const capacity = (Math.ceil(bytes * 5 / 4 / SEGMENT_BYTES_MIN) + 1) * SEGMENT_BYTES_MIN
+    this.#capacityMin = Math.max(this.#capacityMin, capacity)
+  }
+
   /**
    * Returns a plan whose reservations are still valid, if there is one: for the stream's present settings, or the ones
    * given. A plan with a node that is leaving the cluster is no longer valid: the next segment would be sealed
@@ -66,7 +73,7 @@ export class SuccessorPlanner {
     const { clock, placement, descriptor } = this.#options
 
     return this.#plan?.settings === settings &&
-        this.#plan.plan.capacity >= nextCapacity(descriptor, settings, isFull) &&
+        this.#plan.plan.capacity >= Math.max(this.#capacityMin, nextCapacity(descriptor, settings, isFull)) &&
         clock.nowMs() < this.#plan.renewAtMs &&
         placement.mayHave(this.#plan.plan.shards)
       ? this.#plan.plan
@@ -136,7 +143,7 @@ export class SuccessorPlanner {
   async #reserve (settings: Settings, { master: wanted, keptFrom, isFull = false }: Successor): Promise<SuccessorPlan> {
     const { stream, descriptor, placement, self, clock, lost } = this.#options
     const { replication } = settings
-    const capacity = nextCapacity(descriptor, settings, isFull)
+    const capacity = Math.max(this.#capacityMin, nextCapacity(descriptor, settings, isFull))
     if (this.#settings !== settings || capacity !== (this.#capacity ?? capacity)) {
       await this.release()
       this.#settings = settings

@@ -12,6 +12,7 @@ import {
   frameLengthAt,
   isFrameEnd,
   isUnplaced,
+  LARGE_FRAME_BYTES_MAX,
   parseFrame,
   verifyFrame,
   ZERO_HASH
@@ -145,7 +146,7 @@ describe('parsing a frame', () => {
     ['kind 5', changed(plain, bytes => bytes.writeUInt8(5, 4)), 4],
     ['an unknown flag', changed(frame, bytes => bytes.writeUInt8(4, 5)), 5],
     ['reserved bytes that are not zero', changed(frame, bytes => bytes.writeUInt16LE(1, 6)), 6],
-    ['a length over the limit', changed(frame, bytes => bytes.writeUInt32LE(FRAME_BYTES_MAX + 8, 8)), 8],
+    ['a length over the limit', changed(frame, bytes => bytes.writeUInt32LE(LARGE_FRAME_BYTES_MAX + 8, 8)), 8],
     ['a length below the header', changed(frame, bytes => bytes.writeUInt32LE(120, 8)), 8],
     ['a length that is no multiple of 8', changed(frame, bytes => bytes.writeUInt32LE(frame.length - 1, 8)), 8],
     ['a length beyond the bytes there are', changed(frame, bytes => bytes.writeUInt32LE(frame.length + 8, 8)), 8],
@@ -284,7 +285,7 @@ describe('walking a file', () => {
     expect(frameLengthAt(frame.bytes, frame.length)).to.equal(0)
     expect(frameLengthAt(frame.bytes, -1)).to.equal(0)
     expect(frameLengthAt(changed(frame, bytes => bytes.writeUInt8(0, 0)))).to.equal(0)
-    for (const length of [0, 120, 129, FRAME_BYTES_MAX + 8]) {
+    for (const length of [0, 120, 129, LARGE_FRAME_BYTES_MAX + 8]) {
       expect(frameLengthAt(changed(frame, bytes => bytes.writeUInt32LE(length, 8)))).to.equal(0)
     }
   })

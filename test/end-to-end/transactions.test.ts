@@ -13,11 +13,10 @@ import {
   StreamLockedError,
   TooLargeError
 } from '../../src/base/errors.js'
-import { isCoordinatorProducer, toHex } from '../../src/chain/index.js'
+import { BLOCK_BYTES_MAX, isCoordinatorProducer, toHex } from '../../src/chain/index.js'
 import { partitionOfKey } from '../../src/chain/partitioner.js'
 import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
-import { RECORD_BYTES_MAX } from '../../src/features/transactions/rules/limits.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
@@ -97,7 +96,7 @@ describe('transactions', () => {
       const [first, small, locked] = [await create('first'), await create('small'), await create('locked')]
       const large = await create('large', { content: 'bytes', segmentBytes: 8 * 1024 * 1024 })
       const compacted = await create('keyed', { compact: true })
-      await client.transaction(tx => tx.append(large, new Uint8Array(RECORD_BYTES_MAX)))
+      await client.transaction(tx => tx.append(large, new Uint8Array(BLOCK_BYTES_MAX)))
       await locked.lock()
       const errorOf = async (add: (tx: Transaction) => void): Promise<Error> =>
         await failureOf(client.transaction(tx => {
@@ -121,7 +120,7 @@ describe('transactions', () => {
           [MalformedRecordError, tx => tx.append(compacted, { value: 'no key' })],
           [StreamLockedError, tx => tx.append(locked, { value: 'x' })],
           [TooLargeError, tx => tx.append(small, { value: 'x'.repeat(9_000) })],
-          [TooLargeError, tx => tx.append(large, new Uint8Array(RECORD_BYTES_MAX + 1))],
+          [TooLargeError, tx => tx.append(large, new Uint8Array(BLOCK_BYTES_MAX + 1))],
           [TooLargeError, tx => Array.from({ length: 5 }, () => tx.append(large, new Uint8Array(1_000_000)))],
           [InvalidArgumentError, tx => tx.append(first, { value: 'x' }, { expectTail: 'empty' } as never)],
           [InvalidArgumentError, tx => tx.append(first, 'no record')],
@@ -131,7 +130,7 @@ describe('transactions', () => {
         expect(await errorOf(add), String(add)).to.be.instanceOf(kind)
       }
       expect(await valuesOf(first)).to.deep.equal([])
-      expect((await large.poll()).map(({ data }) => data.length)).to.deep.equal([RECORD_BYTES_MAX])
+      expect((await large.poll()).map(({ data }) => data.length)).to.deep.equal([BLOCK_BYTES_MAX])
       for (const change of [internal.lock(), internal.remove(), internal.trim({ before: 'end' })].map(failureOf)) {
         expect((await change).message).to.contain('unfinished transactions')
       }
@@ -508,7 +507,7 @@ describe('transactions', () => {
           [['x'], { transactionalId: null }, -KAFKA.invalidRequest],
           [['x'], { acks: 1 }, -KAFKA.invalidRequest],
           [['x'], { producer: { ...one.producer, id: 7 } }, -KAFKA.invalidProducerIdMapping],
-          [['x'.repeat(RECORD_BYTES_MAX)], {}, -KAFKA.messageTooLarge]
+          [['x'.repeat(BLOCK_BYTES_MAX)], {}, -KAFKA.messageTooLarge]
         ] as const
       ) {
         expect(await one.produce('checked', values, options), JSON.stringify(options)).to.equal(result)

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { CompactionError, InvalidArgumentError, QuotaError, TrimmedError } from '../../src/base/errors.js'
-import { COMPACTED_RECORD_BYTES_MAX, FIRST_SEGMENT_BYTES } from '../../src/chain/index.js'
+import { BLOCK_BYTES_MAX, FIRST_SEGMENT_BYTES } from '../../src/chain/index.js'
 import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
 import { folder, proveInLog, publish } from '../../src/features/publish/index.js'
 import { collect } from '../client/support.js'
@@ -80,16 +80,13 @@ describe('a compaction', () => {
     expect((await stream.compact()).records).to.equal(3_000)
   })
 
-  it('names a record from before the setting that is too large to survive, until it is replaced', async () => {
+  it('keeps a record whose survivor is larger than any frame of its stream', async () => {
     const stream = await client.createStream('older', { content: 'records' })
-    const { height } = await stream.append({ key: 'a', value: new Uint8Array(COMPACTED_RECORD_BYTES_MAX) })
+    await stream.append({ key: 'a', value: new Uint8Array(BLOCK_BYTES_MAX - 16) })
     await stream.alter({ compact: true })
 
-    expect(await failureOf(stream.compact())).to.be.instanceOf(CompactionError)
-      .with.property('message').that.contains(`the record at height ${height} is too large`)
-    await stream.append({ key: 'a', value: 'small' })
-    await stream.compact()
-    expect(await valuesOf(stream)).to.deep.equal(['small'])
+    expect((await stream.compact()).records).to.equal(1)
+    expect((await valuesOf(stream)).map(({ length }) => length)).to.deep.equal([BLOCK_BYTES_MAX - 16])
   })
 
   it('keeps the proofs in a published log, and stops a publisher that it has overtaken', async () => {

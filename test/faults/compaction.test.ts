@@ -14,7 +14,7 @@ import {
   TrimmedError
 } from '../../src/base/errors.js'
 import {
-  COMPACTED_RECORD_BYTES_MAX,
+  BLOCK_BYTES_MAX,
   encodeProof,
   encodeRecord,
   toHex,
@@ -385,7 +385,7 @@ describe('a compacted stream', () => {
     expect((await stream.compact()).records).to.equal(1)
   })
 
-  it('rejects records without a key, those that no survivor can hold, and invalid settings', async () => {
+  it('rejects records without a key, those that are too large, and invalid settings', async () => {
     const stream = await client.createStream('strict', { compact: true })
     expect(await rejection(stream.append({ value: 'x' }))).to.be.instanceOf(MalformedRecordError).with.property(
       'message'
@@ -394,8 +394,8 @@ describe('a compacted stream', () => {
       key: '',
       value: new Uint8Array(bytes - encodeRecord({ key: new Uint8Array(), headers: [] }).length)
     })
-    expect(await rejection(stream.append(sized(COMPACTED_RECORD_BYTES_MAX + 1)))).to.be.instanceOf(TooLargeError)
-    await stream.append(sized(COMPACTED_RECORD_BYTES_MAX))
+    expect(await rejection(stream.append(sized(BLOCK_BYTES_MAX + 1)))).to.be.instanceOf(TooLargeError)
+    await stream.append(sized(BLOCK_BYTES_MAX))
     expect((await stream.compact()).records).to.equal(1)
     for (
       const settings of [

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { InvalidArgumentError } from '../../src/base/errors.js'
+import { LARGE_BLOCK_BYTES_MAX } from '../../src/chain/index.js'
 import { parseHeights } from '../../src/client/partitions/position.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { openArchive } from '../../src/features/backup/offline/index.js'
@@ -24,6 +25,7 @@ const KEYS = 12
 /** 15 of these fill a segment. */
 const VALUE_BYTES = 4_000
 const SEGMENT_BYTES = 64 * 1024
+const LARGE = { blockBytesMax: LARGE_BLOCK_BYTES_MAX }
 
 /** A record, without the padding of its value. A tombstone's value is empty. */
 interface Entry {
@@ -56,6 +58,11 @@ class Model {
     }
   }
 
+  /** Writes a value of 8 MiB. */
+  async writeLarge (key: number): Promise<void> {
+    this.records.push(await this.#append(key, `${this.#count++}`, 8 * 1024 * 1024))
+  }
+
   async delete (key: number): Promise<void> {
     this.records.push(await this.#append(key, ''))
   }
@@ -85,10 +92,10 @@ class Model {
     this.records = this.records.filter(record => !erased.includes(record))
   }
 
-  async #append (number: number, value: string): Promise<Written> {
+  async #append (number: number, value: string, bytes = VALUE_BYTES): Promise<Written> {
     const key = `key-${number}`
     const { partition, height, token } = await this.stream.append(
-      value === '' ? { key } : { key, value: value.padEnd(VALUE_BYTES) }
+      value === '' ? { key } : { key, value: value.padEnd(bytes) }
     )
 
     return { key, value, partition, height, token }
@@ -237,6 +244,26 @@ describe('the matrix of features', () => {
         await archive(model)
       }
     },
+    'large-erased-archived': {
+      ...LARGE,
+      async build (model) {
+        await model.writeLarge(0)
+        await model.write(1)
+        await model.writeLarge(1)
+        await model.erase(-1)
+        await archive(model)
+      }
+    },
+    'large-packed-compacted': {
+      ...LARGE,
+      compression: 'zstd',
+      compact: true,
+      async build (model) {
+        await model.writeLarge(KEYS)
+        await compact(model)
+        await model.writeLarge(KEYS + 1)
+      }
+    },
     'grown-trimmed': {
       async build (model) {
         await grow(model)
@@ -328,7 +355,7 @@ describe('the matrix of features', () => {
     },
 
     async 'a pipeline' (model, stream) {
-      const target = await reader.createStream(`piped-${stream.name}`, { content: 'records', partitions: 2 })
+      const target = await reader.createStream(`piped-${stream.name}`, { content: 'records', partitions: 2, ...LARGE })
       const piping = stream.pipe(target, { name: 'matrix' })
       const signal = AbortSignal.timeout(patienceMs())
       await Promise.race([piping, collect(target.stream({ follow: true, signal }), model.records.length)])

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { fillFrame, FrameBuilder, idToHash } from '../../src/chain/index.js'
+import { fillFrame, FrameBuilder, idToHash, LARGE_BLOCK_BYTES_MAX } from '../../src/chain/index.js'
 import { InvalidFrameError, NotAdmittedError, ProtocolError, StorageError } from '../../src/base/errors.js'
 import { MemberList } from '../../src/cluster/member-list.js'
 import {
@@ -14,7 +14,7 @@ import {
 import { ReplicateHub } from '../../src/protocols/replicate/hub.js'
 import { giveUpSignal } from '../patience.js'
 import { Channel } from '../../src/protocols/wire/channel.js'
-import { noGenerations, KiB, memberList, MiB, prefixed, settle, someId, somePeer, until, World } from './world.js'
+import { KiB, memberList, MiB, noGenerations, prefixed, settle, someId, somePeer, until, World } from './world.js'
 import type { Certificate, SegmentId } from '../../src/chain/index.js'
 import type { Stream } from '@libp2p/interface'
 import type { InboundMessage } from '../../src/replication/types.js'
@@ -181,6 +181,21 @@ describe('replicate/1', () => {
       protocol === REPLICATE_PROTOCOL
     )
     expect(streams.map(({ direction }) => direction)).to.deep.equal(['outbound'])
+  })
+
+  it('lets other segments overtake a large frame, but not its own', async () => {
+    const [low, high] = await pair()
+    await up([low, high])
+    const builder = new FrameBuilder({ largeBytesMax: LARGE_BLOCK_BYTES_MAX })
+    builder.add(new Uint8Array(LARGE_BLOCK_BYTES_MAX))
+    const [own, other] = [someId(7), someId(8)]
+    low.hub.send(high.node.peerId, own, append([builder.finish().bytes], 1))
+    low.hub.send(high.node.peerId, own, append([], 2))
+    low.hub.send(high.node.peerId, other, append([], 3))
+    await until(() => high.told.messages.length === 3)
+
+    expect(high.told.messages.map(({ message }) => message.type === 'append' && [message.round, message.frames.length]))
+      .to.deep.equal([[3, 0], [1, 1], [2, 0]])
   })
 
   it('carries every message in both directions, in order', async () => {

@@ -3,14 +3,13 @@
  * acknowledged. After a crash the next run sends the lines after it again, under the same producer name and numbers, so
  * the stream drops the repeats.
  */
+import { blockBytesMaxOf } from '../../client/write/frame-size.js'
 import { createHash, randomUUID } from 'node:crypto'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
 import { AnySignal } from '../../base/abort.js'
 import { DELAY_MS_MAX, systemClock } from '../../base/clock.js'
 import { ClosedError, InvalidArgumentError, MalformedRecordError } from '../../base/errors.js'
-import { frameBytesMax } from '../../chain/index.js'
-import { blockBytesMax } from '../../api/surface.js'
 import { configFolder } from '../../api/find-cluster.js'
 import { renameFile } from '../../storage/disk/portable-files.js'
 import { closerOf } from '../closing.js'
@@ -72,7 +71,7 @@ export async function appendFollowed (
   // the next run has to know the name before anything is sent under it
   await writeState(stateFile, begun)
 
-  const blockMax = blockBytesMax(frameBytesMax({ capacity: stream.settings.segmentBytes, settings: stream.settings }))
+  const blockMax = blockBytesMaxOf(stream.settings)
   const toData = recordMaker(stream.settings, options)
   const writer = stream.writer({
     name: begun.producer,

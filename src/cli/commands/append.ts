@@ -1,6 +1,6 @@
+import { LARGE_BLOCK_BYTES_MAX } from '../../chain/index.js'
+import { blockBytesMaxOf } from '../../client/write/frame-size.js'
 import { resolve } from 'node:path'
-import { frameBytesMax } from '../../chain/index.js'
-import { blockBytesMax } from '../../api/surface.js'
 import {
   AckTimeoutError,
   MalformedRecordError,
@@ -237,7 +237,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     binary: options.binary,
     crlf: options.crlf,
     skip: options.skip,
-    blockBytesMax: blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings })),
+    blockBytesMax: blockBytesMaxOf(settings),
     interrupt,
     onUnfinished: ({ name }) => {
       output.note(
@@ -416,6 +416,9 @@ function whatIsLeft (
     )
   }
 
+  if (failure instanceof TooLargeError && failure.limit < LARGE_BLOCK_BYTES_MAX) {
+    lines.push('to allow larger blocks, run `catenary stream alter` with --block-size 8256KiB')
+  }
   if (failure instanceof TooLargeError || failure instanceof MalformedRecordError) {
     const before = failure instanceof TooLargeError ? input.taken : there
     lines.push(`to skip that ${what} and all before it, use --skip-lines ${skip + before + 1}`)

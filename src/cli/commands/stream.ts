@@ -1,14 +1,15 @@
 import { StreamUnavailableError } from '../../base/errors.js'
 import {
+  compareNames,
+  COMPRESSIONS,
   decodeGenesis,
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
-  compareNames,
-  COMPRESSIONS,
   isHashId,
   isPeerId,
   isStreamName,
   kindOf,
+  LARGE_BLOCK_BYTES_MAX,
   ownNameOf,
   PARTITIONS_MAX,
   PEERS_MAX,
@@ -66,6 +67,11 @@ const peers = (describe: string): { array: true, value: string, describe: string
 })
 const partitionsOption = (describe: string): ReturnType<typeof numberOption> =>
   numberOption({ min: 1, max: PARTITIONS_MAX, whole: true }, describe)
+const blockSizeOption = sizeOption(
+  FRAME_BYTES_MAX,
+  LARGE_BLOCK_BYTES_MAX,
+  'allow blocks that are larger than a frame: 1MiB to 8256KiB, which fits a value of 8MiB; it can only be increased'
+)
 const compression = {
   choices: COMPRESSIONS,
   describe: 'which data is stored compressed. producer: what arrives compressed; zstd: all of it'
@@ -108,6 +114,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             ...sizeOption(FRAME_BYTES_MIN, FRAME_BYTES_MAX, 'maximum bytes of a frame, up to 1MiB'),
             default: '1MiB'
           })
+          .option('block-size', blockSizeOption)
           .option('durability', {
             choices: ['sync', 'interval'] as const,
             default: 'sync' as const,
@@ -142,6 +149,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           replication,
           segmentSize,
           frameSize,
+          blockSize,
           durability,
           compression,
           content,
@@ -162,6 +170,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
           replication,
           segmentBytes: segmentSize,
           frameBytesMax: frameSize,
+          blockBytesMax: blockSize,
           durability,
           compression,
           content,
@@ -240,6 +249,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
               'maximum bytes of a frame, up to 1MiB; it can only be increased'
             )
           )
+          .option('block-size', blockSizeOption)
           .option('durability', {
             choices: ['sync', 'interval'] as const,
             describe: 'sync: an ack waits for the disks; interval: they follow within 50 ms'
@@ -273,6 +283,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             replication,
             segmentSize,
             frameSize,
+            blockSize,
             durability,
             compression,
             erasable,
@@ -295,6 +306,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
             replication,
             segmentBytes: segmentSize,
             frameBytesMax: frameSize,
+            blockBytesMax: blockSize,
             durability,
             compression,
             erasable,
@@ -710,6 +722,7 @@ function settingsRows (
   {
     replication,
     segmentBytes,
+    blockBytesMax,
     durability,
     compression = 'producer',
     content = 'bytes',
@@ -728,6 +741,7 @@ function settingsRows (
     ...partitions == null ? [] : [{ partitions }],
     { replication },
     { 'segment size': formatSize(segmentBytes) },
+    ...blockBytesMax == null ? [] : [{ 'block size': formatSize(blockBytesMax) }],
     { durability },
     { compression },
     { content },
@@ -918,7 +932,7 @@ function peerList (peers: readonly string[]): string[] {
   const wrong = peers.find(peer => peer !== '*' && !isPeerId(peer))
   if (wrong != null) {
     throw new UsageError(
-      `invalid peer id ${wrong === '' ? "''" : wrong}: expected a peer id, or * for everyone`
+      `invalid peer id ${wrong === '' ? "''" : wrong}: expected an Ed25519 peer id, or * for everyone`
     )
   }
   if (peers.length > PEERS_MAX) {

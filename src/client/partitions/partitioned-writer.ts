@@ -17,12 +17,12 @@ import {
   TooLargeError
 } from '../../base/errors.js'
 import { Options, shown } from '../../base/options.js'
-import { BlockCursor, frameBytesMax, fromText, PARTITIONS_MAX, producerIdOf } from '../../chain/index.js'
+import { BlockCursor, fromText, PARTITIONS_MAX, producerIdOf } from '../../chain/index.js'
 import { PRODUCER_NAME_MAX } from '../../chain/pb/options.pb.js'
 import { closeLimit } from '../closing.js'
 import { CALL_OPTIONS } from '../options.js'
 import { bytesFor } from '../write/block-data.js'
-import { blockBytesMax } from '../write/frame-size.js'
+import { blockBytesMaxOf } from '../write/frame-size.js'
 import { FLUSH_OPTIONS, resolveWriterOptions } from '../write/write-options.js'
 import { sinkInto } from '../write/writer.js'
 import { partitionOfKey, partitionOfRecord, partitionOfSequence } from '../../chain/partitioner.js'
@@ -96,7 +96,7 @@ export class StreamWriter {
   readonly #onAck: WriterOptions['onAck']
   readonly #toBytes: ToBytes
   readonly #hasKeys: boolean
-  readonly #blockBytesMax: number
+  #blockBytesMax: number
   /** the first partition for records without a key */
   readonly #first: number
   /** aborts with the error that ends the writer */
@@ -137,7 +137,7 @@ export class StreamWriter {
     this.#onAck = options?.onAck
     this.#toBytes = bytesFor(settings.content)
     this.#hasKeys = settings.content === 'records'
-    this.#blockBytesMax = blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings }))
+    this.#blockBytesMax = blockBytesMaxOf(settings)
     this.#first = partitionOfKey(fromText(this.name), PARTITIONS_MAX)
     this.#ending = new AnySignal()
     this.#sequence = lastSequence
@@ -341,6 +341,9 @@ export class StreamWriter {
   #take (given: BlockData, wishes: Wishes | undefined): void {
     const data = this.#toBytes(given)
     this.#checkOpen()
+    if (data.length > this.#blockBytesMax) {
+      this.#blockBytesMax = blockBytesMaxOf(this.#partitions.first.settings) // it may have been raised
+    }
     if (data.length > this.#blockBytesMax) {
       throw new TooLargeError('A block', data.length, this.#blockBytesMax)
     }

@@ -713,7 +713,7 @@ export class AppendQueue {
  * an unknown producer.
  */
 function introduction (frame: Frame): { readonly frame: Frame, readonly follows: Sequence } {
-  const builder = new FrameBuilder({ producer: frame.producer, sequences: true })
+  const builder = new FrameBuilder({ producer: frame.producer, sequences: true, largeBytesMax: frame.length })
   const first = new BlockCursor(frame)
   first.next()
   builder.add(first.data, first.sequence, first.salt)

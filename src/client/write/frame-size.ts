@@ -1,7 +1,8 @@
 /** Size limits for frames and their blocks. */
-import { FRAME_HEADER_BYTES } from '../../chain/index.js'
+import { FRAME_HEADER_BYTES, frameBytesMax, largeBytesMaxOf } from '../../chain/index.js'
 import { whole } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
+import type { Settings } from '../../chain/index.js'
 
 /**
  * Size at which a frame is finished unless the writer is backlogged: large enough to share the costs of a frame, small
@@ -25,4 +26,11 @@ export function blockBytesMax (frameBytesMax: number): number {
   frameSize.check(frameBytesMax, 'blockBytesMax: frameBytesMax')
 
   return Math.max(0, Math.floor(frameBytesMax / 8) * 8 - FRAME_HEADER_BYTES - BLOCK_OVERHEAD_BYTES)
+}
+
+/** Returns the maximum data size of a block in a stream with these settings. */
+export function blockBytesMaxOf (settings: Settings): number {
+  const inFrames = blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings }))
+
+  return Math.max(inFrames, largeBytesMaxOf(settings))
 }

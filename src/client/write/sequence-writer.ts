@@ -1,7 +1,13 @@
 /** Writes blocks whose sequences the caller gives, so that any process can continue its work, or do it too. */
 import { unlessAborted } from '../../base/abort.js'
 import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../base/errors.js'
-import { encodeRecord, FrameBuilder, fromText } from '../../chain/index.js'
+import {
+  encodeRecord,
+  FrameBuilder,
+  fromText,
+  LARGE_BLOCK_BYTES_MAX,
+  LARGE_FRAME_BYTES_MAX
+} from '../../chain/index.js'
 import { partitionOfKey } from '../../chain/partitioner.js'
 import { AppendQueue } from './append-queue.js'
 import { blockBytesMax } from './frame-size.js'
@@ -107,9 +113,17 @@ export class SequenceWriter {
       this.flush()
       const { frameBytesMax: bytesMax, context: { options: { clock } } } = this.#target
       const bytesExpected = this.#frameLength + (this.#frameLength >> 4)
-      const builder = new FrameBuilder({ producer: this.#producer, sequences: true, bytesMax, bytesExpected, clock })
+      const builder = new FrameBuilder({
+        producer: this.#producer,
+        sequences: true,
+        bytesMax,
+        // the master checks the stream's own limit, which may have grown since the target was opened
+        largeBytesMax: blockBytesMax(LARGE_FRAME_BYTES_MAX),
+        bytesExpected,
+        clock
+      })
       if (!builder.add(data, sequence, salt)) {
-        throw new TooLargeError('A block', data.length, blockBytesMax(bytesMax))
+        throw new TooLargeError('A block', data.length, LARGE_BLOCK_BYTES_MAX)
       }
       this.#builder = builder
       this.#unacked.push(sequence)

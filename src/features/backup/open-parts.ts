@@ -3,13 +3,13 @@ import { createHash } from 'node:crypto'
 import { newObjectId } from '../archive/store/layout.js'
 import { systemClock } from '../../base/clock.js'
 import { CatenaryError } from '../../base/errors.js'
-import { follows, FRAME_BYTES_MAX, frameLengthAt, parseFrame, verifyFrame } from '../../chain/index.js'
+import { follows, frameLengthAt, LARGE_FRAME_BYTES_MAX, parseFrame, verifyFrame } from '../../chain/index.js'
 import { placePrefix } from './stream-files.js'
 import type { Frame, Height, StreamId } from '../../chain/index.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { OpenPart } from './stream-files.js'
 
-const READ_BYTES = 4 * FRAME_BYTES_MAX
+const READ_BYTES = LARGE_FRAME_BYTES_MAX
 
 /** Consecutive frames, and the memory that they share. */
 export interface FramePiece {

@@ -8,6 +8,7 @@ import {
   concat,
   FRAME_HEADER_BYTES,
   FrameBuilder,
+  LARGE_BLOCK_BYTES_MAX,
   NO_PRODUCER,
   packFrames,
   timeOfRecord
@@ -157,6 +158,8 @@ export function producerOf (bytes: Uint8Array): BatchProducer | undefined {
 export interface FramesOptions {
   readonly content: Content
   readonly frameBytesMax: number
+  /** as for `FrameBuilder` */
+  readonly largeBytesMax?: number
   readonly producer?: Uint8Array
   /** of the first record; 0 if the records aren't numbered */
   readonly sequence: Sequence
@@ -219,7 +222,7 @@ export function toFramesNatively (
 export function toFramesEach (
   records: Uint8Array,
   batch: Batch,
-  { content, frameBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
+  { content, frameBytesMax, largeBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
 ): Frame[] {
   const reader = new RecordReader(records, malformed)
   const frames: Frame[] = []
@@ -232,7 +235,7 @@ export function toFramesEach (
       if (tries === 2) {
         throw new KafkaError(
           KAFKA.messageTooLarge,
-          `Record ${index} has ${data.length} bytes, which is more than the topic accepts`
+          `Record ${index} has ${data.length} bytes, which is more than the topic accepts. Setting its max.message.bytes allows up to ${LARGE_BLOCK_BYTES_MAX}`
         )
       }
       if (builder != null && builder.count > 0) {
@@ -242,6 +245,7 @@ export function toFramesEach (
         producer,
         sequence: sequence === 0 ? 0 : sequence + index,
         bytesMax: frameBytesMax,
+        largeBytesMax,
         bytesExpected: reader.length + 24 * batch.count
       })
     }

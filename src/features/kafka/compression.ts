@@ -2,13 +2,13 @@
 import { gunzipSync } from 'node:zlib'
 import { snappyUncompressor } from 'hysnappy'
 import { decompressZstd, natively, zstdWindowWork } from '../../chain/codecs.js'
-import { Codec, concat, dataViewOf } from '../../chain/index.js'
+import { Codec, concat, dataViewOf, LARGE_FRAME_BYTES_MAX } from '../../chain/index.js'
 import { nativeCodecs } from '../../chain/native.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { Decompressed } from '../../chain/native.js'
 
 /** most bytes of a batch's records */
-export const UNPACKED_BYTES_MAX = 8 * 1024 * 1024
+export const UNPACKED_BYTES_MAX = LARGE_FRAME_BYTES_MAX
 
 const CODECS: ReadonlyArray<((bytes: Uint8Array) => Uint8Array) | undefined> = [
   bytes => bytes,

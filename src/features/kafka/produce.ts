@@ -19,7 +19,7 @@ import { quotaWaitMs } from './quota-wait.js'
 import { RequestDeadline } from './request-deadline.js'
 import { allowedPartition, awaitPartitions, startOf } from './topic-access.js'
 import { nameOfId } from './topic-ids.js'
-import { checkRecords, policyOf, RecordError } from './topic-policy.js'
+import { checkLargeRecords, checkRecords, policyOf, RecordError } from './topic-policy.js'
 import { partitionOf } from './topics.js'
 import type { AppendRequest } from '../../protocols/append/service.js'
 import type { Frame, Height, StreamId } from '../../chain/index.js'
@@ -315,11 +315,11 @@ export class Produce {
     const numbers: Numbers = batch.producer == null || batch.isTransactional
       ? { name: '', sequence: 0 }
       : this.#producers.numbersOf(batch.producer, owner, place)
+    const bytesMax = frameBytesMax(owner.descriptor)
     const frames = this.#toFrames(batch, request, {
       content: settings.content ?? 'bytes',
-      frameBytesMax: batch.isTransactional
-        ? stagedFrameBytesMax(frameBytesMax(owner.descriptor))
-        : frameBytesMax(owner.descriptor),
+      frameBytesMax: batch.isTransactional ? stagedFrameBytesMax(bytesMax) : bytesMax,
+      largeBytesMax: settings.blockBytesMax,
       producer: numbers.producer,
       sequence: numbers.sequence,
       mayPack: settings.compression !== 'none' && !batch.isTransactional
@@ -327,8 +327,11 @@ export class Produce {
     const nowMs = Math.floor(clock.nowMicros() / 1000)
     const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)
     try {
-      // clients count offsets up from the first one, so no segment may end within a batch
-      if (!batch.isTransactional && batchBytes > owner.batchBytesMax) {
+      checkLargeRecords(frames, records.length, policy, settings)
+      // clients count offsets up from the first one, so no segment may end within a batch. One grows for a large record
+      if (
+        !batch.isTransactional && batchBytes > owner.batchBytesMax && frames.every(({ length }) => length <= bytesMax)
+      ) {
         throw new KafkaError(
           KAFKA.recordListTooLarge,
           `The batch takes ${batchBytes} bytes, and a segment holds ${owner.batchBytesMax}. Send smaller batches`

@@ -2,7 +2,7 @@
 import { retry } from '../../base/retry.js'
 import { withDeadline } from '../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../base/errors.js'
-import { SHARDS_MAX, whyNotPartitions } from '../../chain/index.js'
+import { LARGE_BLOCK_BYTES_MAX, SHARDS_MAX, whyNotPartitions } from '../../chain/index.js'
 import { resolveSettings } from '../../client/options.js'
 import { shardsWanted } from '../../placement/holders.js'
 import { ANONYMOUS } from './anonymous.js'
@@ -320,6 +320,7 @@ export class TopicAdmin {
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),
+    blockBytesMax: LARGE_BLOCK_BYTES_MAX, // a batch below any `max.message.bytes` may unpack to such a record
     placedKeys: false, // Kafka Streams chooses the partitions of its changelogs itself
     replication,
     content: 'records',

@@ -1,5 +1,11 @@
 /** Checks the configs of topics, turns them into settings of streams, and describes them. */
-import { COMPACT_LAG_MS_MIN, majority, SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MAX } from '../../chain/index.js'
+import {
+  COMPACT_LAG_MS_MIN,
+  LARGE_BLOCK_BYTES_MAX,
+  majority,
+  SEGMENT_BYTES_DEFAULT,
+  SEGMENT_BYTES_MAX
+} from '../../chain/index.js'
 import { checkConfigsSize } from '../../cluster/state/kafka-configs.js'
 import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from './errors.js'
@@ -53,7 +59,7 @@ export function storedConfigs (configs: Configs): KafkaConfigs {
 
 /**
  * Returns configs without the spaces around their values. A codec to which nodes don't convert becomes `producer`: zstd
- * in its place would break the consumers that lack it.
+ * in its place would break the consumers that lack it. `max.message.bytes` is lowered to the largest block.
  *
  * @throws {KafkaError} naming the invalid config
  */
@@ -65,6 +71,9 @@ export function checkConfigs (given: ReadonlyArray<{ readonly name: string, read
     }
     if (value == null || !definition.isValid(value.trim())) {
       throw new KafkaError(KAFKA.invalidConfig, `${name} must be ${definition.expected}, but is ${value}`)
+    }
+    if (name === 'max.message.bytes' && Number(value) > LARGE_BLOCK_BYTES_MAX) {
+      return [name, `${LARGE_BLOCK_BYTES_MAX}`]
     }
     return [name, name === 'compression.type' && !COMPRESSION_OF.has(value.trim()) ? 'producer' : value.trim()]
   }))
@@ -101,6 +110,16 @@ export function settingsFor (
     compact: cleanupOf(configs).includes('compact') && compactFor(configs),
     compression: COMPRESSION_OF.get(configs.get('compression.type')) ?? 'producer'
   }
+}
+
+/**
+ * Returns `max.message.bytes` for a topic that doesn't set it. The streams of Kafka's clients allow the largest blocks,
+ * because the config limits compressed batches. Any other limit is a native client's, and applies to batches too.
+ */
+export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockBytesMax'>): number {
+  return blockBytesMax == null || blockBytesMax === LARGE_BLOCK_BYTES_MAX
+    ? Number(TOPIC_CONFIGS.get('max.message.bytes')!.default)
+    : blockBytesMax
 }
 
 /** Raises lags to the minimum. Kafka's default for the maximum lag, which is infinite, becomes Catenary's. */
@@ -160,9 +179,17 @@ export function overriddenBy (
 }
 
 /** Returns all configs of a topic: those that are set, and the defaults of the others. */
-export function describeTopic (configs: Configs, { replication }: Pick<Settings, 'replication'>): DescribedConfig[] {
+export function describeTopic (
+  configs: Configs,
+  settings: Pick<Settings, 'replication' | 'blockBytesMax'>
+): DescribedConfig[] {
+  const defaults = new Map([
+    ['max.message.bytes', `${messageBytesDefault(settings)}`],
+    ['min.insync.replicas', `${majority(settings.replication)}`]
+  ])
+
   return [...TOPIC_CONFIGS].flatMap(([name, { type: configType, default: fallback }]) => {
-    const value = configs.get(name) ?? (name === 'min.insync.replicas' ? `${majority(replication)}` : fallback)
+    const value = configs.get(name) ?? defaults.get(name) ?? fallback
     return value == null
       ? []
       : { name, value, configType, configSource: configs.has(name) ? SOURCE.topic : SOURCE.default }

@@ -1,8 +1,8 @@
 /** What a topic's configs demand of its records. */
-import { BlockCursor, keyRangeOfRecord, timeOfRecord } from '../../chain/index.js'
+import { BlockCursor, FRAME_BYTES_MAX, keyRangeOfRecord, timeOfRecord } from '../../chain/index.js'
 import { KAFKA, KafkaError } from './errors.js'
-import { cleanupOf, configsFrom } from './topic-configs.js'
-import type { Frame } from '../../chain/index.js'
+import { cleanupOf, configsFrom, messageBytesDefault } from './topic-configs.js'
+import type { Frame, Settings } from '../../chain/index.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 
@@ -59,6 +59,27 @@ function parse (stored: KafkaConfigs): TopicPolicy {
     needsKeys: cleanup.includes('compact'),
     mayDeleteRecords: cleanup.includes('delete') || !cleanup.includes('compact'),
     replicasMin: limit('min.insync.replicas', 1)
+  }
+}
+
+/**
+ * Applies the default of `max.message.bytes` to a batch with a record of more than 1 MiB. Others needn't keep it.
+ *
+ * @param sentBytes - of the batch as it was sent
+ * @throws {KafkaError}
+ */
+export function checkLargeRecords (
+  frames: readonly Frame[],
+  sentBytes: number,
+  { batchBytesMax }: TopicPolicy,
+  settings: Settings
+): void {
+  const limit = messageBytesDefault(settings)
+  if (batchBytesMax === Infinity && sentBytes > limit && frames.some(({ length }) => length > FRAME_BYTES_MAX)) {
+    throw new KafkaError(
+      KAFKA.messageTooLarge,
+      `The batch has ${sentBytes} bytes, and the topic's max.message.bytes is ${limit}. Raise that, or compress the batch`
+    )
   }
 }
 

@@ -46,7 +46,9 @@ function rulesOf (service: NodeTransactionService): StreamRules {
       const change = asked.type === 'settings' && !asked.isDryRun ? asked.change : {}
       if (change.placedKeys === true && partitions != null) {
         await service.drain(stream) // the client then checks the keys that these transactions have written
-      } else if (['compact', 'segmentBytes', 'keyIndex', 'placedKeys'].some(setting => setting in change)) {
+      } else if (
+        ['compact', 'segmentBytes', 'blockBytesMax', 'keyIndex', 'placedKeys'].some(setting => setting in change)
+      ) {
         await service.formatChanged(stream)
       }
 

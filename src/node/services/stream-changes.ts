@@ -141,6 +141,12 @@ export function changedSettings (descriptor: Descriptor, change: SettingsChange)
       `frames would shrink from ${before} to ${after} bytes, but writers may still send larger ones. Choose a larger segmentBytes or frameBytesMax`
     )
   }
+  const { blockBytesMax = 0 } = descriptor.settings
+  if ((settings.blockBytesMax ?? 0) < blockBytesMax) {
+    throw new InvalidDescriptorError(
+      `blockBytesMax can't be reduced from ${blockBytesMax} bytes, because the stream and its writers may have such blocks`
+    )
+  }
 
   // the seal must fit into this segment, and the descriptor into the next one, with the requested number of shards
   const capacity = Math.min(descriptor.capacity, settings.segmentBytes)

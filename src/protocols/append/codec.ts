@@ -2,7 +2,14 @@
  * Converts between the messages of `append.proto` and the types of the service. This is written by hand for speed:
  * frames are passed on as pieces, and never copied into a message.
  */
-import { FRAME_BYTES_MAX, isPack, parseFrame, parsePack, receivedFrames } from '../../chain/index.js'
+import {
+  FRAME_BYTES_MAX,
+  isPack,
+  LARGE_FRAME_BYTES_MAX,
+  parseFrame,
+  parsePack,
+  receivedFrames
+} from '../../chain/index.js'
 import { InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { checkPresent, NO_BYTES } from '../../base/protobuf.js'
 import { isTraceparent } from '../../base/tracer.js'
@@ -15,7 +22,7 @@ import type { AppendAck, AppendPlace, AppendRequest } from './service.js'
 
 export const APPEND_PROTOCOL = '/catenary/append/1'
 /** a frame and the request's other fields, the longest of which is the name */
-export const APPEND_REQUEST_BYTES_MAX = FRAME_BYTES_MAX + 4096
+export const APPEND_REQUEST_BYTES_MAX = LARGE_FRAME_BYTES_MAX + 4096
 export const APPEND_ANSWER_BYTES_MAX = 16 * 1024 + 2 * STORED_SALTS_BYTES_MAX
 /** number of the field `frame` */
 const FRAME_FIELD = 14
@@ -98,7 +105,10 @@ export function decodeAppendRequest (
   if (pack == null) {
     return { id: pb.id, request }
   }
-  Object.defineProperty(request, 'frame', { get: () => frame ??= onlyFrameOf(pack.bytes) })
+  Object.defineProperties(request, {
+    frame: { get: () => frame ??= onlyFrameOf(pack.bytes) },
+    unpackedBytes: { value: pack.framesBytes }
+  })
 
   return { id: pb.id, request, unpackedBytes: pack.framesBytes }
 }

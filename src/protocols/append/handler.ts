@@ -3,6 +3,7 @@
  * Catenary streams, and the requests of each Catenary stream are answered in order. The `AppendService` checks whether
  * this node is master.
  */
+import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
@@ -107,7 +108,7 @@ class AppendServer {
     const { id, request, unpackedBytes } = decodeAppendRequest(message)
     const bytes = unpackedBytes ?? request.frame.length
     this.#inFlightBytes += bytes
-    if (this.#inFlightBytes > WINDOW_BYTES + APPEND_REQUEST_BYTES_MAX) {
+    if (this.#inFlightBytes > WINDOW_BYTES + Math.max(bytes, FRAME_BYTES_MAX)) {
       throw new ProtocolError(`${this.#peer} has ${this.#inFlightBytes} bytes in flight, more than its credit`)
     }
     if (this.#channel.queuedBytes > UNREAD_ACKS_BYTES_MAX) {

@@ -24,6 +24,8 @@ export interface AppendRequest {
   readonly stream: StreamId
   /** a parsed frame whose height, time and previous hash aren't set yet; the receiver may write them into its memory */
   readonly frame: Frame
+  /** for a frame that has arrived as a pack: its stated length, which is known without unpacking it */
+  readonly unpackedBytes?: number
   /**
    * bytes of this frame and of those that the caller places right after it, in this process: if the segment can't hold
    * all of them, they go to the next one

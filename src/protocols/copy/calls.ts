@@ -1,5 +1,10 @@
 /** `copy/1`: copies a sealed segment starting at a height, with one stream per copy. */
-import { CERTIFICATE_BYTES_MAX, DESCRIPTOR_BYTES_MAX, FRAME_BYTES_MAX, unpackedBytesOf } from '../../chain/index.js'
+import {
+  CERTIFICATE_BYTES_MAX,
+  DESCRIPTOR_BYTES_MAX,
+  LARGE_FRAME_BYTES_MAX,
+  unpackedBytesOf
+} from '../../chain/index.js'
 import { NO_BYTES } from '../../base/protobuf.js'
 import { bytesField } from '../wire/channel.js'
 import { OPEN } from '../open/calls.js'
@@ -8,7 +13,7 @@ import type { ServerStream } from '../wire/streaming-rpc.js'
 import type { CopyEvent } from './service.js'
 
 /** frames, or what the segment was opened with, which is at most as large as an Open */
-const ANSWER_BYTES_MAX = Math.max(FRAME_BYTES_MAX, OPEN.requestBytesMax) + DESCRIPTOR_BYTES_MAX +
+const ANSWER_BYTES_MAX = Math.max(LARGE_FRAME_BYTES_MAX, OPEN.requestBytesMax) + DESCRIPTOR_BYTES_MAX +
   CERTIFICATE_BYTES_MAX + 1024
 const FRAMES_FIELD = 14
 

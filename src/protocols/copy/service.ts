@@ -4,7 +4,7 @@ export type { CopyRequest }
 
 export type CopyEvent =
   | ({ readonly type: 'segment' } & CopiedSegment)
-  /** frames and packs, with at most `FRAME_BYTES_MAX` bytes of frames */
+  /** frames and packs, with at most `FRAME_BYTES_MAX` bytes of frames or one large frame */
   | { readonly type: 'frames', readonly bytes: Uint8Array }
 
 export interface CopyService {

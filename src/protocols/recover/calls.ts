@@ -1,5 +1,5 @@
 /** The permissions that the calls of `recover/1` need. `recover.proto` describes the calls. */
-import { FRAME_BYTES_MAX } from '../../chain/index.js'
+import { FRAME_BYTES_MAX, LARGE_FRAME_BYTES_MAX } from '../../chain/index.js'
 import { defineCalls } from '../wire/calls.js'
 import { RecoverCall, RecoverResult } from './recover.pb.js'
 import type { DialerOf, ServiceOf } from '../wire/calls.js'
@@ -7,9 +7,9 @@ import type { DialerOf, ServiceOf } from '../wire/calls.js'
 export const RECOVER = defineCalls('/catenary/recover/1', {
   between: 'anyone',
   // a part of a segment ends with the frame that exceeds half of a frame's maximum size
-  requestBytesMax: 2 * FRAME_BYTES_MAX,
+  requestBytesMax: FRAME_BYTES_MAX + LARGE_FRAME_BYTES_MAX,
   // frames and an open proof
-  answerBytesMax: 6 * FRAME_BYTES_MAX,
+  answerBytesMax: 5 * FRAME_BYTES_MAX + LARGE_FRAME_BYTES_MAX,
   maxConcurrent: 16,
   request: RecoverCall,
   answer: RecoverResult

@@ -1,6 +1,6 @@
 import { ProtocolError } from '../../base/errors.js'
 
-/** most bytes in flight from a sender: twice the largest frame, and less than what a stream buffers */
+/** most bytes in flight from a sender: two full frames, and less than what a stream buffers */
 export const WINDOW_BYTES = 2 * 1024 * 1024
 
 /** smallest grant of a receiver */

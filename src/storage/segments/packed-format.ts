@@ -11,7 +11,7 @@ import {
   concat,
   fitsBatch,
   follows,
-  FRAME_BYTES_MAX,
+  LARGE_FRAME_BYTES_MAX,
   framesOf,
   headersOf,
   isPack,
@@ -170,7 +170,7 @@ export async function* walkParts (file: ReadableFile, header: SegmentHeader): As
   for (let part: Part | undefined, last: Frame | undefined; last?.kind !== BlockKind.seal; offset = endOf(part)) {
     const length = head.readUInt32LE(LENGTH_END - 4)
     // with the beginning of the next part
-    const memory = Buffer.alloc(Math.min(length, FRAME_BYTES_MAX) + LENGTH_END)
+    const memory = Buffer.alloc(Math.min(length, LARGE_FRAME_BYTES_MAX) + LENGTH_END)
     const read = await file.read(memory, offset)
     head = memory.subarray(-LENGTH_END)
     let stored: Pack | Frame, bytes: Uint8Array, frames: Frame[]

@@ -18,7 +18,7 @@ import { InvalidFrameError } from '../../base/errors.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
 import type { ReadableFile } from '../disk/disk.js'
 
-/** most bytes per read: twice the size of the largest frame, so that most frames of a chunk are complete */
+/** most bytes per read, except for a large frame: enough that most frames of a chunk are complete */
 export const CHUNK_BYTES = 2 * FRAME_BYTES_MAX
 /** bytes of the first read of a file that may be mostly empty; each further read is four times as large */
 const FIRST_CHUNK_BYTES = 16 * 1024
@@ -69,9 +69,12 @@ export async function* walkFrames (
   const firstBytes = options.mayEndEarly === true ? FIRST_CHUNK_BYTES : CHUNK_BYTES
   let memory = Buffer.alloc(0)
   let at: LogEnd = start
+  /** the length of the frame at which the last chunk has ended */
+  let nextBytes = 0
 
   while (at.offset < limit) {
-    const wanted = Math.min(Math.max(firstBytes, memory.length * CHUNK_GROWTH), CHUNK_BYTES, limit - at.offset)
+    const usual = Math.min(Math.max(firstBytes, memory.length * CHUNK_GROWTH), CHUNK_BYTES)
+    const wanted = Math.min(Math.max(usual, nextBytes), limit - at.offset)
     memory = wanted > memory.length ? Buffer.allocUnsafeSlow(wanted) : memory
     const chunk = memory.subarray(0, await file.read(memory.subarray(0, wanted), at.offset))
     const frames: Frame[] = []
@@ -82,6 +85,7 @@ export async function* walkFrames (
     while (true) {
       const left = chunk.subarray(at.offset - offset)
       if (left.length === 0 || (more && needsMore(left))) {
+        nextBytes = frameLengthAt(left)
         break
       }
       const frame = await frameHere(left, at, options)

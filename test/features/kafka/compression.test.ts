@@ -36,8 +36,8 @@ describe('a compressed batch', () => {
   })
 
   it('is rejected if its zstd frames would take much memory', () => {
-    // 65 times 128 KiB of one byte
-    expect(codeOf(ZSTD, fromHex(`28b52ffd0038${'02001061'.repeat(64)}03001061`))).to.equal(KAFKA.messageTooLarge)
+    // 66 times 128 KiB of one byte
+    expect(codeOf(ZSTD, fromHex(`28b52ffd0038${'02001061'.repeat(65)}03001061`))).to.equal(KAFKA.messageTooLarge)
   })
 
   it('costs no more if its zstd frame announces a larger window than its data needs', () => {

@@ -21,7 +21,7 @@ export function batchOf (
   times: readonly number[] = [],
   keys: readonly string[] = []
 ): Buffer {
-  const builder = new FrameBuilder()
+  const builder = new FrameBuilder({ largeBytesMax: Infinity })
   values.forEach((value, index) => {
     const key = keys[index] == null ? undefined : Buffer.from(keys[index])
     builder.add(encodeRecord({ key, headers: [], value: Buffer.from(value), time: times[index] ?? Date.now() }))

@@ -233,7 +233,9 @@ export class ArchiveCache {
       while (count < Math.min(2 * behind, runMax, archived.chunks.length - next) && !has(next + count)) {
         count++
       }
-      this.#request(archived, next, count, reader).catch(() => {/* the reader that needs them gets the error */})
+      this.#request(archived, next, archived.runOf(next, count), reader).catch(
+        () => {/* the reader that needs them gets the error */}
+      )
     }
   }
 

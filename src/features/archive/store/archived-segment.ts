@@ -271,6 +271,15 @@ export class ArchivedSegment {
     })
   }
 
+  /** Returns how many chunks from an index on a request for `count` MiB reads. That is at least one. */
+  runOf (from: number, count: number): number {
+    let bytes = 0
+    const fitting = this.chunks.slice(from, from + count)
+      .filter(({ framesBytes }) => (bytes += framesBytes) <= count * FRAME_BYTES_MAX)
+
+    return Math.max(1, fitting.length)
+  }
+
   /** Reads the chunks `[from, to)` with one request, and verifies them. They may share their memory. */
   async readChunks (from: number, to: number, options: VerifyObjectOptions = {}): Promise<VerifiedChunk[]> {
     const places = this.chunks.slice(from, to)
@@ -278,7 +287,10 @@ export class ArchivedSegment {
     const range = { from: offset, to: places.at(-1)!.offset + places.at(-1)!.length }
 
     return await this.#blaming(options.signal, async () => {
-      const into = options.scratch?.subarray(0, range.to - range.from)
+      const { scratch } = options
+      const into = range.to - range.from > (scratch?.length ?? 0)
+        ? undefined
+        : scratch!.subarray(0, range.to - range.from)
       const all = await readRange(this.#store, this.object, { range, into, signal: options.signal })
       const chunks: VerifiedChunk[] = []
       for (const place of places) {
@@ -398,8 +410,9 @@ export class ArchivedSegment {
   async *verifiedChunks (
     options: VerifyObjectOptions & { readonly from?: Height | undefined } = {}
   ): AsyncGenerator<VerifiedChunk, void, undefined> {
-    for (let index = this.chunkAt(options.from ?? 0); index < this.chunks.length; index += REQUEST_CHUNKS_MAX) {
-      for (const chunk of await this.readChunks(index, index + REQUEST_CHUNKS_MAX, options)) {
+    for (let index = this.chunkAt(options.from ?? 0); index < this.chunks.length;) {
+      for (const chunk of await this.readChunks(index, index + this.runOf(index, REQUEST_CHUNKS_MAX), options)) {
+        index++
         yield chunk
         await options.pace?.(chunk.bytes.length)
       }

@@ -24,6 +24,7 @@ import {
   HASH_BYTES,
   HashTree,
   idToHash,
+  LARGE_FRAME_BYTES_MAX,
   VERIFY_AHEAD_BYTES_MIN,
   verifyAhead,
   verifyFrame
@@ -109,7 +110,8 @@ export function decodeFooter (bytes: Uint8Array, { descriptor, descriptorBytes }
       const next = footer.chunks[index + 1]
       const end = next?.height ?? certificate.end
       if (
-        length === 0 || framesBytes > CHUNK_BYTES_MAX || framesEnd + framesBytes > descriptor.capacity ||
+        length === 0 || framesBytes > (end === height + 1 ? LARGE_FRAME_BYTES_MAX : CHUNK_BYTES_MAX) ||
+        framesEnd + framesBytes > descriptor.capacity ||
         end <= height || timestamp > (next?.timestamp ?? timestamp) || path.length % HASH_BYTES !== 0
       ) {
         throw new InvalidProofError(`its footer describes an impossible chunk of ${length} bytes at height ${height}`)

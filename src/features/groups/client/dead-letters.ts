@@ -7,7 +7,7 @@
  * its own when it is written. The target's master decides that, so all members get the same result: a producer that has
  * passed a sequence never accepts it again, and answers whether it has written the same data with it.
  */
-import { pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
+import { LARGE_BLOCK_BYTES_MAX, pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
 import { pause } from '../../../base/deadline.js'
 import { warn } from '../../../base/warn.js'
 import {
@@ -27,7 +27,7 @@ import { ErasureForwarder } from '../../pipelines/client/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/client/own-stream.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { DEADLINE_MS } from '../../../client/write/write-options.js'
-import { blockBytesMax } from '../../../client/write/frame-size.js'
+import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
 import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import type { Height, Sequence } from '../../../chain/index.js'
 import type { DeadLetter } from '../protocol/service.js'
@@ -237,7 +237,7 @@ export class DeadLetters {
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
     // if the headers make it too large, leave them out: the token leads to the original
-    return data.length <= blockBytesMax(this.#target.frameBytesMax) ? data : toBytes({ headers: added })
+    return data.length <= blockBytesMaxOf(this.#target.settings) ? data : toBytes({ headers: added })
   }
 
   /** Reads the original block; undefined if it no longer exists, and is then missing from the copy. */
@@ -265,6 +265,8 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
   const opened = await openOrCreate(streams, target, {
     content: 'records',
     replication,
+    // the highest, so that a copy has space for its headers
+    blockBytesMax: source.settings.blockBytesMax && LARGE_BLOCK_BYTES_MAX,
     writers,
     readers,
     admins: [...new Set([...admins, streams.peerId])]

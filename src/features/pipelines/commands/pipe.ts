@@ -1,3 +1,4 @@
+import { LARGE_BLOCK_BYTES_MAX } from '../../../chain/index.js'
 import { setImmediate } from 'node:timers/promises'
 import PQueue from 'p-queue'
 import { onAbort, unlessAborted } from '../../../base/abort.js'
@@ -81,7 +82,7 @@ export const command = defineCommand(
 )
 
 /** a reply can't be longer than a block */
-const REPLY_BYTES_MAX = 1024 * 1024
+const REPLY_BYTES_MAX = LARGE_BLOCK_BYTES_MAX
 /** how long a command may take to reply before a warning is printed, since it may expect a different format */
 const PATIENCE_MS = 10_000
 /** how long a command may take to exit once its input has ended */

@@ -1,13 +1,14 @@
+import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
 import { InvalidArgumentError, TooLargeError } from '../../../base/errors.js'
 import { flag, Options, shown } from '../../../base/options.js'
-import { kindOf, partitionCountOf } from '../../../chain/index.js'
+import { BLOCK_BYTES_MAX, kindOf, largeBytesMaxOf, partitionCountOf } from '../../../chain/index.js'
 import {
   KEY_CONDITIONS_MAX,
   TRANSACTION_ACKS_MAX,
   TRANSACTION_RECORDS_MAX,
   TRANSACTION_TARGETS_MAX
 } from '../../../chain/pb/options.pb.js'
-import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX } from '../rules/limits.js'
+import { COMMIT_BYTES_MAX, commitBytesOf } from '../rules/limits.js'
 import { Delivery } from '../../groups/client/delivery.js'
 import { partitionOfRecord } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
@@ -53,13 +54,14 @@ export class Transaction {
   readonly #deliveries = new Map<Delivery, AckedBlock>()
   readonly #conditions: KeyCondition[] = []
   #bytes = 0
+  #largestBytes = 0
   #hasEnded = false
 
   /**
    * Adds a copy of a block. The blocks for one stream are written in the order of the calls.
    *
    * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks or 64 conditions
-   * @throws {TooLargeError} if the block has more than 1,047,000 bytes, or all together more than 4 MiB
+   * @throws {TooLargeError} if the block is too large for its stream, or all have more than 4 MiB besides a large one
    */
   append (target: StreamHandle, data: BlockData, options?: TransactionAppendOptions): void {
     this.#checkOpen('append')
@@ -72,11 +74,13 @@ export class Transaction {
     }
     const index = partition == null ? undefined : stream.indexOf(partition)
     const bytes = bytesFor(settings.content)(data)
-    if (bytes.length > RECORD_BYTES_MAX) {
-      throw new TooLargeError('A record of a transaction', bytes.length, RECORD_BYTES_MAX)
+    if (bytes.length > BLOCK_BYTES_MAX && bytes.length > largeBytesMaxOf(settings)) {
+      throw new TooLargeError('A record of a transaction', bytes.length, blockBytesMaxOf(settings))
     }
-    if (this.#bytes + bytes.length > COMMIT_BYTES_MAX) {
-      throw new TooLargeError('A transaction', this.#bytes + bytes.length, COMMIT_BYTES_MAX)
+    const largestBytes = Math.max(this.#largestBytes, bytes.length)
+    const counted = commitBytesOf(this.#bytes + bytes.length, largestBytes)
+    if (counted > COMMIT_BYTES_MAX) {
+      throw new TooLargeError('A transaction', counted, COMMIT_BYTES_MAX)
     }
     if (this.#appended.length === TRANSACTION_RECORDS_MAX) {
       throw new InvalidArgumentError(`tx.append: a transaction can have at most ${TRANSACTION_RECORDS_MAX} records`)
@@ -88,6 +92,7 @@ export class Transaction {
       this.#conditions.push({ index: this.#appended.length, height: ifHeight })
     }
     this.#bytes += bytes.length
+    this.#largestBytes = largestBytes
     this.#appended.push({ stream, data: new Uint8Array(bytes), partition: index })
   }
 

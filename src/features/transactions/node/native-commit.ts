@@ -14,7 +14,7 @@ import {
 import { checkRecordFrame, FRAME_HEADER_BYTES, FrameBuilder, governingName, kindOf } from '../../../chain/index.js'
 import { GROUP_TARGETS_MAX, TRANSACTION_RECORDS_MAX } from '../../../chain/pb/options.pb.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
-import { COMMIT_BYTES_MAX, RECORD_BYTES_MAX, stagedFrameBytesMax } from '../rules/limits.js'
+import { COMMIT_BYTES_MAX, commitBytesOf, stagedFrameBytesMax } from '../rules/limits.js'
 import { Refusal } from '../rules/refusal.js'
 import { idOfKey, nativeKey } from '../rules/transaction-state.js'
 import type { Access } from '../../../access/access.js'
@@ -181,7 +181,7 @@ function checkSize ({ targets, acks }: CommitRequest): void {
   if (all.length + (acks?.blocks.length ?? 0) === 0) {
     throw new InvalidArgumentError('A transaction must write a record, or acknowledge a block')
   }
-  const bytes = all.reduce((sum, { length }) => sum + length, 0)
+  const bytes = commitBytesOf(all.reduce((sum, { length }) => sum + length, 0), largestOf(all))
   if (bytes > COMMIT_BYTES_MAX) {
     throw new TooLargeError('A transaction', bytes, COMMIT_BYTES_MAX)
   }
@@ -217,10 +217,10 @@ async function framesOf (
   if (over != null) {
     throw over
   }
-  const largest = records.reduce((most, { length }) => Math.max(most, length), 0)
-  const { frameBytesMax, ...rules } = await coordinator.targets.admit(target)
+  const largest = largestOf(records)
+  const { frameBytesMax, largeBytesMax, ...rules } = await coordinator.targets.admit(target)
   const bytesMax = stagedFrameBytesMax(frameBytesMax)
-  const recordBytesMax = Math.min(RECORD_BYTES_MAX, bytesMax - FRAME_HEADER_BYTES - LARGE_BLOCK_EXTRA_BYTES)
+  const recordBytesMax = Math.max(largeBytesMax, bytesMax - FRAME_HEADER_BYTES - LARGE_BLOCK_EXTRA_BYTES)
   if (largest > recordBytesMax) {
     throw new TooLargeError(`A record of a transaction for ${name}`, largest, recordBytesMax)
   }
@@ -228,7 +228,7 @@ async function framesOf (
   const frames: Frame[] = []
   let leftBytes = records.reduce((sum, { length }) => sum + BLOCK_EXTRA_BYTES + length, FRAME_HEADER_BYTES)
   for (let index = 0; index < records.length;) {
-    const builder = new FrameBuilder({ bytesMax, bytesExpected: leftBytes, clock })
+    const builder = new FrameBuilder({ bytesMax, largeBytesMax, bytesExpected: leftBytes, clock })
     for (; index < records.length && builder.add(records[index]!); index++) {
       leftBytes -= records[index]!.length
     }
@@ -240,6 +240,10 @@ async function framesOf (
   }
 
   return frames.map(({ count, bytes }) => ({ target, count, bytes }))
+}
+
+function largestOf (records: readonly Uint8Array[]): number {
+  return records.reduce((most, { length }) => Math.max(most, length), 0)
 }
 
 async function namedTarget (

@@ -16,7 +16,7 @@ import {
 } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { retry } from '../../../base/retry.js'
-import { frameBytesMax, kindOf, recordRulesOf } from '../../../chain/index.js'
+import { frameBytesMax, kindOf, largeBytesMaxOf, recordRulesOf } from '../../../chain/index.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'
 import { Coordinators } from '../../../cluster/coordinators.js'
 import { TRANSACTION_STREAMS } from '../rules/coordinator-streams.js'
@@ -65,7 +65,7 @@ const SEGMENT_BYTES = 32 * 1024 * 1024
 const CACHE_BYTES = 64 * 1024 * 1024
 /** what a frame takes in the cache besides its bytes */
 const CACHED_EXTRA_BYTES = 1024
-/** with frames of any size, a block stays below 1 MiB */
+/** a larger frame gets a block of its own */
 const BLOCK_BYTES = 512 * 1024
 /** large enough that the frames of short transactions are never repeated */
 const SLACK_BYTES = 16 * 1024 * 1024
@@ -307,7 +307,13 @@ export class NodeTransactionService implements TransactionService {
       throw await this.#notMaster(stream, peer)
     }
 
-    return { frameBytesMax: frameBytesMax(owner.descriptor), ...recordRulesOf(owner.descriptor.settings) }
+    const { descriptor, descriptor: { settings } } = owner
+
+    return {
+      frameBytesMax: frameBytesMax(descriptor),
+      largeBytesMax: largeBytesMaxOf(settings),
+      ...recordRulesOf(settings)
+    }
   }
 
   async chargeTarget ({ coordinator, target, staged, more }: ChargeRequest, peer: string): Promise<void> {

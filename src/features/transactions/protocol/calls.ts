@@ -1,4 +1,5 @@
 /** The permissions that the calls of `transaction/1` need. `transaction.proto` describes the calls. */
+import { LARGE_FRAME_BYTES_MAX } from '../../../chain/index.js'
 import { ALL } from '../../../access/rules.js'
 import { defineCalls } from '../../../protocols/wire/calls.js'
 import { TransactionCall, TransactionResult } from './transaction.pb.js'
@@ -6,8 +7,8 @@ import type { ServiceOf } from '../../../protocols/wire/calls.js'
 
 export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   between: 'anyone',
-  // 4 MiB of records with their lengths, and as many acknowledged blocks as there may be
-  requestBytesMax: 5 * 1024 * 1024,
+  // 4 MiB of records with their lengths, a large one, and as many acknowledged blocks as there may be
+  requestBytesMax: 5 * 1024 * 1024 + LARGE_FRAME_BYTES_MAX,
   answerBytesMax: 16 * 1024 * 1024,
   maxConcurrent: 64,
   request: TransactionCall,

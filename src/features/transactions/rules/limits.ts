@@ -1,10 +1,6 @@
 /** The limits of transactions. */
-import { FRAME_HEADER_BYTES } from '../../../chain/index.js'
+import { BLOCK_BYTES_MAX } from '../../../chain/index.js'
 
-/** a record is staged in a frame that is a value in one block of at most 1 MiB */
-export const RECORD_BYTES_MAX = 1_047_000
-/** a frame with only the largest record, its length and its salt */
-const STAGED_FRAME_BYTES_MAX = RECORD_BYTES_MAX + FRAME_HEADER_BYTES + 24
 /** what a block takes in its target besides what it takes when it is staged */
 const SEQUENCE_BYTES = 8
 /** of the records of a native transaction, which are sent in one request */
@@ -15,7 +11,7 @@ export const TRANSACTION_BYTES_MAX = 1024 * 1024 * 1024
 export const COORDINATOR_BYTES = {
   shared: 4 * TRANSACTION_BYTES_MAX,
   reserve: 64 * COMMIT_BYTES_MAX,
-  reservePerUser: 2 * COMMIT_BYTES_MAX
+  reservePerUser: 4 * COMMIT_BYTES_MAX
 }
 /** least bytes that a staged frame counts as, because each also takes memory */
 export const BATCH_BYTES_MIN = 4096
@@ -26,5 +22,10 @@ export const TIMEOUT_MS_MAX = 24 * 3_600_000
 
 /** Returns the size of the largest frame that can be staged for a target that accepts frames of this size. */
 export function stagedFrameBytesMax (frameBytesMax: number): number {
-  return Math.min(STAGED_FRAME_BYTES_MAX, Math.floor(frameBytesMax / 8) * 8 - SEQUENCE_BYTES)
+  return Math.floor(frameBytesMax / 8) * 8 - SEQUENCE_BYTES
+}
+
+/** Returns the bytes of records that count against `COMMIT_BYTES_MAX`: one that needs a large frame doesn't. */
+export function commitBytesOf (bytes: number, largestBytes: number): number {
+  return largestBytes > BLOCK_BYTES_MAX ? bytes - largestBytes : bytes
 }

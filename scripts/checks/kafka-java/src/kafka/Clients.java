@@ -71,6 +71,21 @@ public class Clients {
         roundTrip(server, topic, Server.numbers(0, 1, 2_000_000), "max.request.size=5242880");
     }
 
+    /** `npm run check -- large` names a topic of its own, with which it continues. */
+    @Program("producer-largest-record-in-a-transaction")
+    static void largestRecord(Server server) throws Exception {
+        String topic = System.getenv("LARGE_TOPIC");
+        topic = topic == null ? server.topic("t", 1, "max.message.bytes=10000000") : topic;
+        String value = "0123456789abcdef".repeat(512 * 1024);
+        try (var producer = server.producer("max.request.size=10000000", "transactional.id=" + server.name("id"))) {
+            producer.initTransactions();
+            producer.beginTransaction();
+            producer.send(new ProducerRecord<>(topic, "document", value));
+            producer.commitTransaction();
+        }
+        Expect.that(Server.values(server.read(topic)).equals(List.of(value)), "the value differs");
+    }
+
     @Program("producer-many-headers")
     static void manyHeaders(Server server) throws Exception {
         ProducerRecord<String, String> record = new ProducerRecord<>(server.topic("t", 1), "value");

@@ -326,6 +326,7 @@ function SettingsOf (
             { Horizon: `${count(compacted.horizon)}, with ${counted(compacted.records, 'survivor')}` },
           'Segment size': size(segmentBytes),
           'Largest frame': size(frameBytesMax),
+          ...settings.blockBytesMax != null && { 'Largest block': size(settings.blockBytesMax) },
           Erasable: erasable === true ? 'yes' : 'no'
         }).map(([title, value]) => (
           <div key={title}>

@@ -3,7 +3,6 @@ import { withDeadline } from '../../../../base/deadline.js'
 import { BusyError, CatenaryError, CompactionError, DeadlineError, NotMasterError } from '../../../../base/errors.js'
 import {
   baseOfPlan,
-  BLOCK_BYTES_MAX,
   bytesEqual,
   companionName,
   decodeSealFrame,
@@ -215,11 +214,6 @@ export class CompactionRun {
     try {
       for await (const survivors of marks.encoded()) {
         for (const { height, bytes } of survivors) {
-          if (bytes.length > BLOCK_BYTES_MAX) {
-            throw new CompactionError(
-              `the record at height ${height} is too large to survive. Write a smaller one with its key, or erase it`
-            )
-          }
           writer.write(bytes, height + 1)
         }
         await writer.drained(IN_FLIGHT_BYTES, this.#signal)

@@ -23,7 +23,7 @@ export interface CompanionOptions {
   readonly clock: Clock
 }
 
-/** Returns the settings of a stream's companion, whose frames are large enough for any survivor. */
+/** Returns the settings of a stream's companion. Its kind lets it accept survivors of any size. */
 export function companionSettings ({ name, replication, segmentBytes, compression }: Settings): Settings {
   return {
     name: companionName(name),

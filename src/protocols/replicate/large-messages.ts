@@ -1,0 +1,103 @@
+import { ProtocolError } from '../../base/errors.js'
+import { LARGE_FRAME_BYTES_MAX, verifyAhead } from '../../chain/index.js'
+import { bytesField, lengthPrefix } from '../wire/channel.js'
+import { MessageDecoder } from '../wire/message-decoder.js'
+import { SendWindow } from '../wire/window.js'
+import { decodeReplicate, REPLICATE_BYTES_MAX } from './codec.js'
+import { ReplicateMessage as Pb } from './replicate.pb.js'
+import type { SegmentId } from '../../chain/index.js'
+import type { InboundMessage } from '../../replication/types.js'
+import type { Channel, Pieces } from '../wire/channel.js'
+
+export const PART_BYTES_MAX = 256 * 1024
+/** most bytes of parts in flight, and so ahead of any other message */
+export const PARTS_WINDOW_BYTES = 1024 * 1024
+/** most bytes that wait: further messages are dropped, which the core treats like a loss */
+const QUEUE_BYTES_MAX = 128 * 1024 * 1024
+const PART_FIELD = 18
+
+/** Sends and receives the large messages of a link in parts, so that heartbeats and other segments don't wait. */
+export class LargeMessages {
+  readonly #channel: Channel
+  readonly #window = new SendWindow(PARTS_WINDOW_BYTES)
+  readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
+  readonly #queue: Uint8Array[] = []
+  #queuedBytes = 0
+  /** bytes that were queued, and that were granted again, since the start */
+  #totalBytes = 0
+  #grantedBytes = 0
+  /** where the last message of each segment ends, until the other side has handled it */
+  readonly #ends = new Map<SegmentId, number>()
+  #receiving = Promise.resolve()
+  #receivedBytes = 0
+
+  constructor (channel: Channel) {
+    this.#channel = channel
+  }
+
+  /** Returns true if a message has to take this way: it is large, or would overtake one of its segment. */
+  takes (segment: SegmentId, bytes: number): boolean {
+    return bytes > REPLICATE_BYTES_MAX || this.#ends.has(segment)
+  }
+
+  /** Returns false if the message was dropped. */
+  send (segment: SegmentId, pieces: Pieces): boolean {
+    const length = pieces.reduce((sum, piece) => sum + piece.length, 0)
+    if (this.#queuedBytes + length > QUEUE_BYTES_MAX) {
+      return false
+    }
+    const prefix = lengthPrefix(length)
+    this.#queue.push(prefix, ...pieces)
+    this.#ends.set(segment, this.#totalBytes += prefix.length + length)
+    this.#queuedBytes += prefix.length + length
+    this.grant(0)
+
+    return true
+  }
+
+  /** Sends parts as far as the credit goes. @throws {ProtocolError} if it exceeds what was sent */
+  grant (bytes: number): void {
+    this.#window.grant(bytes)
+    this.#grantedBytes += bytes
+    for (const [segment, end] of this.#ends) {
+      if (end <= this.#grantedBytes) {
+        this.#ends.delete(segment)
+      }
+    }
+    while (this.#queue.length > 0 && this.#window.bytes > 0) {
+      const piece = this.#queue.shift()!
+      const part = piece.subarray(0, PART_BYTES_MAX)
+      this.#queue.unshift(...part.length < piece.length ? [piece.subarray(part.length)] : [])
+      this.#queuedBytes -= part.length
+      this.#window.take(part.length)
+      this.#channel.send(bytesField(PART_FIELD, part.length), part)
+    }
+  }
+
+  /**
+   * Passes the messages that a part completes to `emit`, after another thread has verified their frames. Then it grants
+   * credit for the part.
+   *
+   * @throws {ProtocolError} if the part exceeds the credit
+   */
+  receive (part: Uint8Array, emit: (segment: SegmentId, message: InboundMessage) => void): void {
+    if ((this.#receivedBytes += part.length) > PARTS_WINDOW_BYTES + PART_BYTES_MAX) {
+      throw new ProtocolError(`${this.#receivedBytes} bytes of parts are in flight, more than their credit`)
+    }
+    const messages: Uint8Array[] = []
+    this.#decoder.feed(part, message => messages.push(message))
+    this.#receiving = this.#receiving.then(async () => {
+      for (const received of messages.map(decodeReplicate)) {
+        if (received.type !== 'message') {
+          throw new ProtocolError(`A ${received.type} was sent in parts`)
+        }
+        await Promise.all(received.message.type === 'append' ? received.message.frames.map(verifyAhead) : [])
+        if (!this.#channel.isClosed) {
+          emit(received.segment, received.message)
+        }
+      }
+      this.#receivedBytes -= part.length
+      this.#channel.send(Pb.encode({ partCredit: part.length }))
+    }).catch((err: unknown) => this.#channel.refuse(err as Error))
+  }
+}

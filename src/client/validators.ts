@@ -60,10 +60,10 @@ export const recordKey = custom<Uint8Array>(
 )
 export const clusterId = custom<StreamId>("a cluster's id", isId)
 export const segmentId = custom<SegmentId>("a segment's id", isId)
-export const peer = custom<string>('a peer id', isPeer)
+export const peer = custom<string>('an Ed25519 peer id', isPeer)
 /** peers that get a permission */
 export const peersOrAll = listOf(
-  custom<string>('a peer id or *', value => value === '*' || isPeer(value)),
+  custom<string>('an Ed25519 peer id or *', value => value === '*' || isPeer(value)),
   PEERS_MAX
 )
 export const ack: Validator<Ack> = oneOf('none', 'master', 'quorum', 'all')

@@ -153,6 +153,14 @@ describe('error conditions on the wire', () => {
     expect(arrived.message).to.include('from the future').and.to.include('9999')
   })
 
+  it('say whether to retry, which also counts for an unknown number', () => {
+    expect(SAMPLES.map(sample => Failure.decode(encodeError(sample)).retryable === true))
+      .to.deep.equal(SAMPLES.map(({ retryable }) => retryable))
+    expect(decodeError(Failure.encode({ code: 9999, message: '', fields: [], retryable: true })).retryable).to.equal(
+      true
+    )
+  })
+
   it('allow a retry if a node only took too long, or gave up', () => {
     const late = decodeError(encodeError(new DOMException('the operation took too long', 'TimeoutError')))
     expect(late).to.be.instanceOf(errors.DeadlineError)

@@ -83,8 +83,8 @@ describe('the generated codecs', () => {
     ) => type.fieldsArray).filter(field => field.repeated && maxOf(field) == null)
 
     expect(unlimited.map(({ fullName }) => fullName)).to.have.members([
-      '.DeadLetterList.deadLetters',
-      '.GroupMemberList.members'
+      '.catenary.DeadLetterList.deadLetters',
+      '.catenary.GroupMemberList.members'
     ])
   })
 

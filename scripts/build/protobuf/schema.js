@@ -12,10 +12,14 @@ const FIELD_OPTIONS = ['(as)', '(max)', '(clamp)', '(choices)', '(omit_empty)', 
 
 /** Returns the messages and limits of a file, and the files that it imports. Paths are relative to `src/`. */
 export function readSchema (path) {
-  const { root, imports = [] } = protobuf.parse(readFileSync(join(SOURCE, path), 'utf8'), {
+  const { root: file, package: name, imports = [] } = protobuf.parse(readFileSync(join(SOURCE, path), 'utf8'), {
     keepCase: true,
     alternateCommentMode: true
   })
+  if (name !== 'catenary') {
+    throw new Error(`${path}: declare "package catenary;", so that its names don't collide with those of users`)
+  }
+  const root = file.get(name)
   const enums = root.nestedArray.filter(item => item instanceof protobuf.Enum)
   if (enums.length > 0 && path !== OPTIONS_FILE) {
     throw new Error(`${path}: enums aren't supported. Use the option (choices)`)

@@ -85,7 +85,7 @@ export interface AccessListOptions {
 
 const text = (value: unknown): value is string => typeof value === 'string'
 const subject = custom<string>(
-  'a peer id, a group of keys as @team, or *',
+  'an Ed25519 peer id, a group of keys as @team, or *',
   value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value))
 )
 const pattern = custom<string>(
@@ -93,7 +93,7 @@ const pattern = custom<string>(
   value => text(value) && isPattern(value)
 )
 const rights = listOf(oneOf(...GRANTED_RIGHTS))
-const peer = custom<string>('a peer id', value => text(value) && isPeerId(value))
+const peer = custom<string>('an Ed25519 peer id', value => text(value) && isPeerId(value))
 
 const GRANT = new Options(
   'grant',

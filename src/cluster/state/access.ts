@@ -257,7 +257,9 @@ function checkGranted (
   const { author, cluster, timestamp } = standing
   const isMissing = subject !== ALL && subject !== NODES && !isPeerId(subject) && !part.groups.has(subject)
   const missing = isMissing
-    ? new InvalidArgumentError(`invalid subject ${subject}: expected a peer id, an existing key group, or ${ALL}`)
+    ? new InvalidArgumentError(
+      `invalid subject ${subject}: expected an Ed25519 peer id, an existing key group, or ${ALL}`
+    )
     : undefined
   if (isMissing && !isGroupName(subject)) {
     return missing

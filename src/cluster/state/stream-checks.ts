@@ -198,7 +198,7 @@ export function checkPeers (
   const wrong = peers.find(peer => peer !== ALL && !isPeerId(peer))
   if (wrong != null || lists.some(list => (list?.peers.length ?? 0) > PEERS_MAX)) {
     return new InvalidArgumentError(
-      wrong == null ? `A list has over ${PEERS_MAX} peers` : `${wrong} is neither a peer id nor ${ALL}`
+      wrong == null ? `A list has over ${PEERS_MAX} peers` : `${wrong} is neither an Ed25519 peer id nor ${ALL}`
     )
   }
 

@@ -23,8 +23,9 @@ export function encodeError (err: unknown): Uint8Array {
   const values = known as unknown as Readonly<Record<string, string | number | readonly string[] | undefined>>
   const fields = Object.keys((known.constructor as unknown as Condition).declares.fields ?? {})
     .flatMap(name => [values[name] ?? []].flat().map(value => ({ name, value: String(value) })))
+  const { wireCode: code, message, retryable } = known
 
-  return Failure.encode({ code: known.wireCode, message: known.message.slice(0, MESSAGE_CHARACTERS_MAX), fields })
+  return Failure.encode({ code, message: message.slice(0, MESSAGE_CHARACTERS_MAX), fields, retryable })
 }
 
 /**
@@ -54,13 +55,13 @@ function knownError (err: unknown): CatenaryError {
  * @throws {ProtocolError} if the bytes aren't an encoded failure
  */
 export function decodeError (bytes: Uint8Array): CatenaryError {
-  const { code, message, fields } = Failure.decode(bytes)
+  const { code, message, fields, retryable } = Failure.decode(bytes)
   if (code === 0) {
     throw new ProtocolError('A failure does not say of what kind it is')
   }
   const condition = BY_WIRE_CODE.get(code)
   if (condition == null) {
-    return new InternalError(`${message} (unknown error ${code})`)
+    return new InternalError(`${message} (unknown error ${code})`, { retryable })
   }
   if (condition.declares === errors.InvariantError.declares) {
     return new InternalError(message)

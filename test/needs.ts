@@ -12,8 +12,10 @@ const CONDA = 'micromamba create -p ~/.cache/catenary/s3 -c conda-forge seaweedf
 const TOOLS = {
   Chromium: 'apt-get install chromium',
   'confluent-kafka for Python': 'apt-get install python3-confluent-kafka',
+  'cryptography for Python': 'apt-get install python3-cryptography',
   etcd: 'apt-get install etcd-server',
   fish: 'apt-get install fish',
+  Go: 'apt-get install golang-go',
   'Go with golang.org/x/mod': 'apt-get install golang-go golang-golang-x-mod-dev',
   Helm: 'micromamba install -c conda-forge kubernetes-helm',
   kcat: 'apt-get install kcat',
@@ -42,6 +44,7 @@ const CHECKS = {
   'script of util-linux': () => printsVersion('script', 'util-linux'),
   etcd: () => printsVersion('etcd', 'etcd'),
   fish: () => printsVersion('fish', 'fish'),
+  Go: () => spawnSync('go', ['version']).status === 0,
   Helm: () => spawnSync('helm', ['version']).status === 0,
   kcat: () => spawnSync('kcat', ['-V']).status === 0,
   OpenSSL: () => spawnSync('openssl', ['version']).status === 0,

@@ -86,6 +86,19 @@ export function firstSequenceOf (blocksBytes: Uint8Array): number {
   return blocksBytes.subarray(PROVEN.sequence, PROVEN.length).reduceRight((value, byte) => value * 0x100 + byte, 0)
 }
 
+/** Returns whether any of a verified proof's blocks has its data, and how much data was hashed for all of them. */
+export function extentOf (blocksBytes: Uint8Array): { readonly hasData: boolean, readonly dataBytes: number } {
+  let [hasData, dataBytes] = [false, 0]
+  for (let at = 0; at < blocksBytes.length;) {
+    const flagged = flaggedLengthOf(blocksBytes.subarray(at))
+    hasData ||= flagged <= LENGTH_MASK
+    dataBytes += flagged & LENGTH_MASK
+    at += PROVEN.body + (flagged <= LENGTH_MASK ? saltBytesOf(flagged) + flagged : HASH_BYTES)
+  }
+
+  return { hasData, dataBytes }
+}
+
 function flaggedLengthOf (fields: Uint8Array): number {
   return new DataView(fields.buffer, fields.byteOffset).getUint32(PROVEN.length, true)
 }

@@ -92,6 +92,7 @@ export const KAFKA = {
   invalidRecord: 87,
   unstableOffsetCommit: 88,
   producerFenced: 90,
+  resourceNotFound: 91,
   unknownTopicId: 100,
   transactionalIdNotFound: 105,
   fetchSessionTopicIdError: 106,

@@ -1,3 +1,4 @@
+import { ProofConfigs } from '../../../src/features/kafka/proof-configs.js'
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect } from 'chai'
@@ -98,7 +99,7 @@ describe('the Kafka gateway', () => {
       })
         .handlers,
       ...new TopicAdmin(runtime).handlers,
-      ...new ConfigAdmin(runtime).handlers,
+      ...new ConfigAdmin(runtime, new ProofConfigs(runtime, { charge: () => {} })).handlers,
       ...new DeleteRecords(runtime).handlers
     } as Handlers)
   })

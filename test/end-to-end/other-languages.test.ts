@@ -1,0 +1,160 @@
+/** Proofs in other languages: the verifiers among the examples, and the proofs that Kafka's clients get. */
+import { execFile, spawnSync } from 'node:child_process'
+import { readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { decodeRecord, LARGE_BLOCK_BYTES_MAX, toText, verifyProofFile } from '../../src/chain/index.js'
+import { ANONYMOUS } from '../../src/features/kafka/anonymous.js'
+import { RESOURCE } from '../../src/features/kafka/config-definitions.js'
+import { KAFKA } from '../../src/features/kafka/errors.js'
+import { freePorts } from '../../src/node/free-ports.js'
+import { verifySignature } from '../chain/examples.js'
+import { answerTo, VECTORS_FILE } from '../chain/proof-vectors.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { RawClient } from '../features/kafka/raw-client.js'
+import { lacks, needs } from '../needs.js'
+import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
+import type { ProofVector } from '../chain/proof-vectors.js'
+
+const FOLDER = dirname(VECTORS_FILE)
+/** Answers all vectors in one process. */
+const ANSWER_IN_PYTHON = `
+import json
+from verify import InvalidProof, to_json, verify
+def answer(vector):
+    try:
+        return to_json(verify(vector['proof'], vector['stream'], vector['recoveries']))
+    except InvalidProof:
+        return 'invalid'
+print(json.dumps([answer(vector) for vector in json.load(open('vectors.json', encoding='utf-8'))]))`
+
+async function run (program: string, ...args: string[]): Promise<string> {
+  return (await promisify(execFile)(program, args, { cwd: FOLDER })).stdout
+}
+
+function pythonWith (modules: string): string | undefined {
+  return ['/usr/bin/python3', 'python3'].find(python => spawnSync(python, ['-c', `import ${modules}`]).status === 0)
+}
+
+describe('the test vectors of proofs', () => {
+  const vectors = JSON.parse(readFileSync(VECTORS_FILE, 'utf8')) as ProofVector[]
+  const expectAnswers = (answers: readonly unknown[]): void => {
+    expect(vectors.map(({ name }, index) => [name, answers[index]]))
+      .to.deep.equal(vectors.map(({ name, expected }) => [name, expected]))
+  }
+
+  it("get their answers from Catenary's verifier", async () => {
+    expectAnswers(await Promise.all(vectors.map(answerTo)))
+  })
+
+  it('get them from the example in Python', async function () {
+    const python = pythonWith('cryptography') ?? lacks(this, 'cryptography for Python')
+
+    expectAnswers(JSON.parse(await run(python, '-B', '-c', ANSWER_IN_PYTHON)) as unknown[])
+  })
+
+  it('get them from the example in Go', async function () {
+    needs(this, 'Go')
+    const folder = await mkdtemp(join(tmpdir(), 'catenary-verify-'))
+    try {
+      const program = join(folder, 'verify.exe')
+      await run('go', 'build', '-o', program, 'verify.go')
+      expectAnswers(vectors.map(({ stream, recoveries, proof }) => {
+        const { status, stdout } = spawnSync(program, [stream, ...recoveries], { input: proof, encoding: 'utf8' })
+        return status === 1 ? 'invalid' : JSON.parse(stdout) as unknown
+      }))
+    } finally {
+      await rm(folder, { recursive: true })
+    }
+  })
+})
+
+describe('the proofs that Kafka clients get', () => {
+  let cluster: LocalCluster
+  let operator: Client
+  let port: number
+  let kafka: RawClient
+
+  const create = async (name: string, settings?: StreamSettings): Promise<Stream> =>
+    await operator.createStream(`open.${name}`, { content: 'records', ...settings })
+  const describeAll = async (...names: string[]) =>
+    (await kafka.ask('DescribeConfigs', 4, {
+      resources: names.map(resourceName => ({ resourceType: RESOURCE.topic, resourceName }))
+    })).results!
+  /** Returns the verified value, or the error code. */
+  const proven = async ({ name, id }: Stream, offset: number, partition = 0): Promise<string | number> => {
+    const [{ errorCode, configs }] = await describeAll(`${name}-${partition}@${offset}`) as [
+      Awaited<ReturnType<typeof describeAll>>[number]
+    ]
+    if (errorCode !== KAFKA.none) {
+      return errorCode!
+    }
+    const file = configs!.toSorted((a, b) => a.name! < b.name! ? -1 : 1).map(({ value }) => value).join('')
+    const { blocks } = await verifyProofFile(file, verifySignature, { stream: id })
+    expect(blocks.map(({ height }) => height)).to.deep.equal([offset])
+
+    return toText(decodeRecord(blocks[0]!.data).value!)
+  }
+
+  before(async () => {
+    ;[port] = await freePorts(1) as [number]
+    cluster = await LocalCluster.start(1, { kafkaPorts: [port], closed: true })
+    operator = await cluster.operator()
+    await operator.access.grant({ subject: ANONYMOUS, rights: ['append'], streams: '*' })
+    await operator.access.grant({ subject: ANONYMOUS, rights: ['read'], streams: 'open.*' })
+    kafka = await RawClient.connect(port)
+  })
+  after(async () => {
+    kafka.close()
+    await cluster.stop()
+  })
+
+  it('need the permission to read, and a request of their own', async () => {
+    const [secret, parted] = [await operator.createStream('secret'), await create('parted', { partitions: 2 })]
+    await secret.append('hidden')
+    await parted.partitions[1]!.append({ value: 'second' })
+
+    expect([await proven(secret, 0), await proven(parted, 0, 1), await proven(parted, 0, 2)])
+      .to.deep.equal([KAFKA.topicAuthorizationFailed, 'second', KAFKA.unknownTopicOrPartition])
+    expect((await describeAll('open.parted', 'open.parted-1@0', 'open.parted-1@1')).map(({ errorCode }) => errorCode))
+      .to.deep.equal([KAFKA.none, KAFKA.none, KAFKA.invalidRequest])
+  })
+
+  it('exist for survivors, but not for records that are compacted, erased, deleted or unwritten', async () => {
+    const [table, log] = [await create('table', { compact: true }), await create('log')]
+    for (const value of ['zero', 'one', 'two']) {
+      await table.append({ key: value === 'zero' ? 'first' : 'other', value })
+      await log.append({ value })
+    }
+    await table.compact()
+    await log.erase([1], { delayMs: 0 })
+    await log.erasures.gone()
+
+    const { resourceNotFound: none, offsetOutOfRange: outside } = KAFKA
+    expect([await proven(table, 1), await proven(table, 2)]).to.deep.equal([none, 'two'])
+    expect(await Promise.all([1, 2, 3, 1_000].map(async offset => await proven(log, offset))))
+      .to.deep.equal([none, 'two', none, outside])
+    await log.trim({ before: 'end' })
+    expect(await proven(log, 2)).to.equal(outside)
+  })
+
+  it('have hundreds of pieces for a value of 8 MiB in a packed segment', async () => {
+    const stream = await create('large', { compression: 'zstd', blockBytesMax: LARGE_BLOCK_BYTES_MAX })
+    const value = 'x'.repeat(8 * 1024 * 1024)
+    const { height } = await stream.append({ value })
+    await stream.alter({ compression: 'none' })
+
+    expect(await proven(stream, height) === value).to.equal(true)
+  })
+
+  it('are fetched and verified by the example with confluent-kafka', async function () {
+    const python = pythonWith('confluent_kafka, cryptography') ?? lacks(this, 'confluent-kafka for Python')
+    const { name, id } = await create('orders')
+
+    expect(await run(python, '-B', 'kafka_proof.py', `127.0.0.1:${port}`, name, id))
+      .to.match(/^\d+ bytes prove offset 0: Record\(key=b'order-7', headers=\[\], value=b'paid 42 EUR'\)/)
+  })
+})

@@ -13,7 +13,7 @@ import { READ } from '../../src/protocols/read/calls.js'
 import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../src/protocols/read/service.js'
 import { REPLICATE_BYTES_MAX } from '../../src/protocols/replicate/codec.js'
 import { HEARTBEAT_MS } from '../../src/protocols/replicate/hub.js'
-import { PART_BYTES_MAX, PARTS_WINDOW_BYTES } from '../../src/protocols/replicate/large-messages.js'
+import { MESSAGE_PART_BYTES, PARTS_WINDOW_BYTES } from '../../src/protocols/replicate/large-messages.js'
 import { FIRST_MESSAGE_TIMEOUT_MS, VIOLATIONS_MAX } from '../../src/protocols/wire/gate.js'
 import { WINDOW_BYTES } from '../../src/protocols/wire/window.js'
 
@@ -101,7 +101,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
     WINDOW_BYTES,
     constant('protocols/replicate/link', 'QUEUE_BYTES_MAX')
   ],
-  ['in parts of #, of which #', PART_BYTES_MAX, PARTS_WINDOW_BYTES],
+  ['in parts of #, of which #', MESSAGE_PART_BYTES, PARTS_WINDOW_BYTES],
   ['# more may wait', constant('protocols/replicate/large-messages', 'QUEUE_BYTES_MAX')],
   ['A reservation is for # to #', SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX],
   ['its lease, at most #', constant('protocols/reserve/calls', 'LEASE_MS_MAX')],

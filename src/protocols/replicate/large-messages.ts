@@ -9,7 +9,7 @@ import type { SegmentId } from '../../chain/index.js'
 import type { InboundMessage } from '../../replication/types.js'
 import type { Channel, Pieces } from '../wire/channel.js'
 
-export const PART_BYTES_MAX = 256 * 1024
+export const MESSAGE_PART_BYTES = 256 * 1024
 /** most bytes of parts in flight, and so ahead of any other message */
 export const PARTS_WINDOW_BYTES = 1024 * 1024
 /** most bytes that wait: further messages are dropped, which the core treats like a loss */
@@ -66,7 +66,7 @@ export class LargeMessages {
     }
     while (this.#queue.length > 0 && this.#window.bytes > 0) {
       const piece = this.#queue.shift()!
-      const part = piece.subarray(0, PART_BYTES_MAX)
+      const part = piece.subarray(0, MESSAGE_PART_BYTES)
       this.#queue.unshift(...part.length < piece.length ? [piece.subarray(part.length)] : [])
       this.#queuedBytes -= part.length
       this.#window.take(part.length)
@@ -81,7 +81,7 @@ export class LargeMessages {
    * @throws {ProtocolError} if the part exceeds the credit
    */
   receive (part: Uint8Array, emit: (segment: SegmentId, message: InboundMessage) => void): void {
-    if ((this.#receivedBytes += part.length) > PARTS_WINDOW_BYTES + PART_BYTES_MAX) {
+    if ((this.#receivedBytes += part.length) > PARTS_WINDOW_BYTES + MESSAGE_PART_BYTES) {
       throw new ProtocolError(`${this.#receivedBytes} bytes of parts are in flight, more than their credit`)
     }
     const messages: Uint8Array[] = []

@@ -15,12 +15,14 @@ import {
   covers,
   INCLUDED_IN,
   isPattern,
+  NO_RIGHT,
   rulesFor,
   findGrant,
   isOperator,
   grantedNameOf,
   wholeOf
 } from './rules.js'
+import { isUserId, USERS } from './users.js'
 import type { CatenaryError, StreamRemovedError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { Credential, Height, PassedOn, StreamId, Timestamp } from '../chain/index.js'
@@ -52,10 +54,18 @@ const OF_NODES: readonly Right[] = [
 ]
 
 /** the rights to receive or change blocks: the cluster's initial permissions alone don't grant them */
-const OF_SHARDS: readonly Right[] = ['append', 'read', 'consume', 'audit', 'erase', 'lock', 'alter', 'trim', 'maintain']
-
-/** the rights whose objects are names of Kafka's groups and transactional ids, and not streams */
-const OF_KAFKA_NAMES: readonly Right[] = ['join', 'transact']
+const OF_SHARDS: readonly Right[] = [
+  'append',
+  'read',
+  'consume',
+  'audit',
+  'erase',
+  'lock',
+  'alter',
+  'manage',
+  'trim',
+  'maintain'
+]
 
 /** the rights that clients can have on a companion, which only nodes change */
 const OF_COMPANIONS: readonly Right[] = ['find', 'read', 'audit', 'restore']
@@ -70,6 +80,7 @@ const OF_WHAT_IS_THERE: readonly Right[] = [
   'erase',
   'lock',
   'alter',
+  'manage',
   'trim'
 ]
 
@@ -388,7 +399,7 @@ export class Access {
     const { catalog, clock } = this.#options
     this.#subjects ??= subjectsOf(catalog.rules, clock.nowMicros())
 
-    return this.#subjects.named.has(peer) || (!byName && this.#subjects.isAll)
+    return isAmong(this.#subjects.named, peer) || (!byName && this.#subjects.isAll)
   }
 
   /** Returns true if the peer may append to any stream, or consume one. */
@@ -397,7 +408,7 @@ export class Access {
     const { isAll, named } = this.#writers ??= subjectsOf(catalog.rules, clock.nowMicros(), NEEDED.transact.granted)
     const shown = this.#credentialOf(peer)?.credential
 
-    return isAll || named.has(peer) || members.has(peer) ||
+    return isAll || isAmong(named, peer) || members.has(peer) ||
       (shown != null && named.has(shown.issuer) && shown.rights.some(one => NEEDED.transact.granted.includes(one)))
   }
 
@@ -407,7 +418,9 @@ export class Access {
     const shown = this.#credentialOf(peer)?.credential
 
     return [peer, ...shown != null && isPassedOn(shown, right, name) ? [shown.issuer] : []].some(user =>
-      [...rulesFor(rules, user, right, name, { at: clock.nowMicros() })].some(({ byList }) => byList == null)
+      [...rulesFor(rules, user, right, name, { at: clock.nowMicros(), isBeyondTopics: true })].some(({ byList }) =>
+        byList == null
+      )
     )
   }
 
@@ -419,8 +432,10 @@ export class Access {
       // commands are judged by their content: a node that joins with a ticket has no permissions yet
       return true
     }
-    if (OF_KAFKA_NAMES.includes(right)) {
-      return name == null ? this.#isWriter(peer) : this.isFollowed && this.#mayUseName(peer, granted[0]!, name)
+    // their objects are names of Kafka's groups and transactional ids, and not streams
+    if (right === 'join' || right === 'monitor' || right === 'transact') {
+      return name == null ? this.#isWriter(peer) : this.isFollowed &&
+        (this.#mayUseName(peer, right, name) || (right === 'monitor' && this.may(peer, 'observe')))
     }
     const own = name ?? (stream == null ? '' : rules.lists.get(stream)?.name ?? '')
     const { holds, writtenBy, permissions } = kindOf(own)
@@ -447,8 +462,9 @@ export class Access {
 
     const now = rules
     const shown = this.#credentialOf(peer)?.credential
+    const isBeyondTopics = stream === cluster || (stream == null && name == null)
     const may = (one: GrantedRight, pattern: string, of?: StreamId): boolean =>
-      findGrant(now, peer, one, { pattern, stream: of }, { at, byName }) != null ||
+      findGrant(now, peer, one, { pattern, stream: of }, { at, byName, isBeyondTopics }) != null ||
       (shown != null && isPassedOn(shown, one, pattern) &&
         findGrant(now, shown.issuer, one, { pattern, stream: of }, { at }) != null)
     if (stream === cluster) {
@@ -474,13 +490,19 @@ export class Access {
   }
 }
 
+function isAmong (named: Subjects['named'], peer: string): boolean {
+  return named.has(peer) || (isUserId(peer) && named.has(USERS))
+}
+
 function isPassedOn ({ rights, pattern }: Credential, right: GrantedRight, of: string): boolean {
   return INCLUDED_IN[right].some(one => (rights as readonly string[]).includes(one)) && covers(pattern, of)
 }
 
 /** Returns the peers that have any permission, or one of some, by name, and whether everyone has one. */
 function subjectsOf ({ rules, groups, lists }: Rules, at: Timestamp, only?: readonly GrantedRight[]): Subjects {
-  const counted = [...rules.values()].filter(({ right }) => only?.some(one => INCLUDED_IN[one].includes(right)) ?? true)
+  const counted = [...rules.values()].filter(({ right }) =>
+    only?.some(one => INCLUDED_IN[one].includes(right)) ?? right !== NO_RIGHT
+  )
   const subjects = new Set([
     ...counted.flatMap(({ subject, until }) => until == null || at < until ? [subject] : []),
     ...[...lists.values()].flatMap(({ writers, readers, admins }) => [...writers, ...only ? [] : readers, ...admins])

@@ -1,5 +1,7 @@
 /** Lists the individual rules that apply to a peer, to explain its permissions. */
+import { aclInWords } from './acls.js'
 import { ALL, covers, isMeant } from './rules.js'
+import { resolveSubject, USER_PREFIX } from './users.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { Rules } from './rules.js'
 
@@ -14,6 +16,10 @@ export interface Entry {
   readonly quota?: Quota
   /** the stream whose list contains it */
   readonly stream?: StreamId
+  /** the ACL that it is part of, in words */
+  readonly acl?: string
+  /** the Kafka client for which a node has granted it */
+  readonly requester?: string
 }
 
 /** Returns all entries that apply to the peer and to any of the streams. */
@@ -27,18 +33,22 @@ export function entriesOf (
         peers.map((subject): Entry => ({ subject, right, pattern: name, height: 0, stream }))
       )
   )
-  const granted = [...rules.rules.values()].map(({ subject, right, pattern, until, by, height, quota }): Entry => ({
-    subject,
+  const granted = [...rules.rules.values()].map((
+    { subject, user, right, pattern, until, by, height, quota, acl, requester }
+  ): Entry => ({
+    subject: user == null ? subject : USER_PREFIX + user,
     right,
     pattern,
     by,
     height,
     ...(until == null ? {} : { until }),
-    ...(quota == null ? {} : { quota })
+    ...(quota == null ? {} : { quota }),
+    ...(acl == null ? {} : { acl: aclInWords(acl) }),
+    ...(requester == null ? {} : { requester })
   }))
 
   return [...granted, ...lists].filter(entry =>
-    (peer == null || isMeant(rules, entry.subject, peer)) &&
+    (peer == null || isMeant(rules, resolveSubject(entry.subject).subject, peer)) &&
     (covers(pattern, entry.pattern) || covers(entry.pattern, pattern))
   )
 }

@@ -2,12 +2,13 @@
  * Quotas: limits on how much a permission allows. A quota belongs to the grant that gives the permission, and everyone
  * named by that grant shares it. A peer that also has the permission through a grant without a quota isn't limited,
  * unless only a stream's admin granted that; of several quotas the most generous counts. Access granted only by a
- * stream's own admins counts against the quota of the stream's creator.
+ * stream's own admins counts against the quota of the stream's creator. A user's own quota applies in addition.
  */
 import { RateLimiter } from '../base/rate-limiter.js'
 import { lruCache } from '../base/lru-cache.js'
 import { QuotaError } from '../base/errors.js'
 import { ALL, ruleKey, rulesFor, grantedNameOf } from './rules.js'
+import { isUserId, USERS } from './users.js'
 import type { Clock } from '../base/clock.js'
 import type { Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { GrantedRight, Rule, Rules } from './rules.js'
@@ -79,7 +80,7 @@ export interface RatesOptions {
 export class Rates {
   readonly #options: RatesOptions
   readonly #limiters = new Map<string, RateLimiter>()
-  /** by payer, right and stream, until the rules change */
+  /** by peer, payer, right and stream, until the rules change */
   readonly #shares = lruCache<string, readonly Share[]>(SHARES_KNOWN_MAX)
   #isBounded = false
 
@@ -90,9 +91,9 @@ export class Rates {
   /** Call this when the rules have changed. */
   changed (): void {
     this.#shares.clear()
-    this.#isBounded = [...this.#options.rules().rules.values()].some(({ quota }) =>
-      quota?.bytesPerSecond != null || quota?.blocksPerSecond != null
-    )
+    const { rules, userQuotas } = this.#options.rules()
+    this.#isBounded = (userQuotas?.size ?? 0) > 0 ||
+      [...rules.values()].some(({ quota }) => quota?.bytesPerSecond != null || quota?.blocksPerSecond != null)
     if (!this.#isBounded) {
       this.#limiters.clear()
     }
@@ -153,12 +154,12 @@ export class Rates {
     }
 
     const payer = this.#options.quotaOwnerOf(peer, right, stream)
-    const key = `${payer} ${right} ${stream}`
+    const key = `${peer} ${payer} ${right} ${stream}`
     const known = this.#shares.get(key)
     if (known != null) {
       return known
     }
-    const shares = this.#findShares(payer, right, name)
+    const shares = [...this.#findShares(payer, right, name), ...this.#userShares(peer, right)]
     this.#shares.set(key, shares)
 
     return shares
@@ -175,13 +176,29 @@ export class Rates {
           return []
         }
         const rule = bounds.reduce((most, bound) => bound.quota![measure]! > most.quota![measure]! ? bound : most)
-        const perSecond = rule.quota![measure]!
-        const key = `${right} ${measure} ${perSecond}`
-        const limiter = this.#limiters.get(key) ?? new RateLimiter({ clock, perSecond, most: perSecond })
-        this.#limiters.set(key, limiter)
 
-        return { measure, rule, limiter }
+        return this.#share(right, measure, rule)
       })
+  }
+
+  /** Returns a user's own quota, or the default, which each user has alone. */
+  #userShares (peer: string, right: RatedRight): Share[] {
+    const quotas = isUserId(peer) ? this.#options.rules().userQuotas : undefined
+    const field = right === 'append' ? 'producerByteRate' : 'consumerByteRate'
+    const bytesPerSecond = quotas?.get(peer)?.[field] ?? quotas?.get(USERS)?.[field]
+    const rule = { subject: `user ${peer}`, right, pattern: ALL, quota: { bytesPerSecond }, by: '', height: 0 }
+
+    return bytesPerSecond == null ? [] : [this.#share(right, 'bytesPerSecond', rule)]
+  }
+
+  #share (right: RatedRight, measure: Measure, rule: Rule): Share {
+    const perSecond = rule.quota![measure]!
+    const key = `${right} ${measure} ${perSecond}`
+    const limiter = this.#limiters.get(key) ??
+      new RateLimiter({ clock: this.#options.clock, perSecond, most: perSecond })
+    this.#limiters.set(key, limiter)
+
+    return { measure, rule, limiter }
   }
 }
 

@@ -17,6 +17,10 @@ export type Right =
   | 'consume'
   /** use the Kafka group with this name */
   | 'join'
+  /** describe the Kafka group with this name, and read its offsets */
+  | 'monitor'
+  /** change or delete a topic as a Kafka client, for which a node uses its own key */
+  | 'manage'
   /** use the transactional id with this name; without one, use the coordinators of transactions */
   | 'transact'
   /** list a stream's erasures, and request the nodes' statements about them */
@@ -69,13 +73,15 @@ export const NEEDED: Record<
 > = {
   describe: { words: 'describe', granted: ['read', 'append', 'create', 'observe', 'erase'] },
   observe: { words: 'observe', granted: ['observe'] },
-  find: { words: 'look for', granted: ['read', 'append', 'observe', 'erase'] },
+  find: { words: 'look for', granted: ['read', 'append', 'observe', 'erase', 'manage'] },
   create: { words: 'make', granted: ['create'] },
   append: { words: 'append to', granted: ['append'] },
   read: { words: 'read', granted: ['read'] },
   consume: { words: 'take part in the groups of', granted: ['consume'] },
   join: { words: 'use the Kafka group', granted: ['join'] },
-  transact: { words: 'use the transactions of', granted: ['append', 'consume'] },
+  monitor: { words: 'describe the Kafka group', granted: ['monitor'] },
+  manage: { words: 'administer', granted: ['manage'] },
+  transact: { words: 'use the transactions of', granted: ['append', 'consume', 'transact'] },
   audit: { words: 'list the erasures of', granted: ['read', 'erase'] },
   // irreversible operations
   erase: { words: 'erase blocks of', granted: ['erase'], byName: true },

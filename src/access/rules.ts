@@ -9,12 +9,15 @@ import {
   targetOfPipelineStream,
   wholePipelineName
 } from '../chain/index.js'
+import { isUserId, USERS } from './users.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
+import type { AclOperation, UserQuota } from '../chain/pb/catalog.pb.js'
 
 /**
  * The rights that can be granted. `consume` includes `read`; `admin` of a stream includes `append`, `consume` and,
  * for peers that have it by name, `erase`; `operate` includes everything. `observe` is for the state of the cluster and
- * of streams, without their blocks. `join` is for the groups of Kafka clients, and its pattern matches their names.
+ * of streams, without their blocks. The others are for Kafka clients: `join` and `monitor` use and describe the groups
+ * that their pattern matches, `transact` uses transactional ids, and `manage` changes and deletes topics.
  */
 export const GRANTED_RIGHTS = [
   'create',
@@ -22,6 +25,9 @@ export const GRANTED_RIGHTS = [
   'read',
   'consume',
   'join',
+  'monitor',
+  'transact',
+  'manage',
   'erase',
   'observe',
   'admin',
@@ -33,11 +39,24 @@ export type GrantedRight = typeof GRANTED_RIGHTS[number]
 export const ALL = '*'
 /** the built-in key group of the cluster's current nodes */
 export const NODES = '@nodes'
+/** the right of an ACL that is only stored */
+export const NO_RIGHT = 'none'
+/** Kafka's numbers for what an ACL is about */
+export const RESOURCE_TYPES = {
+  topic: 2,
+  group: 3,
+  cluster: 4,
+  transactionalId: 5,
+  delegationToken: 6,
+  user: 7
+} as const
 
 export interface Rule {
   /** a peer id, a group of keys as `@name`, or `*` */
   readonly subject: string
-  readonly right: GrantedRight
+  /** the name of the user whose peer id is the subject */
+  readonly user?: string
+  readonly right: GrantedRight | typeof NO_RIGHT
   /** a stream's name, or a prefix that ends in `*` */
   readonly pattern: string
   /** when the rule ends; never if undefined */
@@ -52,6 +71,10 @@ export interface Rule {
    * its name, and lifts no quota
    */
   readonly byList?: StreamId
+  /** set if the rule is part of an ACL */
+  readonly acl?: AclOperation
+  /** the Kafka client for which a node has granted it: a peer id, or `User:` and a name */
+  readonly requester?: string
 }
 
 /** A stream's own lists: peer ids, or `*`. */
@@ -73,6 +96,8 @@ export interface Rules {
   readonly lists: Map<StreamId, StreamLists>
   /** the peers of {@link NODES}: a view of the catalog's members, which isn't stored */
   nodes?: { has(peer: string): boolean }
+  /** the quotas of users by peer id, and their default as {@link USERS}: a view of the catalog's users */
+  userQuotas?: ReadonlyMap<string, UserQuota>
 }
 
 /** The object of a permission check: streams by name or pattern, and one of them by its id. */
@@ -93,15 +118,20 @@ export interface WhyOptions {
   readonly at: Timestamp
   /** ignores rules that apply to everyone @default false */
   readonly byName?: boolean
+  /** ignores the ACLs of topics, which give nothing for the cluster, groups or transactional ids @default false */
+  readonly isBeyondTopics?: boolean
 }
 
 /** the rights that include each right */
-export const INCLUDED_IN: Record<GrantedRight, readonly GrantedRight[]> = {
+export const INCLUDED_IN: Record<GrantedRight, ReadonlyArray<Rule['right']>> = {
   create: ['create', 'operate'],
   append: ['append', 'admin', 'operate'],
   read: ['read', 'consume', 'admin', 'operate'],
   consume: ['consume', 'admin', 'operate'],
   join: ['join', 'operate'],
+  monitor: ['monitor', 'join', 'operate'],
+  transact: ['transact', 'append', 'admin', 'operate'],
+  manage: ['manage', 'admin', 'operate'],
   erase: ['erase', 'admin', 'operate'],
   observe: ['observe', 'operate'],
   admin: ['admin', 'operate'],
@@ -113,17 +143,22 @@ const LISTS = {
   consume: ['admins'],
   erase: ['admins'],
   admin: ['admins'],
+  manage: ['admins'],
   join: [],
+  monitor: [],
+  transact: [],
   observe: [],
   create: [],
   operate: []
 } as const
 
-/** Grants by a stream's own admins are separate from others. */
+/** Grants by a stream's own admins, and ACLs, are separate from others. */
 export function ruleKey (
-  { subject, right, pattern, byList }: Pick<Rule, 'subject' | 'right' | 'pattern' | 'byList'>
+  { subject, right, pattern, byList, acl }: Pick<Rule, 'subject' | 'right' | 'pattern' | 'byList' | 'acl'>
 ): string {
-  return `${subject} ${right} ${pattern}${byList == null ? '' : ` ${byList}`}`
+  const kind = acl == null ? right : `${right}:${acl.resourceType}:${acl.operation}`
+
+  return `${subject} ${kind} ${pattern}${byList == null ? '' : ` ${byList}`}`
 }
 
 export function isPattern (text: string): boolean {
@@ -186,17 +221,17 @@ export function findGrant (
   peer: string,
   right: GrantedRight,
   object: RightsObject,
-  { at, byName = false }: WhyOptions
+  options: WhyOptions
 ): Why | undefined {
   const { pattern, stream } = wholeOf(rules, object)
   const lists = stream == null ? undefined : rules.lists.get(stream)
   for (const list of lists == null ? [] : LISTS[right]) {
-    const subject = lists![list].find(subject => isMeant(rules, subject, peer, byName))
+    const subject = lists![list].find(subject => isMeant(rules, subject, peer, options.byName))
     if (subject != null) {
       return { list, stream: stream!, subject }
     }
   }
-  const [rule] = rulesFor(rules, peer, right, pattern, { at, byName })
+  const [rule] = rulesFor(rules, peer, right, pattern, options)
 
   return rule == null ? undefined : { rule }
 }
@@ -206,18 +241,19 @@ export function isOperator (rules: Rules, peer: string, at: Timestamp): boolean 
   return findGrant(rules, peer, 'operate', { pattern: ALL }, { at }) != null
 }
 
-/** Iterates over all rules that give `peer` the right. */
+/** Iterates over all rules that give `peer` the right on a pattern, or on anything if that is undefined. */
 export function* rulesFor (
   rules: Rules,
   peer: string,
   right: GrantedRight,
-  pattern: string,
-  { at, byName = false }: WhyOptions
+  pattern: string | undefined,
+  { at, byName = false, isBeyondTopics = false }: WhyOptions
 ): Iterable<Rule> {
   for (const rule of rules.rules.values()) {
     if (
-      INCLUDED_IN[right].includes(rule.right) && covers(rule.pattern, pattern) && isOn(rules, rule, at) &&
-      isMeant(rules, rule.subject, peer, byName)
+      INCLUDED_IN[right].includes(rule.right) && (pattern == null || covers(rule.pattern, pattern)) &&
+      isOn(rules, rule, at) && isMeant(rules, rule.subject, peer, byName) &&
+      !(isBeyondTopics && rule.acl?.resourceType === RESOURCE_TYPES.topic)
     ) {
       yield rule
     }
@@ -240,6 +276,9 @@ export function isMeant (
 ): boolean {
   if (subject === NODES) {
     return nodes?.has(peer) === true
+  }
+  if (subject === USERS) {
+    return isUserId(peer)
   }
 
   return subject === peer || (subject === ALL ? !byName : groups.get(subject)?.includes(peer) === true)

@@ -1,4 +1,5 @@
 import { CoreCluster } from '../client/admin/cluster.js'
+import { ClusterUsers } from '../client/admin/users.js'
 import { CoreClient } from '../client/core-client.js'
 import { ClusterArchive } from '../features/archive/client/cluster-archive.js'
 import { Transactions } from '../features/transactions/client/transactions.js'
@@ -25,6 +26,8 @@ export class Cluster extends CoreCluster {
 export class Client extends CoreClient<Stream> {
   /** the cluster's nodes, for operators */
   override readonly cluster: Cluster = new Cluster(...this.admin)
+  /** the named users of Kafka clients */
+  readonly users: ClusterUsers = new ClusterUsers(this.context, this.admin[2])
   #transactions: Transactions | undefined
 
   /** the cluster's unfinished transactions */

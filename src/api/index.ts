@@ -60,6 +60,7 @@ export type {
   ShardStatus,
   KafkaDefaults,
   StreamSummary,
-  TicketSeen
+  TicketSeen,
+  UserSummary
 } from '../protocols/admin/service.js'
 export type { PeerAddresses, SegmentInfo } from '../protocols/directory/service.js'

@@ -68,6 +68,7 @@ export type {
   SignedStatement,
   TicketOptions
 } from '../client/admin/cluster.js'
+export type { ClusterUsers, UserOptions } from '../client/admin/users.js'
 export type { CloseOptions } from '../client/closing.js'
 export type {
   CallOptions,

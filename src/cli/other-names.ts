@@ -42,7 +42,10 @@ const WORDS: Readonly<Record<string, string>> = {
 const SUBJECTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/^stream restore\b/, 'catenary stream undelete after a removal, or catenary restore for a backup'],
   [/\b(acl|permission|quota)s?\b/, 'catenary grant, catenary revoke, or catenary access to list them'],
-  [/\b(user|login|sasl|scram)s?\b/, 'catenary key new for an identity, and catenary kafka login for its password'],
+  [
+    /\b(user|login|sasl|scram)s?\b/,
+    'catenary user set for a named user, or catenary kafka login for the password of a key'
+  ],
   [
     /\b(?<!reset-)(offsets?|lag)\b/,
     'catenary group info to see positions, catenary group reset to move them, or catenary read STREAM --from HEIGHT'

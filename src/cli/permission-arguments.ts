@@ -5,7 +5,7 @@ import { UsageError } from './usage-error.js'
 export const subject = {
   type: 'string' as const,
   demandOption: true as const,
-  describe: "a peer id, a key group such as @team, @nodes for the cluster's nodes, or * for everyone"
+  describe: 'a peer id, User:NAME, a key group such as @team, @nodes or @users for all of those, or * for everyone'
 }
 export const streams = {
   type: 'string' as const,

@@ -1,4 +1,5 @@
 /** Runs a cluster of real processes on this machine, for trying it out, tests and benchmarks. */
+import { randomBytes } from 'node:crypto'
 import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { CLUSTER_FILE, initCluster, listenAddresses, nodeFolder, readClusterFile } from '../node/cluster-file.js'
@@ -43,6 +44,8 @@ export interface TestnetOptions {
   readonly settings?: (index: number) => readonly string[]
   /** serve Kafka clients, too @default false */
   readonly kafka?: boolean
+  /** give the nodes a secret, so that users can have passwords @default false */
+  readonly hasUsers?: boolean
 }
 
 export interface TestnetNode {
@@ -107,6 +110,10 @@ async function startClaimed (data: string, claim: TestnetClaim, options: Testnet
   await checkFree(data, members.length)
 
   const kafkaPorts = options.kafka === true ? await portsFrom(KAFKA_PORT, members.length) : []
+  const secret = join(data, 'kafka.secret')
+  if (options.hasUsers === true && !await exists(secret)) {
+    await writeFile(secret, randomBytes(32).toString('hex'), { mode: 0o600 })
+  }
   const nodes = members.map((member, index) => new NodeProcess(member.peerId, {
     clusterFile,
     data: nodeFolder(data, index),
@@ -115,6 +122,7 @@ async function startClaimed (data: string, claim: TestnetClaim, options: Testnet
     command: options.command?.(index),
     settings: [
       ...options.settings?.(index) ?? [],
+      ...options.hasUsers === true ? ['--kafka-secret', secret] : [],
       ...kafkaPorts.length === 0 ? [] : ['--kafka', `${kafkaPorts[index]}`]
     ]
   }))
@@ -335,7 +343,13 @@ export async function runTestnet (
   output.note(`starting in ${data}`)
   const archive = join(data, ARCHIVE_FOLDER)
   const settings = options.archive === true || await exists(archive) ? ['--archive', archive] : []
-  const testnet = await startTestnet({ nodes: options.nodes, data, kafka: options.kafka, settings: () => settings })
+  const testnet = await startTestnet({
+    nodes: options.nodes,
+    data,
+    kafka: options.kafka,
+    hasUsers: options.kafka,
+    settings: () => settings
+  })
   const kafka = testnet.kafkaServers.length === 0 ? undefined : testnet.kafkaServers.join()
   let stopConsole = async (): Promise<void> => {}
 

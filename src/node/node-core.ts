@@ -34,6 +34,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   }),
   ({ generations }) => generations,
   ({ pressure }) => pressure,
+  ({ vault }) => vault,
   ({ host }) => ({
     name: 'connections',
     stop: async () => {

@@ -43,6 +43,8 @@ describe('permissions', () => {
     read: ['node', 'reader', 'admin', 'keeper', 'consumer'],
     consume: ['node', 'admin', 'keeper', 'consumer'],
     join: ['keeper'],
+    monitor: ['node', 'keeper', 'observer'],
+    manage: ['admin', 'keeper'],
     transact: ['keeper', 'granted'],
     audit: ['node', 'reader', 'admin', 'keeper', 'consumer', 'officer'],
     erase: ['admin', 'keeper', 'officer'],
@@ -58,7 +60,7 @@ describe('permissions', () => {
   for (const [right, peers] of Object.entries(MAY) as Array<[Right, readonly string[]]>) {
     it(`${right} a stream: ${peers.join(', ')}`, () => {
       const access = accessTo(rules, { isNode })
-      const asked = ['create', 'join', 'transact'].includes(right) ? { name: 'orders' } : { stream: ORDERS }
+      const asked = ['create', 'join', 'monitor', 'transact'].includes(right) ? { name: 'orders' } : { stream: ORDERS }
 
       expect(ALL.filter(peer => access.may(peer, right, asked))).to.have.members(
         right === 'describe' ? [...peers, 'creator'] : peers

@@ -18,7 +18,18 @@ export type LocalOptions =
   Partial<
     Pick<
       NodeOptions,
-      'archive' | 'dht' | 'gossip' | 'http' | 'kafkaCertificate' | 'onLog' | 'repairBytesPerSecond' | 'trimDelayMs'
+      | 'archive'
+      | 'dht'
+      | 'gossip'
+      | 'http'
+      | 'kafkaCertificate'
+      | 'kafkaClientCa'
+      | 'kafkaClientName'
+      | 'kafkaOauth'
+      | 'kafkaSecret'
+      | 'onLog'
+      | 'repairBytesPerSecond'
+      | 'trimDelayMs'
     >
   > &
   {

@@ -363,6 +363,24 @@ describe('the chart (where Helm is installed)', () => {
     expect(volumes).to.deep.include({ name: 'kafka', secret: { secretName: 'kafka-tls', defaultMode: 288 } })
   })
 
+  it('logs Kafka clients in with passwords, certificates and tokens', () => {
+    const oauth = { issuer: 'https://id.example', audience: 'kafka', jwks: 'https://id.example/keys', claim: 'azp' }
+    const logins = { usersSecretName: 'users', clientCaSecretName: 'ca', clientName: 'cn', oauth }
+    const manifests = manifestsOf({ kafka: { enabled: true, secretName: 'kafka-tls', ...logins } }, 'orders')
+    const { containers: [container], volumes } = manifests.get('StatefulSet')!.spec['template'].spec
+    expect(container.args).to.include.members([
+      '--kafka-secret=/kafka-users/secret',
+      '--kafka-client-ca=/kafka-clients/ca.crt',
+      '--kafka-client-name=cn',
+      ...Object.entries(oauth).map(([name, value]) => `--kafka-oauth-${name}=${value}`)
+    ])
+    expect(container.volumeMounts.map(({ mountPath }: Fields) => mountPath)).to.include.members([
+      '/kafka-users',
+      '/kafka-clients'
+    ])
+    expect(volumes.map(({ secret }: Fields) => secret?.secretName)).to.include.members(['users', 'ca'])
+  })
+
   it('serves the web console, and opens it to browsers under its name', () => {
     const console = {
       enabled: true,

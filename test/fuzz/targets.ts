@@ -38,7 +38,7 @@ import { APIS } from '../../src/features/kafka/apis.js'
 import { parseBatch, toFrames } from '../../src/features/kafka/batch.js'
 import { decodeHeader, decodeRequest } from '../../src/features/kafka/codec.js'
 import { KafkaError } from '../../src/features/kafka/errors.js'
-import { checkPassword, makePassword } from '../../src/features/kafka/login.js'
+import { checkPassword, makePassword } from '../../src/features/kafka/users/signed-password.js'
 import { hasVersion } from '../../src/features/kafka/schema.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import {

@@ -1,4 +1,5 @@
 import { isGroupName } from '../../access/rules.js'
+import { resolveSubject } from '../../access/users.js'
 import { isPeerId } from '../../chain/index.js'
 import { accessAt } from '../access-before.js'
 import { positionOption } from '../arguments.js'
@@ -13,13 +14,14 @@ export const command = defineCommand('access [about]', 'show effective permissio
     cli
       .positional('about', {
         type: 'string',
-        describe: 'a peer id, a key group such as @team, a stream name, or a prefix followed by *'
+        describe: 'a peer id, User:NAME, a key group such as @team, a stream name, or a prefix followed by *'
       })
       .option(
         'at',
         positionOption('show earlier permissions, as of this position in the catalog; only for operators')
       ),
-  run: ({ about, at }) => async ({ client, terminal, output }) => {
+  run: ({ about: given, at }) => async ({ client, terminal, output }) => {
+    const about = given == null ? undefined : resolveSubject(given).subject
     const isGroup = about != null && isGroupName(about)
     const asked = about == null || isGroup ? {} : isPeerId(about) ? { peer: about } : { pattern: about }
     const all = at == null
@@ -27,14 +29,16 @@ export const command = defineCommand('access [about]', 'show effective permissio
       : await accessAt(client, at, asked, terminal.interrupt)
     const entries = isGroup ? all.filter(({ subject }) => subject === about) : all
     const table = makeTable(['subject', 'right', 'streams', 'quota', 'expires', 'granted by'])
-    for (const { subject, right, pattern, quota, until, by, height } of entries) {
+    for (const { subject, right, pattern, quota, until, by, height, acl, requester } of entries) {
       table.push([
         subject,
-        right,
+        acl == null ? right : `${right} (ACL: ${acl})`,
         pattern,
         quotaInWords(quota),
         until == null ? '' : formatTime(until),
-        by == null ? "the stream's settings" : `${by}, at height ${height} of the catalog`
+        by == null
+          ? "the stream's settings"
+          : `${by}${requester == null ? '' : ` for ${requester}`}, at height ${height} of the catalog`
       ])
     }
     await output.result({ entries }, entries.length === 0 ? 'no permissions that you can see' : table.toString())

@@ -32,7 +32,7 @@ Run a cluster:
   bench, scrub             measure its speed, and verify its disks
 
 Permissions and setup:
-  key, credential          create identities, and issue temporary credentials
+  key, credential, user    create identities, temporary credentials, and users of Kafka clients
   grant, revoke, access    change and show permissions
   context, completion      save a cluster's address and key, and complete commands in a shell
 
@@ -80,6 +80,7 @@ const FILES: Readonly<Record<string, () => Promise<{ readonly command: Definitio
   revoke: async () => await import('./revoke.js'),
   credential: async () => await import('./credential.js'),
   access: async () => await import('./access.js'),
+  user: async () => await import('./user.js'),
   kafka: async () => await import('../../features/kafka/commands/kafka.js')
 }
 

@@ -30,7 +30,7 @@ export async function revoke (
   // the revocation has succeeded, even if this list is unavailable
   const entries = await client.access.list({ pattern: options.streams, signal: terminal.interrupt }).catch(() => [])
   const wider = (options.rights ?? []).flatMap(right =>
-    INCLUDED_IN[right].filter(other => !options.rights!.includes(other)) as string[]
+    INCLUDED_IN[right].filter(other => !options.rights!.some(own => own === other)) as string[]
   )
   for (const { right, pattern } of entries.filter(({ subject, right }) =>
     subject === options.subject && wider.includes(right)

@@ -1,6 +1,7 @@
 /** The cluster's permissions. Changes are commands that the client signs. */
 import { CREDENTIAL_MS_MAX, isPeerId, PASSED_ON, signCredential } from '../../chain/index.js'
 import { GRANTED_RIGHTS, isGroupName, isPattern } from '../../access/rules.js'
+import { resolveSubject, userNameIn } from '../../access/users.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { futureTime } from '../validators.js'
 import { toArmoredText } from '../armored-text.js'
@@ -28,7 +29,7 @@ export interface QuotaOptions {
 }
 
 export interface GrantOptions {
-  /** a peer id, a group of keys as `@name`, or `*` for everyone */
+  /** a peer id, a user as `User:name`, a group of keys as `@name`, `@users` for all users, or `*` for everyone */
   readonly subject: string
   readonly rights: readonly GrantedRight[]
   /** a stream's name, or a prefix that ends in `*` */
@@ -58,7 +59,7 @@ export interface RevokeOptions {
 export interface KeyGroupOptions {
   /** the name with its @: `@team` */
   readonly name: string
-  /** peer ids; an empty list deletes the group and its grants */
+  /** peer ids, or users as `User:name`; an empty list deletes the group and its grants */
   readonly peers: readonly string[]
   readonly signal?: AbortSignal | undefined
 }
@@ -76,7 +77,7 @@ export interface CredentialOptions {
 }
 
 export interface AccessListOptions {
-  /** lists the rules that apply to this peer @default those of everyone */
+  /** lists the rules that apply to this peer, or to `User:name` @default those of everyone */
   readonly peer?: string | undefined
   /** a stream's name, or a prefix that ends in `*` @default all */
   readonly pattern?: string | undefined
@@ -85,8 +86,8 @@ export interface AccessListOptions {
 
 const text = (value: unknown): value is string => typeof value === 'string'
 const subject = custom<string>(
-  'an Ed25519 peer id, a group of keys as @team, or *',
-  value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value))
+  'an Ed25519 peer id, User:NAME, a group of keys as @team, or *',
+  value => text(value) && (value === '*' || isPeerId(value) || isGroupName(value) || userNameIn(value) != null)
 )
 const pattern = custom<string>(
   "a stream's name, or the beginning of one and *",
@@ -94,6 +95,11 @@ const pattern = custom<string>(
 )
 const rights = listOf(oneOf(...GRANTED_RIGHTS))
 const peer = custom<string>('an Ed25519 peer id', value => text(value) && isPeerId(value))
+const peerOrUser = custom<string>(
+  'an Ed25519 peer id, or User:NAME',
+  value => text(value) && isPeerId(value),
+  given => text(given) ? resolveSubject(given).subject : given
+)
 
 const GRANT = new Options(
   'grant',
@@ -119,7 +125,7 @@ const KEY_GROUP = new Options(
   'group',
   {
     name: custom<string>("a group's name, as @team", value => text(value) && isGroupName(value)).needed,
-    peers: listOf(peer).needed,
+    peers: listOf(peerOrUser).needed,
     signal: abortSignal
   } satisfies OptionTable<KeyGroupOptions>
 )
@@ -133,7 +139,10 @@ const CREDENTIAL = new Options(
     signal: abortSignal
   } satisfies OptionTable<CredentialOptions>
 )
-const LIST = new Options('list', { peer, pattern, signal: abortSignal } satisfies OptionTable<AccessListOptions>)
+const LIST = new Options(
+  'list',
+  { peer: peerOrUser, pattern, signal: abortSignal } satisfies OptionTable<AccessListOptions>
+)
 
 /**
  * Manages the cluster's permissions. A change applies on the node that answered when its call resolves, and within a

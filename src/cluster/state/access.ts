@@ -2,6 +2,7 @@
 import { CatalogFullError, InvalidArgumentError, NotAllowedError } from '../../base/errors.js'
 import { hashToId, idToHash, isPeerId, PEERS_MAX } from '../../chain/index.js'
 import { AccessPart as PbAccessPart } from '../../chain/pb/catalog.pb.js'
+import { aclOf, AdminScope, rulesOfAcl, scopeOf, whyNotAcl } from '../../access/acls.js'
 import { MEASURED } from '../../access/quotas.js'
 import {
   ALL,
@@ -17,6 +18,7 @@ import {
   findGrant,
   wholeOf
 } from '../../access/rules.js'
+import { isUserId, resolveSubject, USERS } from '../../access/users.js'
 import { sorted } from './catalog-module.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Granted, Height, StreamId } from '../../chain/index.js'
@@ -31,6 +33,9 @@ const OTHERS_RULES_MAX = RULES_MAX / 2
 /** maximum number of rules granted by one stream's admins without further permissions */
 const LISTS_RULES_MAX = 1024
 export const GROUPS_MAX = 1024
+
+/** the rights whose patterns match the names of Kafka's groups and transactional ids */
+const OF_KAFKA_NAMES = ['join', 'monitor', 'transact']
 
 /** the list of a stream that contains each permission */
 const LISTED = { append: 'writers', read: 'readers', admin: 'admins' } as const
@@ -71,14 +76,15 @@ export const access: CatalogModule<Rules> = {
 
   commands: {
     granted: (part, granted, standing) => {
-      const { subject, pattern, until, quota } = granted
-      const wrong = checkGranted(part, granted, standing)
+      const { pattern, until, quota } = granted
+      const whom = resolveSubject(granted.subject)
+      const wrong = checkGranted(part, { ...granted, subject: whom.subject }, standing)
       if (wrong != null) {
         return wrong
       }
 
       const rules = (granted.rights as GrantedRight[]).map((right): Rule => ({
-        subject,
+        ...whom,
         right,
         pattern,
         ...(until == null ? {} : { until }),
@@ -89,7 +95,6 @@ export const access: CatalogModule<Rules> = {
           ? {}
           : { byList: holderOf(pattern, standing)! })
       }))
-      const most = isOperator(part, standing.author, standing.timestamp) ? RULES_MAX : OTHERS_RULES_MAX
       const byList = rules[0]!.byList
       if (
         byList != null &&
@@ -97,12 +102,8 @@ export const access: CatalogModule<Rules> = {
       ) {
         return new CatalogFullError(`rules of ${pattern}`, LISTS_RULES_MAX)
       }
-      const left = [...part.rules.values()].filter(({ until }) => until == null || standing.timestamp < until).length
-      if (left + rules.filter(rule => !part.rules.has(ruleKey(rule))).length > most) {
-        return new CatalogFullError('rules', most)
-      }
 
-      return () => {
+      return checkRoom(part, rules, standing) ?? (() => {
         forgetEnded(part, standing)
         for (const rule of rules) {
           // an admin with wider permissions than the stream's own lists has the last word
@@ -114,11 +115,29 @@ export const access: CatalogModule<Rules> = {
           })
           part.rules.set(ruleKey(rule), rule)
         }
+      })
+    },
+
+    aclsChanged: (part, { added, removed, requester }, standing) => {
+      const { author: by, height } = standing
+      const invalid = [...added, ...removed].map(whyNotAcl).find(reason => reason != null)
+      const refused = checkAdmins(part, [...added, ...removed].map(scopeOf), requester, standing)
+      if (invalid != null || refused != null) {
+        return refused ?? new InvalidArgumentError(invalid!)
       }
+      const rules = added.flatMap(rulesOfAcl)
+        .map((rule): Rule => ({ ...rule, by, height, ...requester == null ? {} : { requester } }))
+
+      return checkRoom(part, rules, standing) ?? (() => {
+        forgetEnded(part, standing)
+        removed.flatMap(rulesOfAcl).forEach(rule => part.rules.delete(ruleKey(rule)))
+        rules.forEach(rule => part.rules.set(ruleKey(rule), rule))
+      })
     },
 
     revoked: (part, revoked, standing) => {
-      const { subject, pattern } = revoked
+      const { pattern } = revoked
+      const { subject } = resolveSubject(revoked.subject)
       const wrong = checkPattern(pattern) ?? checkRights(revoked.rights) ??
         checkMayGrant(part, { pattern, stream: holderOf(pattern, standing) }, standing)
       if (wrong != null) {
@@ -128,10 +147,11 @@ export const access: CatalogModule<Rules> = {
       const rights = revoked.rights.length === 0 ? GRANTED_RIGHTS : revoked.rights as GrantedRight[]
       // an admin by the stream's list alone can only revoke grants of such admins
       const own = isByRule(part, pattern, standing) ? undefined : holderOf(pattern, standing)
-      const ended = [...part.rules.values()].filter(rule =>
-        rule.subject === subject && rights.includes(rule.right) && covers(pattern, rule.pattern) &&
-        (own == null || rule.byList === own)
+      const named = [...part.rules.values()].filter(rule =>
+        rule.subject === subject && (revoked.rights.length === 0 || revoked.rights.includes(rule.right)) &&
+        covers(pattern, rule.pattern) && (own == null || rule.byList === own)
       )
+      const ended = withWholeAcls(part, named, standing)
       if (ended.some(rule => rule.right === 'operate')) {
         const left = [...part.rules.values()].filter(rule =>
           rule.right === 'operate' && rule.until == null && !ended.includes(rule) && hasPeers(part, rule.subject)
@@ -154,7 +174,7 @@ export const access: CatalogModule<Rules> = {
         ) => own !== left)
       if (ended.length + lists.length === 0) {
         return new InvalidArgumentError(
-          `Nothing to revoke: ${subject} has no grant of ${rights.join(', ')} on exactly ${pattern}`
+          `Nothing to revoke: ${revoked.subject} has no grant of ${rights.join(', ')} on exactly ${pattern}`
         )
       }
 
@@ -173,8 +193,10 @@ export const access: CatalogModule<Rules> = {
       if (!isOperator(part, author, timestamp)) {
         return new NotAllowedError(author, 'change the groups of keys of', `cluster ${cluster}`, 'operate')
       }
-      if (name === NODES) {
-        return new InvalidArgumentError(`${NODES} always consists of the cluster's nodes. Choose another name`)
+      if (name === NODES || name === USERS) {
+        return new InvalidArgumentError(
+          `${name} always consists of the cluster's ${name.slice(1)}. Choose another name`
+        )
       }
       const isMore = peers.some(peer => part.groups.get(name)?.includes(peer) !== true)
       const late = isMore ? checkUntil(part, undefined, 'operate', { pattern: ALL }, standing) : undefined
@@ -255,10 +277,10 @@ function checkGranted (
   standing: ApplyContext
 ): CatenaryError | undefined {
   const { author, cluster, timestamp } = standing
-  const isMissing = subject !== ALL && subject !== NODES && !isPeerId(subject) && !part.groups.has(subject)
+  const isMissing = ![ALL, NODES, USERS].includes(subject) && !isPeerId(subject) && !part.groups.has(subject)
   const missing = isMissing
     ? new InvalidArgumentError(
-      `invalid subject ${subject}: expected an Ed25519 peer id, an existing key group, or ${ALL}`
+      `invalid subject ${subject}: expected an Ed25519 peer id, User:NAME, an existing key group, or ${ALL}`
     )
     : undefined
   if (isMissing && !isGroupName(subject)) {
@@ -281,7 +303,7 @@ function checkGranted (
     if (!isOperator(part, author, timestamp)) {
       return new NotAllowedError(author, 'name operators of', `cluster ${cluster}`, 'operate')
     }
-    return subject === ALL || subject === NODES || pattern !== ALL
+    return [ALL, NODES, USERS].includes(subject) || pattern !== ALL
       ? new InvalidArgumentError(`operate is of the whole cluster, ${ALL}, and for keys by name`)
       : missing ?? checkUntil(part, until, 'operate', { pattern }, standing)
   }
@@ -292,10 +314,10 @@ function checkGranted (
   }
   // a Kafka group has nothing to do with the stream that has the same name
   if (
-    rights.includes('join') &&
+    rights.some(right => OF_KAFKA_NAMES.includes(right)) &&
     !isByRule(part, pattern.endsWith(ALL) ? pattern : pattern + ALL, standing, until ?? Infinity)
   ) {
-    return new NotAllowedError(author, 'let others use the Kafka groups', pattern, 'admin')
+    return new NotAllowedError(author, 'let others use the Kafka groups or transactional ids', pattern, 'admin')
   }
   const stream = holderOf(pattern, standing)
   // only peers that may grant permissions may learn which groups exist
@@ -306,6 +328,52 @@ function checkGranted (
   return refused ?? (rights.includes('create') && !isByRule(part, pattern, standing, until ?? Infinity)
     ? new NotAllowedError(author, 'let others make streams called', pattern, 'admin')
     : undefined)
+}
+
+/** Checks that the catalog has room for these rules. */
+function checkRoom (
+  part: Rules,
+  added: readonly Rule[],
+  { author, timestamp }: ApplyContext
+): CatenaryError | undefined {
+  const most = isOperator(part, author, timestamp) ? RULES_MAX : OTHERS_RULES_MAX
+  const left = [...part.rules.values()].filter(({ until }) => until == null || timestamp < until).length
+  const keys = new Set(added.map(ruleKey).filter(key => !part.rules.has(key)))
+
+  return added.length > 0 && left + keys.size > most ? new CatalogFullError('rules', most) : undefined
+}
+
+/** Checks that the author, and the Kafka client for which it signs, are admins of all patterns without an end. */
+export function checkAdmins (
+  part: Rules,
+  patterns: readonly string[],
+  requester: string | undefined,
+  { author, timestamp }: ApplyContext
+): CatenaryError | undefined {
+  for (const peer of requester == null ? [author] : [requester, author]) {
+    const scope = new AdminScope(part, resolveSubject(peer).subject, timestamp)
+    const beyond = patterns.length === 0 && scope.isEmpty ? ALL : patterns.find(pattern => !scope.covers(pattern))
+    if (beyond != null) {
+      return new NotAllowedError(peer, 'change the users or ACLs of', beyond, 'admin')
+    }
+  }
+
+  return undefined
+}
+
+/**
+ * Returns the rules that a revocation ends. An ACL ends as a whole, so that Kafka's tools never list one that only
+ * applies in part. The admin of a stream can't end that of a group with the same name.
+ */
+function withWholeAcls (part: Rules, named: readonly Rule[], { author, timestamp }: ApplyContext): Rule[] {
+  const patterns = [...rulesFor(part, author, 'admin', undefined, { at: timestamp, byName: true })]
+  const acls = named.flatMap(rule => aclOf(rule) ?? [])
+    .filter(acl => patterns.some(({ pattern }) => covers(pattern, scopeOf(acl))))
+
+  return [
+    ...named.filter(({ acl }) => acl == null),
+    ...acls.flatMap(rulesOfAcl).flatMap(rule => part.rules.get(ruleKey(rule)) ?? [])
+  ]
 }
 
 /**
@@ -428,8 +496,9 @@ function checkQuota (rights: readonly string[], quota: Granted['quota']): Catena
   return undefined
 }
 
+/** Returns true if the subject includes a peer that can sign, which a user can't. */
 function hasPeers ({ groups }: Pick<Rules, 'groups'>, subject: string): boolean {
-  return !isGroupName(subject) || (groups.get(subject)?.length ?? 0) > 0
+  return (isGroupName(subject) ? groups.get(subject) ?? [] : [subject]).some(peer => !isUserId(peer))
 }
 
 function isOperated (part: Rules): boolean {

@@ -18,6 +18,7 @@ import { hasTicket, members, replaceMembers } from './members.js'
 import { recoveries } from './recoveries.js'
 import { recoveryKeys, setRecoveryKeys } from './recovery-keys.js'
 import { nameCatalog, streams } from './streams.js'
+import { users } from './users.js'
 import type {
   CatalogCommand,
   Frame,
@@ -40,7 +41,8 @@ const MODULES: ReadonlyArray<CatalogModule<any>> = [
   recoveries,
   backups,
   kafkaDefaults,
-  archive
+  archive,
+  users
 ]
 
 /**
@@ -95,12 +97,13 @@ export function foundCatalog (genesisBytes: Uint8Array): CatalogState {
   }
   nameCatalog(partOf(state, streams), state.genesisBytes)
 
-  return withNodeGroup(state)
+  return withViews(state)
 }
 
-/** Makes the key group of all nodes follow the members. */
-function withNodeGroup (state: CatalogState): CatalogState {
+/** Lets the rules follow the members, for the key group of all nodes, and the quotas of users. */
+function withViews (state: CatalogState): CatalogState {
   partOf(state, access).nodes = partOf(state, members).members
+  partOf(state, access).userQuotas = partOf(state, users).quotas
 
   return state
 }
@@ -325,7 +328,7 @@ export function decodeState (bytes: Uint8Array): CatalogState {
       )
     }
 
-    return withNodeGroup(state)
+    return withViews(state)
   } catch (err) {
     throw new InvalidDescriptorError(`not a state of the catalog: ${(err as Error).message}`)
   }

@@ -25,7 +25,7 @@ export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
     secret != null &&
     `Any node that has the join secret can admit a majority. After founding, run: catenary cluster withdraw ${secret.key}`,
     areNodesAdmins &&
-    "Nodes are admins of streams, so each can trim, lock or remove these. Unless Kafka's clients administer them, revoke that: catenary access shows the grants",
+    "Nodes are admins of streams, so each can trim, lock or remove these, and grant access to them. Unless Kafka's clients administer them, revoke that: catenary access shows the grants",
     active < NODES_MIN &&
     `Only ${active} of the ${NODES_MIN} nodes that can outvote a malicious one are active. Add nodes`,
     state.genesis.descriptor.shards.length === 1 && all.size > 1 &&

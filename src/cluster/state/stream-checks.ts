@@ -10,6 +10,7 @@ import {
 import { governingName, isPeerId, kindOf, parentOf, PEERS_MAX, sourceOfGroupStream } from '../../chain/index.js'
 import { ALL, grantedPipelineName, isOperator, findGrant } from '../../access/rules.js'
 import { whyNotShards } from '../../placement/holders.js'
+import { isUserId } from '../../access/users.js'
 import { access } from './access.js'
 import { members } from './members.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
@@ -77,7 +78,7 @@ export function checkMayCreate (
   const [rules, at] = [standing.part(access), standing.timestamp]
   const whole = firstPartitionOf(part, named)
   if (whole !== named) {
-    return checkMayAddPartitions(part, whole, creator, standing)
+    return checkMayAddPartitions(part, whole, creator, standing, 'manage')
   }
   const target = parentOf(name)
   const into = target == null ? undefined : part.byName.get(target)
@@ -95,20 +96,25 @@ export function checkMayCreate (
     : undefined
 }
 
-/** Checks a peer's permission to add partitions to a stream. */
+/**
+ * Checks a peer's permission to add partitions to a stream.
+ *
+ * @param needed - `manage` is enough for their creator, because an admin has to sign for their settings
+ */
 export function checkMayAddPartitions (
   part: Streams,
   whole: NamedStream,
   peer: string,
-  { part: partOf, timestamp: at }: ApplyContext
+  { part: partOf, timestamp: at }: ApplyContext,
+  needed: 'admin' | 'manage' = 'admin'
 ): CatenaryError | undefined {
   const rules = partOf(access)
-  // a topic of an anonymous Kafka client has no admins
+  // a topic of an anonymous Kafka client has no admins. Nor has that of a user, who gains nothing by creating it
   const isOwn = whole.genesis.creator === peer &&
-    (partitionCount(part, whole) === 0 || rules.lists.get(whole.stream)!.admins.length === 0)
+    (partitionCount(part, whole) === 0 || (rules.lists.get(whole.stream)!.admins.length === 0 && !isUserId(peer)))
   const object = { pattern: whole.name, stream: whole.stream }
 
-  return (isOwn ? ['create', 'admin'] as const : ['admin'] as const).some(right =>
+  return (isOwn ? ['create', needed] as const : [needed]).some(right =>
       findGrant(rules, peer, right, object, { at }) != null
     )
     ? undefined

@@ -6,6 +6,7 @@ import { SilentConnections } from '../../base/silent-connections.js'
 import { readCertificate } from './certificate-files.js'
 import { isLoopback } from '../../node/listener.js'
 import type { Socket } from 'node:net'
+import type { Server as TlsServer } from 'node:tls'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { Listener } from '../../node/listener.js'
@@ -22,6 +23,8 @@ const HANDSHAKE = 22
 export interface AcceptorOptions {
   readonly listener: Listener
   readonly certificate: CertificateFiles | undefined
+  /** file of the CAs whose certificates are requested from clients @default none are requested */
+  readonly clientCa?: string | undefined
   /** @param isPrivate - no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void
   /** is called for each TCP connection */
@@ -35,12 +38,7 @@ export class Acceptor {
   readonly #server = createServer(socket => {
     this.#accept(socket)
   })
-  readonly #tls = createTlsServer(socket => {
-    socket.on('error', () => {
-      socket.destroy() // after an invalid record, Node.js leaves the socket open
-    })
-    this.#opened(socket, true)
-  })
+  readonly #tls: TlsServer
   readonly #sockets = new Set<Socket>()
   /** connections without a first byte or in their handshake */
   readonly #opening: SilentConnections
@@ -57,6 +55,13 @@ export class Acceptor {
       timeoutMs: OPENING_MS,
       clock: options.clock
     })
+    // a client may also come without a certificate, so the gateway checks those that it gets
+    this.#tls = createTlsServer({ requestCert: options.clientCa != null, rejectUnauthorized: false }, socket => {
+      socket.on('error', () => {
+        socket.destroy() // after an invalid record, Node.js leaves the socket open
+      })
+      this.#opened(socket, true)
+    })
     this.#tls.on('tlsClientError', (err, socket) => {
       options.log.trace('the TLS handshake with %s failed: %e', socket.remoteAddress, err)
     })
@@ -64,13 +69,13 @@ export class Acceptor {
 
   /** @throws {InvalidArgumentError} if it can't listen there, or can't use the certificate */
   async start (): Promise<void> {
-    const { listener: { host, port }, certificate, clock, log } = this.#options
+    const { listener: { host, port }, certificate, clientCa, clock, log } = this.#options
     if (certificate != null) {
-      let present = await readCertificate(certificate)
+      let present = await readCertificate(certificate, clientCa)
       this.#tls.setSecureContext(present)
       this.#stopReloading = clock.every(RELOAD_MS, () => {
-        readCertificate(certificate).then(next => {
-          if (next.cert !== present.cert || next.key !== present.key) {
+        readCertificate(certificate, clientCa).then(next => {
+          if (next.cert !== present.cert || next.key !== present.key || next.ca !== present.ca) {
             present = next
             this.#tls.setSecureContext(next)
             log('using the new certificate in %s', certificate.cert)

@@ -1,6 +1,6 @@
 /**
- * Answers the requests of tools that operate a cluster. The cluster places replicas and leaders itself, and has its own
- * permissions and quotas, so most answers are those of a broker that has nothing to do, or no authorizer.
+ * Answers the requests of tools that operate a cluster. The cluster places replicas and leaders itself, so most
+ * answers are those of a broker that has nothing to do.
  */
 import { isPlacedOn } from '../../placement/holders.js'
 import { distinctPartitions } from './distinct.js'
@@ -16,11 +16,6 @@ import type { Handlers, Session } from './session.js'
 const LOG_DIR = '/data'
 /** the kind of election that asks for the first replica */
 const PREFERRED = 0
-const NO_AUTHORIZER = {
-  errorCode: KAFKA.securityDisabled,
-  errorMessage: 'There are no ACLs. Use catenary grant, catenary revoke and catenary access'
-}
-const NO_QUOTAS = { errorCode: KAFKA.invalidRequest, errorMessage: 'Quotas belong to permissions. Use catenary grant' }
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'shards' | 'storage'>
 
@@ -28,19 +23,9 @@ export class ClusterAdmin {
   readonly handlers: Handlers<
     | 'DescribeLogDirs'
     | 'ElectLeaders'
-    | 'DescribeClientQuotas'
-    | 'AlterClientQuotas'
-    | 'DescribeAcls'
-    | 'CreateAcls'
-    | 'DeleteAcls'
   > = {
     DescribeLogDirs: async (request, session) => this.#refusal(session) ?? await this.#logDirs(request, session),
     ElectLeaders: async (request, session) => await this.#elect(request, session),
-    DescribeClientQuotas: (_, session) => this.#refusal(session) ?? { entries: [] },
-    AlterClientQuotas: ({ entries }) => ({ entries: entries.map(({ entity }) => ({ ...NO_QUOTAS, entity })) }),
-    DescribeAcls: () => NO_AUTHORIZER,
-    CreateAcls: ({ creations }) => ({ results: creations.map(() => NO_AUTHORIZER) }),
-    DeleteAcls: ({ filters }) => ({ filterResults: filters.map(() => NO_AUTHORIZER) })
   }
 
   readonly #runtime: Runtime

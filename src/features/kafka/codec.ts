@@ -143,6 +143,8 @@ class Reader {
     switch (wire.kind) {
       case 'int':
         return this.int(wire.bytes)
+      case 'float64':
+        return this.#view.getFloat64(this.#skip(8))
       case 'bool':
         return this.int(1) !== 0
       case 'string':
@@ -305,6 +307,9 @@ class Writer {
   #value (name: string, wire: Wire, value: unknown): void {
     if (wire.kind === 'int' && typeof value === 'number') {
       this.int(value, wire.bytes)
+    } else if (wire.kind === 'float64' && typeof value === 'number') {
+      this.#reserve(8)
+      this.#at = this.#buffer.writeDoubleBE(value, this.#at)
     } else if (wire.kind === 'bool' && typeof value === 'boolean') {
       this.int(value ? 1 : 0, 1)
     } else if (wire.kind === 'string' && typeof value === 'string') {
@@ -389,6 +394,7 @@ function absentValue ({ wire, nullable, default: absent }: Field): unknown {
 function emptyValue (wire: Wire): unknown {
   switch (wire.kind) {
     case 'int':
+    case 'float64':
       return 0
     case 'bool':
       return false

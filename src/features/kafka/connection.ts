@@ -7,6 +7,7 @@ import { APIS } from './apis.js'
 import { decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
 import { ApiVersionsApi } from './messages/api-versions.js'
+import { BARE_HEADER, encodeBare } from './users/bare-messages.js'
 import { ReceivedBytes } from './received-bytes.js'
 import { Rounds } from './rounds.js'
 import { hasVersion } from './schema.js'
@@ -76,6 +77,7 @@ export interface ConnectionOptions {
 export class Connection {
   /** when it was opened, by the monotonic clock */
   readonly openedMs: number
+  exchange: Session['connection']['exchange']
   /** peer id that the client has proven */
   #peer: string
   readonly #host: string
@@ -163,7 +165,7 @@ export class Connection {
     this.#afterResponse = call
   }
 
-  #logIn (peer: string, lifetimeMs: number): void {
+  logIn (peer: string, lifetimeMs: number): void {
     const { clock, socket } = this.#options
     this.#peer = peer
     this.#options.onLogin?.(peer)
@@ -200,7 +202,8 @@ export class Connection {
       return undefined
     }
     const length = this.#received.peek(LENGTH_BYTES).readInt32BE()
-    if (length < HEADER_BYTES_MIN || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
+    const lengthMin = this.exchange === 'bare' ? 0 : HEADER_BYTES_MIN
+    if (length < lengthMin || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
       throw new ProtocolError(`A request has ${length} bytes`)
     }
     const size = LENGTH_BYTES + length
@@ -248,7 +251,8 @@ export class Connection {
   }
 
   #isBusy (isStranger: boolean): boolean {
-    return this.#inFlight >= (isStranger ? 1 : REQUESTS_MAX) || this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX
+    return this.#inFlight >= (isStranger || this.exchange != null ? 1 : REQUESTS_MAX) ||
+      this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX
   }
 
   /** Returns false if the next request has to wait for the node's other work, or for its client's budget. */
@@ -286,8 +290,13 @@ export class Connection {
   /** Passes the next request to the handler of its API. */
   #handle (size: number): void {
     const bytes = this.#received.peek(size).subarray(LENGTH_BYTES, size)
-    const header = decodeHeader(bytes)
+    const header = this.exchange === 'bare' ? BARE_HEADER : decodeHeader(bytes)
     const api = APIS.get(header.key)
+    if (this.exchange != null && api?.name !== 'SaslAuthenticate') {
+      throw new ProtocolError(
+        `Client ${header.clientId} sent request ${api?.name ?? header.key} while it was logging in`
+      )
+    }
     if (api?.name === 'ApiVersions' && header.version > api.versions.max) {
       const response = { errorCode: KAFKA.unsupportedVersion, apiKeys: versionsOf(this.#options.handlers) }
       this.#received.remove(size)
@@ -307,7 +316,9 @@ export class Connection {
       throw unsupported(header)
     }
     const size = LENGTH_BYTES + bytes.length
-    const request = decodeRequest(api, header.version, bytes)
+    const request = header === BARE_HEADER
+      ? { authBytes: bytes } as unknown as RequestOf<Name>
+      : decodeRequest(api, header.version, bytes)
     const session: Session = {
       peer: this.#peer,
       clientId: header.clientId,
@@ -316,7 +327,7 @@ export class Connection {
       host: this.#host,
       isPrivate,
       logIn: (peer, lifetimeMs) => {
-        this.#logIn(peer, lifetimeMs)
+        this.logIn(peer, lifetimeMs)
       },
       connection: this,
       signal: this.#end.signal,
@@ -362,7 +373,7 @@ export class Connection {
 
   #send<Name extends ApiName> (
     api: ApiOf<Name>,
-    { version, correlation }: RequestHeader,
+    header: RequestHeader,
     response: Promise<ResponseOf<Name> | undefined>,
     size: number
   ): void {
@@ -375,7 +386,9 @@ export class Connection {
     this.#sent = this.#sent.then(async () => {
       const message = await response
       if (message != null) {
-        const { parts, errors } = encodeResponse(api, version, correlation, message)
+        const { parts, errors } = header === BARE_HEADER
+          ? encodeBare(message as ResponseOf<'SaslAuthenticate'>)
+          : encodeResponse(api, header.version, header.correlation, message)
         const bytes = parts.reduce((sum, part) => sum + part.length, size)
         budget.answered(
           { peer: this.#peer, host: this.#host },

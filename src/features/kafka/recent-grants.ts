@@ -35,12 +35,11 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
   TxnOffsetCommit: ({ topics }) => ['read', topics],
   AddPartitionsToTxn: ({ topics }) => ['append', topics],
   OffsetDelete: ({ topics }) => ['read', topics],
-  OffsetFetch: ({ topics, groups }) => ['read', [{ topics }, ...groups].flatMap(({ topics }) => topics ?? [])],
+  OffsetFetch: ({ topics, groups }) => ['find', [{ topics }, ...groups].flatMap(({ topics }) => topics ?? [])],
   ListGroups: onCluster,
   ListTransactions: onCluster,
   ListConfigResources: onCluster,
-  ListPartitionReassignments: onCluster,
-  DescribeClientQuotas: onCluster
+  ListPartitionReassignments: onCluster
 }
 
 /**

@@ -15,6 +15,7 @@ import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { CatalogWriter } from '../../cluster/catalog-writer.js'
 import type { Directory } from '../../directory/directory.js'
+import type { PasswordVault } from '../../node/password-vault.js'
 import type { CommittedPosition } from '../groups/rules/types.js'
 import type { Assignments } from '../../node/services/stream-creator.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
@@ -45,6 +46,7 @@ export interface GatewayRuntime {
     | 'partitionsOf'
     | 'member'
     | 'rules'
+    | 'users'
     | 'kafkaDefaults'
     | 'lastRecoveryOf'
     | 'archive' |
@@ -60,8 +62,9 @@ export interface GatewayRuntime {
   }
   readonly changeQuota: {
     /** Counts a change of the catalog against a peer's quota. @throws {QuotaError} */
-    count(peer: string, stream: NamedStream, name: string, bytes: number): void
+    count(peer: string, stream: NamedStream | undefined, name: string, bytes: number): void
   }
+  readonly vault: PasswordVault
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
   readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
@@ -119,7 +122,7 @@ export interface GatewayRuntime {
   findMaster(stream: StreamId, peer: string): Promise<PeerAddresses | undefined>
   /** functions that return the positions of groups, for the metrics */
   readonly positions: Set<() => Iterable<CommittedPosition>>
-  readonly events: Pick<Events<{ 'erasure:due': unknown, 'node:idle': unknown }>, 'on'>
+  readonly events: Pick<Events<{ 'catalog:changed': unknown, 'erasure:due': unknown, 'node:idle': unknown }>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock
   readonly meter: Meter

@@ -21,7 +21,7 @@ export interface FieldOptions {
 
 /** How a value is written. */
 export type Wire =
-  | { readonly kind: 'bool' | 'string' | 'uuid' | 'bytes' | 'records' }
+  | { readonly kind: 'bool' | 'float64' | 'string' | 'uuid' | 'bytes' | 'records' }
   | { readonly kind: 'int', readonly bytes: 1 | 2 | 4 | 8 }
   | { readonly kind: 'array', readonly item: Wire }
   | Struct
@@ -80,6 +80,7 @@ export const int16 = scalar<number>({ kind: 'int', bytes: 2 })
 export const int32 = scalar<number>({ kind: 'int', bytes: 4 })
 /** Values beyond 53 bits aren't exact. */
 export const int64 = scalar<number>({ kind: 'int', bytes: 8 })
+export const float64 = scalar<number>({ kind: 'float64' })
 export const string = scalar<string>({ kind: 'string' })
 /** Values are 32 hex digits. */
 export const uuid = scalar<string>({ kind: 'uuid' })

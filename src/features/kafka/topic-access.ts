@@ -41,8 +41,10 @@ const OPERATION = {
   idempotentWrite: 1 << 12
 } as const
 
-/** what a client that may use a group can do with it */
-export const GROUP_OPERATIONS = OPERATION.read | OPERATION.remove | OPERATION.describe
+/** Returns what a client that may describe a group can do with it, as the bits of Kafka's operations. */
+export function groupOperations (mayJoin: boolean): number {
+  return OPERATION.describe | (mayJoin ? OPERATION.read | OPERATION.remove : 0)
+}
 
 /**
  * Returns a partition on which the peer has a right, or else Kafka's error code. A missing topic is only reported as
@@ -139,7 +141,7 @@ export function isAdminOf (
   peer: string,
   { stream, name, genesis }: NamedStream
 ): boolean {
-  return access.may(peer, 'alter', { stream }) ||
+  return access.may(peer, 'manage', { stream }) ||
     (peer === ANONYMOUS && genesis.creator === peer && catalog.rules.lists.get(stream)?.admins.length === 0 &&
       access.may(peer, 'create', { name }))
 }

@@ -1,4 +1,5 @@
 /** Creates, extends and removes topics for clients. */
+import { isUserId } from '../../access/users.js'
 import { retry } from '../../base/retry.js'
 import { withDeadline } from '../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../base/errors.js'
@@ -316,7 +317,7 @@ export class TopicAdmin {
   }
 }
 
-/** Returns the settings of a new topic. The client becomes its admin, unless it has the key that everyone has. */
+/** Returns the settings of a new topic. The client becomes its admin, unless it is anonymous or a named user. */
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),
@@ -324,7 +325,7 @@ function settingsOf (name: string, configs: Configs, replication: number, peer: 
     placedKeys: false, // Kafka Streams chooses the partitions of its changelogs itself
     replication,
     content: 'records',
-    ...peer === ANONYMOUS ? { admins: [] } : {}
+    ...peer === ANONYMOUS || isUserId(peer) ? { admins: [] } : {}
   }, peer)
 }
 

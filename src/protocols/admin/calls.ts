@@ -1,4 +1,5 @@
 /** The permissions that the calls of `admin/1` need. `admin.proto` describes the calls. */
+import { ALL } from '../../access/rules.js'
 import { defineCalls } from '../wire/calls.js'
 import { AdminCall, AdminResult } from './admin.pb.js'
 import { rightToChange } from './stream-request.js'
@@ -46,6 +47,8 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
   present: { right: 'command', does: 'change', charge: 'budget' },
   recoveryKeys: { right: 'describe', does: 'report', charge: 'budget' },
   kafkaDefaults: { right: 'describe', does: 'report', charge: 'budget' },
+  listUsers: { right: 'describe', does: 'report', charge: 'budget' },
+  encryptPassword: { right: 'alter', does: 'report', charge: 'budget', need: () => ({ right: 'alter', name: ALL }) },
   askAccess: { right: 'describe', does: 'report', charge: 'budget' },
   askHeld: { right: 'maintain', does: 'report', charge: 'cluster' },
   askObstacles: { right: 'maintain', does: 'report', charge: 'cluster' },

@@ -98,8 +98,16 @@ export class RawClient {
   readonly #socket: Socket
   readonly #waiting: Array<PromiseWithResolvers<Buffer>> = []
 
-  private constructor (socket: Socket) {
+  /** resolves when the connection is closed */
+  readonly closed: Promise<void>
+
+  constructor (socket: Socket) {
     this.#socket = socket
+    this.closed = new Promise(resolve =>
+      socket.once('close', () => {
+        resolve()
+      })
+    )
     let received = Buffer.alloc(0)
     socket.on('error', () => {/* `close` follows */})
     socket.on('close', () => {
@@ -111,7 +119,7 @@ export class RawClient {
       received = Buffer.concat([received, chunk])
       while (received.length >= 4 && received.length >= 4 + received.readInt32BE()) {
         const end = 4 + received.readInt32BE()
-        this.#waiting.shift()!.resolve(received.subarray(8, end))
+        this.#waiting.shift()!.resolve(received.subarray(4, end))
         received = received.subarray(end)
       }
     })
@@ -126,15 +134,20 @@ export class RawClient {
 
   /** @param request - its fields, with records as a list of batches */
   async ask<Name extends ApiName> (name: Name, version: number, request: object): Promise<ResponseOf<Name>> {
-    return await exchange(name, version, request, async bytes => {
-      if (this.#socket.destroyed) {
-        throw new Error('The connection is closed')
-      }
-      const response = Promise.withResolvers<Buffer>()
-      this.#waiting.push(response)
-      this.#socket.write(bytes)
-      return await response.promise
-    })
+    return await exchange(name, version, request, async bytes => (await this.send(bytes.subarray(4))).subarray(4))
+  }
+
+  /** Sends a message with its length, and returns the next one without. */
+  async send (message: Buffer): Promise<Buffer> {
+    if (this.#socket.destroyed) {
+      throw new Error('The connection is closed')
+    }
+    const [response, length] = [Promise.withResolvers<Buffer>(), Buffer.alloc(4)]
+    length.writeInt32BE(message.length)
+    this.#waiting.push(response)
+    this.#socket.write(Buffer.concat([length, message]))
+
+    return await response.promise
   }
 
   close (): void {

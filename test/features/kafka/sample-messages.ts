@@ -37,6 +37,8 @@ function valueOf (name: string, wire: Wire, options: SampleOptions): unknown {
   switch (wire.kind) {
     case 'int':
       return hash.readIntBE(0, Math.min(wire.bytes, 6))
+    case 'float64':
+      return hash.readInt32BE() / 4
     case 'bool':
       return hash[0]! % 2 === 0
     case 'string':

@@ -1,5 +1,5 @@
 import { PARTITIONS_MAX } from '../../../chain/index.js'
-import { makePassword, PASSWORD_MS_MAX } from '../login.js'
+import { makePassword, PASSWORD_MS_MAX } from '../users/signed-password.js'
 import { loadKey, signerOf } from '../../../transport/keys.js'
 import { numberOption, untilOption } from '../../../cli/arguments.js'
 import { defineCommand } from '../../../cli/command.js'

@@ -10,7 +10,7 @@ import { Coordinators } from '../../../cluster/coordinators.js'
 import { coordinatorOf } from '../../transactions/rules/coordinator-streams.js'
 import { distinct, distinctPartitions } from '../distinct.js'
 import { KAFKA, KafkaError, messageOf } from '../errors.js'
-import { allowedPartition, GROUP_OPERATIONS, knowsGrants } from '../topic-access.js'
+import { allowedPartition, groupOperations, knowsGrants } from '../topic-access.js'
 import { partitionOf, topicOf } from '../topics.js'
 import { allowedCoordinator } from '../transactions/transactional-ids.js'
 import { MEMBERS_MAX } from './classic.js'
@@ -78,6 +78,7 @@ type GroupApi =
   | 'DeleteGroups'
   | 'ConsumerGroupHeartbeat'
   | 'ConsumerGroupDescribe'
+type GroupRight = 'join' | 'monitor'
 type FoundCoordinator = ItemOf<ResponseOf<'FindCoordinator'>['coordinators']>
 type DescribedGroup = ItemOf<ResponseOf<'DescribeGroups'>['groups']>
 type OffsetsTopic = ItemOf<RequestOf<'OffsetFetch'>['topics']>
@@ -187,7 +188,7 @@ export class Groups {
         const stream = keyType === GROUP
           ? await this.#allowedStream(key, session)
           : await allowedCoordinator(this.#runtime, key, session.peer)
-        const leader = await this.#metadata.leaderOf(stream, session)
+        const leader = stream == null ? this.#runtime.self : await this.#metadata.leaderOf(stream, session)
         const node = leader == null ? undefined : this.#metadata.nodes(session.listener).get(leader)
         if (node == null) {
           throw new KafkaError(KAFKA.coordinatorNotAvailable, 'The coordinator is not available')
@@ -429,7 +430,11 @@ export class Groups {
     const asked = session.version >= 8 ? distinct(request.groups, ({ groupId }) => groupId) : [request]
     const groups = await Promise.all(asked.map(async ({ groupId, topics }): Promise<GroupOffsets> => {
       try {
-        const coordinator = await this.#coordinator(groupId, session)
+        const coordinator = await this.#monitored(groupId, session)
+        if (coordinator == null) {
+          const none = { offsets: new Map<StreamId, Offset>(), unstable: new Set<StreamId>(), reported: () => -1 }
+          return { groupId, topics: this.#offsets(topics ?? [], none, session) }
+        }
         if (request.requireStable) {
           await coordinator.pending.refresh(groupId)
         }
@@ -476,7 +481,7 @@ export class Groups {
     return topics.map(({ name, partitionIndexes }) => ({
       name,
       partitions: unseen(name, partitionIndexes).map((partitionIndex): PartitionOffset => {
-        const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+        const named = allowedPartition(this.#runtime, peer, 'find', { topic: name, partition: partitionIndex })
         if (typeof named === 'number') {
           const errorCode = named === KAFKA.unknownTopicOrPartition ? KAFKA.none : named
           return { partitionIndex, ...NO_OFFSET, errorCode }
@@ -490,12 +495,12 @@ export class Groups {
     }))
   }
 
-  /** Returns the partitions with these streams that the client may read. */
+  /** Returns the partitions with these streams that the client may find. */
   #topicsWith (streams: Iterable<StreamId>, { peer }: Session): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
     for (const stream of streams) {
       const found = topicOf(this.#runtime.catalog, stream)
-      if (found != null && this.#runtime.access.may(peer, 'read', { stream })) {
+      if (found != null && this.#runtime.access.may(peer, 'find', { stream })) {
         topics.set(found.topic, [...topics.get(found.topic) ?? [], found.partition])
       }
     }
@@ -513,7 +518,7 @@ export class Groups {
         await this.#load(named).then(listedBy, () => [])
       )
     )
-    const groups = here.flat().filter(({ groupId }) => this.#may(groupId, session))
+    const groups = here.flat().filter(({ groupId }) => this.#may(groupId, session, 'monitor'))
     const [states, types] = [statesFilter, typesFilter].map(all => new Set(all.map(one => one.trim().toLowerCase())))
     const isIn = (wanted: ReadonlySet<string>, one: string): boolean =>
       wanted.size === 0 || wanted.has(one.toLowerCase())
@@ -527,14 +532,13 @@ export class Groups {
     { groups, includeAuthorizedOperations }: RequestOf<'DescribeGroups'>,
     session: Session
   ): Promise<ResponseOf<'DescribeGroups'>> {
-    const allowed = includeAuthorizedOperations ? { authorizedOperations: GROUP_OPERATIONS } : {}
-
     return {
       groups: await Promise.all([...new Set(groups)].map(async (groupId): Promise<DescribedGroup> => {
         try {
-          const coordinator = await this.#coordinator(groupId, session)
-          const found = coordinator.list().get(groupId)
-          if (found == null || coordinator.consumers.get(groupId) != null) {
+          const coordinator = await this.#monitored(groupId, session)
+          const allowed = includeAuthorizedOperations ? this.#operations(groupId, session) : {}
+          const found = coordinator?.list().get(groupId)
+          if (found == null || coordinator?.consumers.get(groupId) != null) {
             await this.#confirm(groupId, coordinator)
             const error = { errorCode: KAFKA.groupIdNotFound, errorMessage: `Group ${groupId} not found.` }
             return { groupId, groupState: 'Dead', ...session.version >= 6 ? error : allowed }
@@ -581,13 +585,14 @@ export class Groups {
     { groupIds, includeAuthorizedOperations }: RequestOf<'ConsumerGroupDescribe'>,
     session: Session
   ): Promise<ResponseOf<'ConsumerGroupDescribe'>> {
-    const allowed = includeAuthorizedOperations ? { authorizedOperations: GROUP_OPERATIONS } : {}
-
     return {
       groups: await Promise.all([...new Set(groupIds)].map(async (groupId): Promise<DescribedConsumerGroup> => {
         try {
-          const group = await this.#ask(groupId, session, ({ consumers }) => consumers.get(groupId), one => one == null)
+          const coordinator = await this.#monitored(groupId, session)
+          const allowed = includeAuthorizedOperations ? this.#operations(groupId, session) : {}
+          const group = coordinator?.consumers.get(groupId)
           if (group == null) {
+            await this.#confirm(groupId, coordinator)
             throw new KafkaError(KAFKA.groupIdNotFound, `Group ${groupId} not found, or it is a classic group.`)
           }
           return { groupId, ...describeConsumers(this.#runtime, this.#topics, group, session.peer), ...allowed }
@@ -613,38 +618,62 @@ export class Groups {
     }
   }
 
-  #may (group: string, { peer }: Session): boolean {
+  #operations (group: string, session: Session): { authorizedOperations: number } {
+    return { authorizedOperations: groupOperations(this.#may(group, session, 'join')) }
+  }
+
+  #may (group: string, { peer }: Session, right: GroupRight): boolean {
     const { access } = this.#runtime
 
-    return access.may(peer, 'join', { name: group }) || access.may(peer, 'consume', { name: ALL })
+    return access.may(peer, right, { name: group }) || access.may(peer, 'consume', { name: ALL })
   }
 
   /** @throws {KafkaError} if the name is invalid, or the client may not use the group */
-  async check (group: string, session: Session): Promise<void> {
+  async check (group: string, session: Session, right: GroupRight = 'join'): Promise<void> {
     if (group.length > NAME_LENGTH_MAX || group.includes('\0')) {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
     }
-    if (!this.#may(group, session) && !await knowsGrants(this.#runtime, session.peer, 'join', group)) {
+    if (!this.#may(group, session, right) && !await knowsGrants(this.#runtime, session.peer, right, group)) {
       throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
     }
-    if (!this.#may(group, session)) {
+    if (!this.#may(group, session, right)) {
       throw new KafkaError(
         KAFKA.groupAuthorizationFailed,
-        `${session.peer} may not use group ${group}. Grant it join on this name`
+        `${session.peer} may not use group ${group}. Grant it ${right} on this name`
       )
     }
   }
 
-  /** Returns the stream with a group's state, and creates it if necessary. */
-  async #allowedStream (group: string, session: Session): Promise<StreamId> {
-    await this.check(group, session)
+  /** Returns the stream with a group's state, and creates it if necessary, but not for a monitor. */
+  async #allowedStream (group: string, session: Session): Promise<StreamId | undefined> {
+    return await this.#isMissingForMonitor(group, session)
+      ? undefined
+      : this.#streamOf(group)?.stream ?? (await openStreamOfGroup(this.#runtime.client, group)).id
+  }
 
-    return this.#streamOf(group)?.stream ?? (await openStreamOfGroup(this.#runtime.client, group)).id
+  /** Like `#coordinator`, for requests that only report. Without a stream, any node reports that the group is empty. */
+  async #monitored (group: string, session: Session): Promise<Coordinator | undefined> {
+    return await this.#isMissingForMonitor(group, session)
+      ? undefined
+      : await this.#coordinator(group, session, 'monitor')
+  }
+
+  /** Returns true if a group has no stream yet, and the client may only monitor it. @throws {KafkaError} as `check` */
+  async #isMissingForMonitor (group: string, session: Session): Promise<boolean> {
+    const isMissing = (): boolean => this.#streamOf(group) == null && !this.#may(group, session, 'join')
+    await this.check(group, session, 'monitor')
+    if (isMissing()) {
+      await this.#runtime.catalogStream.catchUp().catch(() => {
+        throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
+      })
+    }
+
+    return isMissing()
   }
 
   /** Returns the coordinator of a group. @throws {KafkaError} if it is another node, or the state isn't loaded yet */
-  async #coordinator (group: string, session: Session): Promise<Coordinator> {
-    await this.check(group, session)
+  async #coordinator (group: string, session: Session, right: GroupRight = 'join'): Promise<Coordinator> {
+    await this.check(group, session, right)
     const { clock } = this.#runtime
     // another node may have named this one before it knows that itself
     const untilMs = clock.nowMs() + LOAD_PATIENCE_MS
@@ -704,8 +733,10 @@ export class Groups {
   }
 
   /** Resolves once what a coordinator has answered is committed, and no other node can have changed it before. */
-  async #confirm (group: string, { log }: Coordinator): Promise<void> {
-    await this.#coordinators.confirm(this.#streamOf(group)!.stream, log)
+  async #confirm (group: string, coordinator: Coordinator | undefined): Promise<void> {
+    if (coordinator != null) {
+      await this.#coordinators.confirm(this.#streamOf(group)!.stream, coordinator.log)
+    }
   }
 
   #codeOf (err: unknown): number {

@@ -1,6 +1,6 @@
-import { bool, defineApi, int16, int32, int64, string, structs } from '../schema.js'
+import { bool, defineApi, float64, int16, int32, string, structs } from '../schema.js'
 
-/** Changes the quotas of clients. A `value` is a float64, which is only skipped. */
+/** Changes the quotas of clients. */
 export const AlterClientQuotasApi = defineApi({
   name: 'AlterClientQuotas',
   key: 49,
@@ -9,7 +9,7 @@ export const AlterClientQuotasApi = defineApi({
   request: {
     entries: structs({
       entity: structs({ entityType: string(), entityName: string({ nullable: '0+' }) }),
-      ops: structs({ key: string(), value: int64(), remove: bool() })
+      ops: structs({ key: string(), value: float64(), remove: bool() })
     }),
     validateOnly: bool()
   },

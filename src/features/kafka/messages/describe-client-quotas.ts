@@ -1,6 +1,6 @@
-import { bool, defineApi, int16, int32, int64, int8, string, structs } from '../schema.js'
+import { bool, defineApi, float64, int16, int32, int8, string, structs } from '../schema.js'
 
-/** Lists the quotas of clients. A `value` is a float64, of which none is ever sent. */
+/** Lists the quotas of clients. */
 export const DescribeClientQuotasApi = defineApi({
   name: 'DescribeClientQuotas',
   key: 48,
@@ -17,7 +17,7 @@ export const DescribeClientQuotasApi = defineApi({
     entries: structs(
       {
         entity: structs({ entityType: string(), entityName: string({ nullable: '0+' }) }),
-        values: structs({ key: string(), value: int64() })
+        values: structs({ key: string(), value: float64() })
       },
       { nullable: '0+' }
     )

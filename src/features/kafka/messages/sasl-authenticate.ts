@@ -1,6 +1,6 @@
 import { bytes, defineApi, int16, int64, string } from '../schema.js'
 
-/** Checks a client's user name and password. */
+/** Carries one message of a login. */
 export const SaslAuthenticateApi = defineApi({
   name: 'SaslAuthenticate',
   key: 36,

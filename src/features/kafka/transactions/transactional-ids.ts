@@ -1,4 +1,4 @@
-/** Checks transactional ids, and finds their coordinators. A client needs the right `append` on an id's name. */
+/** Checks transactional ids, and finds their coordinators. A client needs the right `transact` on an id's name. */
 import { BusyError, NotMasterError } from '../../../base/errors.js'
 import { coordinatorOf } from '../../transactions/rules/coordinator-streams.js'
 import { ID_BYTES_MAX } from '../../transactions/rules/limits.js'
@@ -40,7 +40,7 @@ export async function allowedCoordinator (runtime: IdsRuntime, id: string, peer:
   if (!mayUseId(runtime, id, peer)) {
     throw new KafkaError(
       KAFKA.transactionalIdAuthorizationFailed,
-      `${peer} may not use the transactional id ${id}. Grant it append on this name`
+      `${peer} may not use the transactional id ${id}. Grant it transact on this name`
     )
   }
 

@@ -1,0 +1,67 @@
+/**
+ * Named users of Kafka clients. A user is a peer id for which nobody has a key, so rules, key groups and quotas apply
+ * to it as to any peer, and only a node's gateway can act for it.
+ */
+import { concat, fromText, peerIdOfKey, sha256 } from '../chain/index.js'
+
+/** the built-in key group of all users, however they have logged in */
+export const USERS = '@users'
+/** what a user's name follows in a subject, as in Kafka's principals */
+export const USER_PREFIX = 'User:'
+export const USER_NAME_BYTES_MAX = 1024
+
+/** Finding a key that begins with these 12 bytes takes 2⁹⁶ attempts. */
+const KEY_PREFIX = fromText('catenary/usr')
+const HASH_PART_BYTES = 20
+const [FIRST_ID, LAST_ID] = [0, 0xff].map(byte => idOf(new Uint8Array(HASH_PART_BYTES).fill(byte))) as [string, string]
+
+/** The mechanisms for which a user can have a password, by Kafka's numbers. */
+export const SCRAM = {
+  1: { name: 'SCRAM-SHA-256', hash: 'SHA-256', bytes: 32 },
+  2: { name: 'SCRAM-SHA-512', hash: 'SHA-512', bytes: 64 }
+} as const
+export type ScramNumber = keyof typeof SCRAM
+export const SCRAM_NUMBERS: readonly ScramNumber[] = [1, 2]
+/** Kafka's limits for the iterations of a password's hash. */
+export const [ITERATIONS_MIN, ITERATIONS_MAX] = [4096, 16_384]
+
+/** Returns the peer id of the user with this name. */
+export function userId (name: string): string {
+  return idOf(sha256(fromText(name)).subarray(0, HASH_PART_BYTES))
+}
+
+/** Returns true if a peer id is that of a user. Peer ids have one length, and sort like their keys. */
+export function isUserId (peer: string): boolean {
+  return FIRST_ID <= peer && peer <= LAST_ID
+}
+
+export function isUserName (name: string): boolean {
+  return name !== '' && name.isWellFormed() && fromText(name).length <= USER_NAME_BYTES_MAX
+}
+
+/** Returns the name in `User:billing`; undefined for any other subject. */
+export function userNameIn (subject: string): string | undefined {
+  const name = subject.slice(USER_PREFIX.length)
+
+  return subject.startsWith(USER_PREFIX) && isUserName(name) ? name : undefined
+}
+
+/** Returns a subject as rules have it: the peer id and the name for `User:billing`, and {@link USERS} for `User:*`. */
+export function resolveSubject (subject: string): { readonly subject: string, readonly user?: string } {
+  const user = userNameIn(subject)
+
+  return user == null ? { subject } : user === '*' ? { subject: USERS } : { subject: userId(user), user }
+}
+
+/**
+ * Returns a salt in the form that Kafka's tools use, so that the form reveals nothing about a user.
+ *
+ * @param hex - at least 33 unpredictable digits
+ */
+export function saltOf (hex: string): Uint8Array {
+  return fromText(BigInt.asUintN(130, BigInt(`0x${hex}`)).toString(36))
+}
+
+function idOf (hashPart: Uint8Array): string {
+  return peerIdOfKey(concat([KEY_PREFIX, hashPart]))
+}

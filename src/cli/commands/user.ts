@@ -1,0 +1,79 @@
+import { Writable } from 'node:stream'
+import { createInterface } from 'node:readline/promises'
+import { ITERATIONS_MAX, ITERATIONS_MIN, USER_PREFIX } from '../../access/users.js'
+import { numberOption, sizeOption } from '../arguments.js'
+import { defineCommand } from '../command.js'
+import { formatSize } from '../sizes.js'
+import { makeTable } from '../table.js'
+import { UsageError } from '../usage-error.js'
+import type { Terminal } from '../terminal.js'
+
+const name = { type: 'string', demandOption: true, describe: "the user's name, without User:" } as const
+const rate = (verb: string): ReturnType<typeof sizeOption> =>
+  sizeOption(0, Number.MAX_SAFE_INTEGER, `set only a quota: bytes that the user may ${verb} per second; 0 removes it`)
+
+export const command = defineCommand('user', 'manage the named users of Kafka clients', {
+  commands: [
+    defineCommand('set <name>', "set a user's password, which is read from standard input, or its quotas", {
+      options: cli =>
+        cli
+          .positional('name', name)
+          .option(
+            'iterations',
+            numberOption({ min: ITERATIONS_MIN, max: ITERATIONS_MAX, whole: true }, "iterations of the password's hash")
+          )
+          .option('producer-byte-rate', rate('write'))
+          .option('consumer-byte-rate', rate('read'))
+          .example('$0 user set billing', 'ask for the password')
+          .example('$0 user set billing --producer-byte-rate 1MiB', 'limit its writes at each node'),
+      run: ({ name, iterations, producerByteRate, consumerByteRate }) => async ({ client, terminal, output }) => {
+        const isQuota = producerByteRate != null || consumerByteRate != null
+        const change = isQuota ? { producerByteRate, consumerByteRate } : { password: await readPassword(terminal) }
+        await client.users.set(name, { ...change, iterations, signal: terminal.interrupt })
+        await output.summary({ name }, [`set the ${isQuota ? 'quota' : 'password'} of ${USER_PREFIX}${name}`])
+      }
+    }),
+    defineCommand('list', 'list the users that have a password or a quota', {
+      example: '',
+      run: () => async ({ client, terminal, output }) => {
+        const users = await client.users.list({ signal: terminal.interrupt })
+        const table = makeTable(['user', 'passwords', 'writes', 'reads'])
+        for (const { name = '(default)', mechanisms, producerByteRate, consumerByteRate } of users) {
+          const rates = [producerByteRate, consumerByteRate].map(bytes => bytes == null ? '' : `${formatSize(bytes)}/s`)
+          table.push([name, mechanisms.join(', '), ...rates])
+        }
+        await output.result({ users }, users.length === 0 ? 'no users' : table.toString())
+      }
+    }),
+    defineCommand('remove <name>', "remove a user's passwords and quotas, and close the connections that used them", {
+      example: 'billing',
+      options: cli => cli.positional('name', name),
+      run: ({ name }) => async ({ client, terminal, output }) => {
+        await client.users.remove(name, { signal: terminal.interrupt })
+        await output.summary({ name }, [`removed ${USER_PREFIX}${name}`])
+        output.note(`its permissions stay. To end them: catenary revoke '${USER_PREFIX}${name}' '*'`)
+      }
+    })
+  ]
+})
+
+/** Returns the first line of standard input. A terminal doesn't show it. */
+async function readPassword ({ stdin, stderr, interrupt }: Terminal): Promise<string> {
+  const terminal = 'isTTY' in stdin && stdin.isTTY === true
+  const output = new Writable({
+    write: (_chunk, _encoding, done) => {
+      done()
+    }
+  })
+  const lines = createInterface({ input: stdin, output, terminal, signal: interrupt })
+  stderr.write(terminal ? 'Password: ' : '')
+  const { value: line = '' } = await lines[Symbol.asyncIterator]().next() as { value?: string }
+  lines.close()
+  stderr.write(terminal ? '\n' : '')
+  interrupt.throwIfAborted()
+  if (line === '') {
+    throw new UsageError('no password given: type it, or pass it as the first line of standard input')
+  }
+
+  return line
+}

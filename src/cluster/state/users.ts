@@ -1,0 +1,114 @@
+/** The passwords and quotas of named users. Their permissions are rules like all others (`access.ts`). */
+import { ALL } from '../../access/rules.js'
+import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, SCRAM, userId, USERS } from '../../access/users.js'
+import { CatalogFullError, InvalidArgumentError } from '../../base/errors.js'
+import { UsersPart } from '../../chain/pb/catalog.pb.js'
+import { access, checkAdmins } from './access.js'
+import { sorted } from './catalog-module.js'
+import type { UserPassword, UserQuota } from '../../chain/pb/catalog.pb.js'
+import type { CatalogModule } from './catalog-module.js'
+
+/** maximum number of users with a password, and of users with a quota: their state is on every node */
+export const USERS_MAX = 8192
+/** enough for the longest salt, two keys, and what the encryption adds */
+const ENCRYPTED_BYTES_MAX = 1280
+
+export interface Users {
+  /** by {@link passwordKey} */
+  readonly passwords: Map<string, UserPassword>
+  /** by the user's peer id; the default is that of {@link USERS} */
+  readonly quotas: Map<string, UserQuota>
+}
+
+export const users: CatalogModule<Users> = {
+  name: 'users',
+
+  start: () => ({ passwords: new Map(), quotas: new Map() }),
+
+  commands: {
+    usersChanged: (part, { passwords, quotas, requester }, standing) => {
+      const refused = checkAdmins(standing.part(access), [ALL], requester, standing)
+      const invalid = [...passwords.map(whyNotPassword), ...quotas.map(whyNotQuota)].find(reason => reason != null)
+      if (refused != null || invalid != null) {
+        return refused ?? new InvalidArgumentError(invalid!)
+      }
+      const kept = [...part.passwords.values(), ...passwords].filter(({ encrypted }) => encrypted.length > 0)
+      const limited = [...part.quotas.keys(), ...quotas.filter(hasRate).map(quotaKey)]
+      if (new Set(kept.map(({ user }) => user)).size > USERS_MAX || new Set(limited).size > USERS_MAX) {
+        return new CatalogFullError('users', USERS_MAX)
+      }
+
+      return () => {
+        for (const password of passwords) {
+          const key = passwordKey(password)
+          const since = part.passwords.get(key)?.since ?? standing.height
+          // the bytes may be a view of a large buffer
+          const encrypted = Uint8Array.from(password.encrypted)
+          setOrDelete(part.passwords, key, { ...password, encrypted, since }, encrypted.length > 0)
+        }
+        for (const change of quotas) {
+          const key = quotaKey(change)
+          const fields = Object.entries({ ...part.quotas.get(key), ...change }).filter(([, value]) => value !== 0)
+          const quota: UserQuota = Object.fromEntries(fields)
+          setOrDelete(part.quotas, key, quota, hasRate(quota))
+        }
+      }
+    }
+  },
+
+  encode: ({ passwords, quotas }) => UsersPart.encode({ passwords: sorted(passwords), quotas: sorted(quotas) }),
+
+  decode: bytes => {
+    const { passwords, quotas } = UsersPart.decode(bytes)
+
+    return {
+      passwords: new Map(passwords.map(password => [passwordKey(password), password])),
+      quotas: new Map(quotas.map(quota => [quotaKey(quota), quota]))
+    }
+  }
+}
+
+export function passwordKey ({ user, mechanism }: Pick<UserPassword, 'user' | 'mechanism'>): string {
+  return `${mechanism} ${user}`
+}
+
+/** Returns why a password, or its deletion, is invalid; undefined if it is valid. */
+export function whyNotPassword ({ user, mechanism, iterations, encrypted }: UserPassword): string | undefined {
+  if (!isUserName(user)) {
+    return 'The name of a user has 1 to 1,024 bytes'
+  }
+  if (!(mechanism in SCRAM) || encrypted.length > ENCRYPTED_BYTES_MAX) {
+    return 'A password is for SCRAM-SHA-256 or SCRAM-SHA-512, and must be encrypted by a node'
+  }
+
+  return encrypted.length > 0 && (iterations < ITERATIONS_MIN || iterations > ITERATIONS_MAX)
+    ? `A password has ${ITERATIONS_MIN} to ${ITERATIONS_MAX} iterations, not ${iterations}`
+    : undefined
+}
+
+/** Returns why a change of a quota is invalid; undefined if it is valid. */
+export function whyNotQuota ({ user, producerByteRate = 0, consumerByteRate = 0 }: UserQuota): string | undefined {
+  if (user != null && !isUserName(user)) {
+    return 'The name of a user has 1 to 1,024 bytes'
+  }
+
+  return [producerByteRate, consumerByteRate].every(Number.isSafeInteger)
+    ? undefined
+    : 'A quota is a whole number of bytes per second, below 2⁵³'
+}
+
+function quotaKey ({ user }: UserQuota): string {
+  return user == null ? USERS : userId(user)
+}
+
+function hasRate ({ producerByteRate = 0, consumerByteRate = 0 }: UserQuota): boolean {
+  return producerByteRate + consumerByteRate > 0
+}
+
+function setOrDelete<V> (map: Map<string, V>, key: string, value: V, isKept: boolean): void {
+  if (isKept) {
+    map.set(key, value)
+  } else {
+    map.delete(key)
+  }
+}

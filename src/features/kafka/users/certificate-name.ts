@@ -1,0 +1,38 @@
+/** The name of the user in a client's certificate. Node.js prints subjects unlike Java, whose form ACLs contain. */
+import { AsnConvert } from '@peculiar/asn1-schema'
+import { Certificate } from '@peculiar/asn1-x509'
+import type { AttributeTypeAndValue } from '@peculiar/asn1-x509'
+
+/** the attributes that RFC 2253 has names for */
+const KEYWORDS: Readonly<Record<string, string>> = {
+  '2.5.4.3': 'CN',
+  '2.5.4.6': 'C',
+  '2.5.4.7': 'L',
+  '2.5.4.8': 'ST',
+  '2.5.4.9': 'STREET',
+  '2.5.4.10': 'O',
+  '2.5.4.11': 'OU',
+  '0.9.2342.19200300.100.1.1': 'UID',
+  '0.9.2342.19200300.100.1.25': 'DC'
+}
+
+/** Returns the subject as in RFC 2253, or its common name. The result is empty if it has none, or several. */
+export function certificateName (der: Uint8Array, part: 'subject' | 'cn'): string {
+  const subject = Array.from(AsnConvert.parse(der, Certificate).tbsCertificate.subject, names => Array.from(names))
+  if (part === 'subject') {
+    return subject.reverse().map(attributes => attributes.map(printed).join('+')).join(',')
+  }
+  const names = subject.flat().filter(({ type }) => KEYWORDS[type] === 'CN')
+
+  return names.length === 1 && names[0]!.value.anyValue == null ? names[0]!.value.toString() : ''
+}
+
+function printed ({ type, value }: AttributeTypeAndValue): string {
+  const keyword = KEYWORDS[type]
+  if (keyword == null || value.anyValue != null || value.universalString != null) {
+    return `${keyword ?? type}=#${Buffer.from(value.anyValue ?? AsnConvert.serialize(value)).toString('hex')}`
+  }
+  const escaped = value.toString().replaceAll(/[,=+<>#;"\\]/g, String.raw`\$&`).replaceAll('\0', String.raw`\00`)
+
+  return `${keyword}=${escaped.replaceAll(/^[ \r]+|[ \r]+$/g, spaces => spaces.replaceAll(/[ \r]/g, String.raw`\$&`))}`
+}

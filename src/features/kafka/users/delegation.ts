@@ -1,0 +1,141 @@
+/** Changes users and ACLs for a Kafka client. The node signs, because it has no key of the client. */
+import { AdminScope } from '../../../access/acls.js'
+import { ALL, NODES } from '../../../access/rules.js'
+import { NotAllowedError } from '../../../base/errors.js'
+import { COMMAND_BYTES_MAX } from '../../../chain/index.js'
+import { Command } from '../../../chain/pb/catalog.pb.js'
+import { adminFailure, KAFKA, KafkaError } from '../errors.js'
+import type { CatalogChange } from '../../../chain/index.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Session } from '../session.js'
+import type { Logins } from './logins.js'
+
+/** A change counts as at least this size, so that no client uses up the commands that the catalog allows a node. */
+const CHANGE_BYTES_MIN = 2_560
+/** more than a signature and its author add to a command */
+const SIGNED_BYTES = 1_024
+const NO_NONCE = '0'.repeat(32)
+
+export type DelegationRuntime = Pick<
+  GatewayRuntime,
+  'access' | 'catalog' | 'catalogStream' | 'changeQuota' | 'clock' | 'cluster' | 'self' | 'vault'
+>
+
+/** The result for one item of a request: empty for a success. */
+export interface ItemResult {
+  readonly errorCode?: number
+  readonly errorMessage?: string
+}
+
+/** The permissions of one request. */
+export class Delegation {
+  readonly #runtime: DelegationRuntime
+  readonly #peer: string
+  readonly #principal: string
+  readonly #ofClient: AdminScope
+  readonly #ofNode: AdminScope
+
+  /** Waits for the catalog, and closes the connection if it is unavailable, so that the client retries. */
+  static async of (
+    runtime: DelegationRuntime,
+    logins: Pick<Logins, 'principalOf'>,
+    session: Session
+  ): Promise<Delegation> {
+    const { access, catalogStream } = runtime
+    await (access.may(session.peer, 'describe') ? catalogStream.catchUp() : catalogStream.recheck())
+    session.signal.throwIfAborted() // its user may have been deleted
+
+    return new Delegation(runtime, session.peer, logins.principalOf(session))
+  }
+
+  private constructor (runtime: DelegationRuntime, peer: string, principal: string) {
+    const { catalog: { rules }, clock, self } = runtime
+    this.#runtime = runtime
+    this.#peer = peer
+    this.#principal = principal
+    this.#ofClient = new AdminScope(rules, peer, clock.nowMicros())
+    this.#ofNode = new AdminScope(rules, self, clock.nowMicros())
+  }
+
+  /** Returns true if the client may change what a pattern covers, or anything at all. */
+  mayChange (pattern?: string): boolean {
+    return pattern == null ? !this.#ofClient.isEmpty : this.#ofClient.covers(pattern)
+  }
+
+  /** Like `mayChange`, for listing. Observers may read the catalog, which contains everything. */
+  maySee (pattern?: string): boolean {
+    return this.mayChange(pattern) || this.#runtime.access.may(this.#peer, 'observe')
+  }
+
+  /** Returns the error for a client that is not an admin of a pattern. */
+  refusal (pattern = ALL): KafkaError {
+    return new KafkaError(
+      KAFKA.clusterAuthorizationFailed,
+      `${this.#principal} needs admin on ${pattern}, granted by its name and without an end`
+    )
+  }
+
+  /** @throws {KafkaError} unless the client and this node may change what a pattern covers */
+  demand (pattern: string): void {
+    if (!this.mayChange(pattern)) {
+      throw this.refusal(pattern)
+    }
+    if (!this.#ofNode.covers(pattern)) {
+      throw new KafkaError(
+        KAFKA.policyViolation,
+        `The nodes may not change users or ACLs for Kafka clients. An admin allows it with: catenary grant ${NODES} admin '${pattern}'`
+      )
+    }
+  }
+
+  /**
+   * Applies the valid items of a request with one command, and returns the result of each.
+   *
+   * @param check - returns an item's part of the command, or throws why it is refused
+   * @param invalid - the code for invalid input
+   * @param commandOf - returns undefined if there is nothing to change
+   */
+  async apply<Item, Part> (
+    items: readonly Item[],
+    { check, invalid, commandOf }: {
+      readonly check: (item: Item) => readonly Part[],
+      readonly invalid: number,
+      readonly commandOf: (parts: Part[], requester: string) => CatalogChange | undefined
+    }
+  ): Promise<ItemResult[]> {
+    const checked = items.map((item): { parts: readonly Part[], failure?: ItemResult } => {
+      try {
+        return { parts: check(item) }
+      } catch (err) {
+        return { parts: [], failure: adminFailure(err, invalid) }
+      }
+    })
+    const parts = checked.flatMap(({ parts }) => parts)
+    const command = parts.length === 0 ? undefined : commandOf(parts, this.#principal)
+    const result = command == null ? {} : await this.#submit(command).then(() => ({}), failureOf)
+
+    return checked.map(({ parts, failure }) => failure ?? (parts.length === 0 ? {} : result))
+  }
+
+  async #submit (command: CatalogChange): Promise<void> {
+    const { catalogStream, changeQuota } = this.#runtime
+    const bytes = Command.encode({ ...command, cluster: this.#runtime.cluster, nonce: NO_NONCE, issuedAt: 0 }).length
+    if (bytes > COMMAND_BYTES_MAX - SIGNED_BYTES) {
+      throw new KafkaError(
+        KAFKA.invalidRequest,
+        `The changes of one request may have ${
+          COMMAND_BYTES_MAX - SIGNED_BYTES
+        } bytes, not ${bytes}. Send fewer at a time`
+      )
+    }
+    changeQuota.count(this.#peer, undefined, ALL, Math.max(bytes, CHANGE_BYTES_MIN))
+    await catalogStream.submit(command)
+  }
+}
+
+/** The catalog checks the permissions again, and one may have been revoked meanwhile. */
+function failureOf (err: unknown): ItemResult {
+  const failure = adminFailure(err, KAFKA.invalidRequest)
+
+  return err instanceof NotAllowedError ? { ...failure, errorCode: KAFKA.clusterAuthorizationFailed } : failure
+}

@@ -1,0 +1,206 @@
+/** Takes each connection from its handshake through the messages of a mechanism to a login. A failure closes it. */
+import { TLSSocket } from 'node:tls'
+import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
+import { ProtocolError } from '../../../base/errors.js'
+import { shown } from '../../../base/options.js'
+import { RejectionLog } from '../../../base/rejection-log.js'
+import { passwordKey } from '../../../cluster/state/users.js'
+import { KAFKA } from '../errors.js'
+import { certificateName } from './certificate-name.js'
+import { identityOf, LoginError } from './mechanism.js'
+import { Passwords } from './passwords.js'
+import type { Socket } from 'node:net'
+import type { RequestOf, ResponseOf } from '../apis.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Handlers, Session } from '../session.js'
+import type { Exchange, Identity } from './mechanism.js'
+import type { PasswordsRuntime } from './passwords.js'
+import type { Tokens } from './tokens.js'
+
+export interface LoginOptions {
+  /** the part of a client's certificate that is its name @default 'subject' */
+  readonly clientName?: 'subject' | 'cn'
+  /** @default OAUTHBEARER isn't offered */
+  readonly tokens?: Tokens
+}
+
+type Client = Session['connection']
+type Runtime = PasswordsRuntime & Pick<GatewayRuntime, 'events' | 'logger'>
+
+interface LoginState {
+  /** the user of its certificate, until it logs in with SASL */
+  certified?: Identity
+  identity?: Identity
+  /** set from the handshake until the last message */
+  next?: Exchange
+  hasFailed?: boolean
+}
+
+export class Logins {
+  readonly handlers: Handlers<'SaslHandshake' | 'SaslAuthenticate'> = {
+    SaslHandshake: (request, session) => this.#handshake(request, session),
+    SaslAuthenticate: async (request, session) => await this.#authenticate(request, session)
+  }
+
+  readonly #runtime: Runtime
+  readonly #options: LoginOptions
+  readonly #passwords: Passwords
+  readonly #states = new Map<Client, LoginState>()
+  readonly #failures: RejectionLog
+
+  constructor (runtime: Runtime, options: LoginOptions = {}) {
+    this.#runtime = runtime
+    this.#options = options
+    this.#passwords = new Passwords(runtime)
+    this.#failures = new RejectionLog({
+      clock: runtime.clock,
+      report: line => {
+        runtime.logger('kafka').warn('%s', line)
+      }
+    })
+    runtime.events.on('catalog:changed', () => {
+      this.#closeDeleted()
+    })
+  }
+
+  /** Logs a new connection in with its certificate, if it has one. Closes it if that names no user. */
+  opened (connection: Client & Pick<Session, 'logIn'>, socket: Socket): void {
+    const state: LoginState = {}
+    this.#states.set(connection, state)
+    try {
+      state.certified = socket instanceof TLSSocket ? this.#certified(socket) : undefined
+    } catch (err) {
+      this.#failures.count(
+        'Kafka clients with an invalid certificate',
+        `${socket.remoteAddress}: ${(err as Error).message}`
+      )
+      void connection.close()
+    }
+    if (state.certified != null) {
+      connection.logIn(state.certified.peer, state.certified.lifetimeMs)
+    }
+  }
+
+  closed (connection: Client): void {
+    this.#states.delete(connection)
+  }
+
+  stop (): void {
+    this.#failures.close()
+  }
+
+  /** Returns `User:` and the name of the client that has sent a request, or its peer id if it isn't a user. */
+  principalOf ({ connection, peer }: Session): string {
+    const { identity, certified } = this.#states.get(connection) ?? {}
+
+    return [identity, certified].find(known => known?.peer === peer)?.principal ?? peer
+  }
+
+  #certified (socket: TLSSocket): Identity | undefined {
+    // a resumed session without a certificate may count as authorized
+    const { raw, valid_to: validTo } = socket.getPeerCertificate() ?? {}
+    if (raw == null) {
+      return undefined
+    }
+    // nor is its certificate verified again
+    const lifetimeMs = Date.parse(validTo) - this.#runtime.clock.nowMicros() / 1000
+    if (!socket.authorized || Number.isNaN(lifetimeMs) || lifetimeMs <= 0) {
+      throw new LoginError(String(socket.authorizationError ?? 'it has expired'))
+    }
+    const name = certificateName(raw, this.#options.clientName ?? 'subject')
+    if (!isUserName(name)) {
+      throw new LoginError('it names no user')
+    }
+
+    return identityOf(name, lifetimeMs)
+  }
+
+  #mechanisms (): Map<string, Exchange> {
+    const { vault, clock } = this.#runtime
+    const mechanisms = new Map([['PLAIN', this.#passwords.plain]])
+    for (const number of vault.hasSecret ? SCRAM_NUMBERS : []) {
+      mechanisms.set(SCRAM[number].name, this.#passwords.scram(number))
+    }
+
+    return this.#options.tokens == null
+      ? mechanisms
+      : mechanisms.set('OAUTHBEARER', this.#options.tokens.exchange(clock))
+  }
+
+  #handshake ({ mechanism }: RequestOf<'SaslHandshake'>, session: Session): ResponseOf<'SaslHandshake'> {
+    const { connection, isPrivate, host, version } = session
+    const state = this.#states.get(connection)
+    if (state == null || state.hasFailed === true || state.next != null) {
+      throw new ProtocolError('A client sent SaslHandshake during a login, or after one has failed')
+    }
+    const offered = isPrivate ? this.#mechanisms() : new Map<string, Exchange>()
+    const mechanisms = [...offered.keys()]
+    state.next = offered.get(mechanism)
+    if (state.next == null) {
+      const why = isPrivate
+        ? `${shown(mechanism)} is not offered. SCRAM needs --kafka-secret, and OAUTHBEARER --kafka-oauth-issuer`
+        : 'a login without TLS would disclose its password. Set a certificate for the listener'
+      this.#failures.count('Kafka clients that could not log in', `${host}: ${why}`)
+      state.hasFailed = true
+      connection.closeAfterResponse()
+      return { errorCode: KAFKA.unsupportedSaslMechanism, mechanisms }
+    }
+    connection.exchange = version === 0 ? 'bare' : 'requests'
+
+    return { errorCode: KAFKA.none, mechanisms }
+  }
+
+  async #authenticate (
+    { authBytes }: RequestOf<'SaslAuthenticate'>,
+    session: Session
+  ): Promise<ResponseOf<'SaslAuthenticate'>> {
+    const { connection, host, signal } = session
+    const state = this.#states.get(connection)
+    if (state?.next == null) {
+      throw new ProtocolError('A client sent SaslAuthenticate without SaslHandshake')
+    }
+    const { next } = state
+    state.next = undefined
+    try {
+      const step = await next(Buffer.from(authBytes), session)
+      const reply = Buffer.from(step.reply ?? '')
+      signal.throwIfAborted()
+      if ('next' in step) {
+        state.next = step.next
+        return { authBytes: reply }
+      }
+      const { peer, lifetimeMs } = step.identity
+      if (peer !== (state.identity?.peer ?? peer)) {
+        throw new LoginError('A connection can only log in again as the same user')
+      }
+      state.identity = step.identity
+      connection.exchange = undefined
+      session.logIn(peer, lifetimeMs)
+
+      return { authBytes: reply, sessionLifetimeMs: lifetimeMs === Infinity ? 0 : Math.ceil(lifetimeMs) }
+    } catch (err) {
+      state.hasFailed = true
+      if (!(err instanceof LoginError)) {
+        if (!signal.aborted) {
+          this.#failures.count('Kafka clients whose login could not be checked', `${host}: ${(err as Error).message}`)
+        }
+        throw err
+      }
+      this.#failures.count('Kafka clients whose login failed', `${host}: ${err.detail}`)
+      connection.closeAfterResponse()
+
+      return { errorCode: err.code, errorMessage: err.message }
+    }
+  }
+
+  /** Closes the connections whose password was deleted, even if it has been set again. A changed one closes none. */
+  #closeDeleted (): void {
+    for (const [connection, { identity: { password } = {} }] of this.#states) {
+      if (
+        password != null && this.#runtime.catalog.users.passwords.get(passwordKey(password))?.since !== password.since
+      ) {
+        void connection.close()
+      }
+    }
+  }
+}

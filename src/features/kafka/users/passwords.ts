@@ -1,0 +1,209 @@
+/** Logins with a password: SCRAM (RFC 5802) and PLAIN (RFC 4616). Neither reveals whether a user exists. */
+import { createHash, createHmac, pbkdf2, timingSafeEqual } from 'node:crypto'
+import { promisify } from 'node:util'
+import PQueue from 'p-queue'
+import { SCRAM, SCRAM_NUMBERS, userId } from '../../../access/users.js'
+import { addressGroupOf } from '../../../base/address-group.js'
+import { withDeadline } from '../../../base/deadline.js'
+import { BusyError } from '../../../base/errors.js'
+import { shown } from '../../../base/options.js'
+import { passwordKey } from '../../../cluster/state/users.js'
+import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mechanism.js'
+import { checkPassword, isSignedPassword } from './signed-password.js'
+import type { ScramNumber } from '../../../access/users.js'
+import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
+import type { Verifier } from '../../../node/password-vault.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Session } from '../session.js'
+import type { Exchange, Identity } from './mechanism.js'
+
+/** how long a wrong password takes, in ms. Meanwhile, no other one is checked for the same name and address */
+export const WRONG_PASSWORD_MS = 1_000
+/** hashes that are computed concurrently: the node's files need the other threads of the pool */
+const DERIVATIONS_MAX = 2
+/** how long a login waits for the catalog, in ms */
+const CATALOG_WAIT_MS = 2_000
+const NONCE_BYTES = 18
+/** Each of these patterns takes linear time. A name may only have `=` in its two escapes. */
+const CLIENT_FIRST = /^(n,(?:a=([^,]+))?,)(n=([^,]+),r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]*)*)$/
+const CLIENT_FINAL = /^(c=([^,]+),r=([^,]+)(?:,[A-Za-z]+=[^,]*)*),p=([^,]+)$/
+/** the longest name with every byte escaped, twice, and room for nonces */
+const MESSAGE_BYTES_MAX = 8 * 1024
+
+export type PasswordsRuntime = Pick<
+  GatewayRuntime,
+  'catalog' | 'catalogStream' | 'clock' | 'cluster' | 'vault' | 'verify'
+>
+
+export class Passwords {
+  readonly #runtime: PasswordsRuntime
+  readonly #derivations = new PQueue({ concurrency: DERIVATIONS_MAX })
+  /** the last waiting attempt, by name and address */
+  readonly #attempts = new Map<string, Promise<unknown>>()
+
+  constructor (runtime: PasswordsRuntime) {
+    this.#runtime = runtime
+  }
+
+  readonly plain: Exchange = async (message, session) => {
+    const [id = '', name = '', password = '', ...more] = message.toString().split('\0')
+    if (name === '' || password === '' || more.length > 0 || message.length > MESSAGE_BYTES_MAX) {
+      throw new LoginError('A message of PLAIN has an authorization id, a name and a password')
+    }
+    checkAuthorizationId(id, name)
+    if (isSignedPassword(name, password) || !this.#runtime.vault.hasSecret) {
+      return { identity: await this.#signed(name, password, session) }
+    }
+    const bytes = message.subarray(message.lastIndexOf(0) + 1)
+
+    return {
+      identity: await this.#attempt(name, session, await this.#isCurrent(), async () => {
+        for (const mechanism of SCRAM_NUMBERS) {
+          // an unknown user waits for the threads like any other
+          const { verifier, stored } = this.#find(name, mechanism)
+          const { hash, bytes: length } = SCRAM[mechanism]
+          const derive = async (): Promise<Buffer> => {
+            session.signal.throwIfAborted()
+            return await promisify(pbkdf2)(bytes, verifier.salt, verifier.iterations, length, hash)
+          }
+          if (isClientKey(hash, hmac(hash, await this.#derivations.add(derive), 'Client Key'), verifier)) {
+            return stored
+          }
+        }
+        return undefined
+      })
+    }
+  }
+
+  scram (mechanism: ScramNumber): Exchange {
+    const { hash, bytes } = SCRAM[mechanism]
+
+    return async first => {
+      const [, header = '', id = '', bare, encodedName = '', clientNonce] = parse(CLIENT_FIRST, first)
+      const name = decodeName(encodedName)
+      if (/=(?!2C|3D)/.test(encodedName)) {
+        throw new LoginError('A name in SCRAM must have =3D instead of =')
+      }
+      checkAuthorizationId(decodeName(id), name)
+      const isCurrent = await this.#isCurrent()
+      const { verifier, stored } = this.#find(name, mechanism)
+      const nonce = `${clientNonce}${this.#runtime.clock.randomHex(NONCE_BYTES)}`
+      const challenge = `r=${nonce},s=${Buffer.from(verifier.salt).toString('base64')},i=${verifier.iterations}`
+
+      const next: Exchange = async (final, session) => {
+        const [, withoutProof, binding, repeated, encodedProof = ''] = parse(CLIENT_FINAL, final)
+        const proof = Buffer.from(encodedProof, 'base64')
+        // librdkafka before 2.6.1 puts its own nonce in front of the whole one
+        if (binding !== btoa(header) || (repeated !== nonce && repeated !== `${clientNonce}${nonce}`)) {
+          throw new LoginError('The last message of SCRAM does not belong to the first one')
+        }
+        const signed = Buffer.from(`${bare},${challenge},${withoutProof}`, 'latin1')
+        const clientKey = hmac(hash, verifier.storedKey, signed).map((byte, at) => byte ^ (proof[at] ?? 0))
+        const identity = await this.#attempt(
+          name,
+          session,
+          isCurrent,
+          async () => isClientKey(hash, clientKey, verifier) && proof.length === bytes ? stored : undefined
+        )
+        return { identity, reply: `v=${hmac(hash, verifier.serverKey, signed).toString('base64')}` }
+      }
+      return { reply: challenge, next }
+    }
+  }
+
+  /** These can't be guessed, so attempts are only limited like all requests. */
+  async #signed (peer: string, password: string, { signal }: Session): Promise<Identity> {
+    const { cluster, verify, clock } = this.#runtime
+    const lifetimeMs = await checkPassword(peer, password, { cluster, verify, nowMs: clock.nowMicros() / 1000 })
+    if (lifetimeMs == null) {
+      await clock.delay(WRONG_PASSWORD_MS, signal)
+      throw new LoginError(
+        'The user name or password is wrong, or has expired. catenary kafka login prints new ones',
+        `the password of ${shown(peer)} is not a valid signature`
+      )
+    }
+
+    return { peer, principal: peer, lifetimeMs }
+  }
+
+  /** Catches up with the catalog, for known users too, so that the time reveals nothing. Returns false if it can't. */
+  async #isCurrent (): Promise<boolean> {
+    const { catalogStream, clock } = this.#runtime
+    const late = (): Error => new BusyError('This node is still reading the catalog')
+
+    return await withDeadline(clock, CATALOG_WAIT_MS, { late }, async () => {
+      await catalogStream.recheck()
+    }).then(() => true, () => false)
+  }
+
+  /** @throws {BusyError} if this node can't decrypt the password, which another one may */
+  #find (user: string, mechanism: ScramNumber): { readonly verifier: Verifier, readonly stored?: UserPassword } {
+    const { catalog, vault } = this.#runtime
+    const stored = catalog.users.passwords.get(passwordKey({ user, mechanism }))
+    const verifier = stored == null ? vault.invent(user, mechanism) : vault.decrypt(stored)
+    if (verifier == null) {
+      throw new BusyError(
+        `could not decrypt the password of ${shown(user)}: give all nodes the same --kafka-secret, or set it again`
+      )
+    }
+
+    return { verifier, stored }
+  }
+
+  /**
+   * Checks a guess after the earlier ones for this name from this address. A wrong one keeps its turn even if the
+   * client hangs up, so neither that nor more connections allow more guesses.
+   *
+   * @param check - returns the password that matches
+   */
+  async #attempt (
+    name: string,
+    { host, signal }: Session,
+    isCurrent: boolean,
+    check: () => Promise<UserPassword | undefined>
+  ): Promise<Identity> {
+    const { catalog, clock } = this.#runtime
+    const key = `${userId(name)} ${addressGroupOf(host)}`
+    const attempt = (this.#attempts.get(key) ?? Promise.resolve()).then(async () => {
+      signal.throwIfAborted()
+      const beganMs = clock.nowMs()
+      let matched: UserPassword | undefined
+      try {
+        matched = await check()
+      } finally {
+        await (matched == null ? clock.delay(Math.max(0, beganMs + WRONG_PASSWORD_MS - clock.nowMs())) : undefined)
+      }
+      return matched
+    })
+    const turn: Promise<unknown> = attempt.catch(() => {}).then(() =>
+      this.#attempts.get(key) === turn && this.#attempts.delete(key)
+    )
+    this.#attempts.set(key, turn)
+    const matched = await attempt
+    // it may have been changed or deleted meanwhile
+    if (matched != null && catalog.users.passwords.get(passwordKey(matched)) === matched) {
+      return identityOf(name, Infinity, matched)
+    }
+
+    throw isCurrent
+      ? new LoginError('The user name or password is wrong', `wrong password for ${shown(name)}`)
+      : new BusyError(`this node can't read the catalog, so it may not know the password of ${shown(name)}`)
+  }
+}
+
+function parse (pattern: RegExp, message: Buffer): RegExpExecArray {
+  const parts = message.length > MESSAGE_BYTES_MAX ? null : pattern.exec(message.toString('latin1'))
+  if (parts == null) {
+    throw new LoginError('The message of SCRAM is invalid, or asks for channel binding')
+  }
+
+  return parts
+}
+
+function hmac (hash: string, key: Uint8Array, text: Uint8Array | string): Buffer {
+  return createHmac(hash, key).update(text).digest()
+}
+
+function isClientKey (hash: string, clientKey: Uint8Array, { storedKey }: Verifier): boolean {
+  return timingSafeEqual(createHash(hash).update(clientKey).digest(), storedKey)
+}

@@ -1,0 +1,52 @@
+/**
+ * Passwords for Kafka clients: a peer's signature, which every node can verify. There is nothing to store, and a
+ * password gives the permissions that the peer has at each moment.
+ */
+import { toString as bytesToString } from 'uint8arrays/to-string'
+import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../../../chain/index.js'
+import type { Signer, StreamId, VerifySignature } from '../../../chain/index.js'
+
+/** a year */
+export const PASSWORD_MS_MAX = 366 * 24 * 60 * 60_000
+
+const DOMAIN = 'catenary/kafka/1'
+const FORM = /^(\d{1,12})\.([\w-]{86})$/
+const SIGNATURE_BYTES = 64
+
+/**
+ * Returns the password of a key for Kafka clients. The user name is its peer id.
+ *
+ * @param untilMs - when it expires, in ms since 1970
+ */
+export async function makePassword (signer: Signer, cluster: StreamId, untilMs: number): Promise<string> {
+  const until = Math.floor(untilMs / 1000)
+
+  return `${until}.${bytesToString(await signer.sign(signedBytes(cluster, until)), 'base64url')}`
+}
+
+/** Returns true if a name and a password have the form of those that `makePassword` is for. */
+export function isSignedPassword (name: string, password: string): boolean {
+  return isPeerId(name) && FORM.test(password)
+}
+
+/** Returns how long a password remains valid, in ms; undefined if it is wrong or has expired. */
+export async function checkPassword (
+  peer: string,
+  password: string,
+  { cluster, verify, nowMs }: { readonly cluster: StreamId, readonly verify: VerifySignature, readonly nowMs: number }
+): Promise<number | undefined> {
+  const [, digits, text] = FORM.exec(password) ?? []
+  const leftMs = Number(digits) * 1000 - nowMs
+  if (text == null || !isPeerId(peer) || leftMs <= 0 || leftMs > PASSWORD_MS_MAX) {
+    return undefined
+  }
+  const signature = fromBase64Url(text)
+
+  return signature.length === SIGNATURE_BYTES && await verify(peer, signedBytes(cluster, Number(digits)), signature)
+    ? leftMs
+    : undefined
+}
+
+function signedBytes (cluster: StreamId, until: number): Uint8Array {
+  return concat([fromText(DOMAIN), idToHash(cluster), fromText(`${until}`)])
+}

@@ -1,0 +1,91 @@
+/** Logins with OAUTHBEARER (RFC 7628), whose token is a JWT that the issuer has signed. */
+import { createRemoteJWKSet, errors, jwtVerify } from 'jose'
+import { isUserName } from '../../../access/users.js'
+import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
+import { isLoopback } from '../../../node/listener.js'
+import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mechanism.js'
+import { PASSWORD_MS_MAX } from './signed-password.js'
+import type { JWTVerifyGetKey } from 'jose'
+import type { Clock } from '../../../base/clock.js'
+import type { OauthOptions } from '../../../node/options.js'
+import type { Exchange } from './mechanism.js'
+
+/** With a symmetric algorithm, anybody who knows the published key could sign. */
+const ALGORITHMS = [...['RS', 'PS', 'ES'].flatMap(kind => [256, 384, 512].map(bits => kind + bits)), 'EdDSA', 'Ed25519']
+/** how far the issuer's clock may be ahead, in s, as in Kafka */
+const SKEW_SECONDS = 30
+/** least time between two requests for the keys that tokens with unknown keys cause, in ms */
+const REFETCH_MS = 5_000
+const SEPARATOR = '\u0001'
+
+export class Tokens {
+  readonly #options: OauthOptions
+  readonly #keyOf: JWTVerifyGetKey
+
+  /** @throws {InvalidArgumentError} if a third party could replace the keys on their way */
+  constructor (options: OauthOptions) {
+    const url = new URL(options.jwks)
+    if (url.protocol !== 'https:' && !isLoopback(url.hostname.replaceAll(/[[\]]/g, ''))) {
+      throw new InvalidArgumentError(
+        `The keys for tokens must come over https, or from loopback, not from ${url.origin}`
+      )
+    }
+    const keys = createRemoteJWKSet(url, { cooldownDuration: REFETCH_MS })
+    this.#options = options
+    this.#keyOf = async (header, token) =>
+      await keys(header, token).catch((err: unknown) => {
+        throw err instanceof errors.JWKSNoMatchingKey || err instanceof errors.JWKSMultipleMatchingKeys
+          ? err
+          : new BusyError(`could not get the keys for tokens from ${url.origin}: ${(err as Error).message}`)
+      })
+  }
+
+  exchange (clock: Clock): Exchange {
+    return async message => {
+      const [header = '', ...pairs] = message.toString('latin1').split(SEPARATOR)
+      const [isValid, id = ''] = /^n,(?:a=([^,]+))?,$/.exec(header) ?? []
+      const [, token] = /^auth=bearer +(\S+)$/i.exec(pairs.find(pair => pair.startsWith('auth=')) ?? '') ?? []
+      if (isValid == null || token == null) {
+        throw new LoginError('The message of OAUTHBEARER is invalid')
+      }
+      const verified = await this.#verify(token, clock)
+      if (typeof verified === 'string') {
+        // the client confirms this reply before it gets the error
+        const error = new LoginError('{"status":"invalid_token"}', `invalid token: ${verified}`)
+        return { reply: error.message, next: async () => await Promise.reject(error) }
+      }
+      checkAuthorizationId(decodeName(id), verified.name)
+
+      return { identity: identityOf(verified.name, verified.lifetimeMs) }
+    }
+  }
+
+  /** Returns the reason if the token is invalid. @throws {BusyError} if the keys are unavailable */
+  async #verify (
+    token: string,
+    clock: Clock
+  ): Promise<{ readonly name: string, readonly lifetimeMs: number } | string> {
+    const { issuer, audience, claim = 'sub' } = this.#options
+    try {
+      const { payload: { [claim]: name, exp = 0 } } = await jwtVerify(token, this.#keyOf, {
+        issuer,
+        audience,
+        algorithms: ALGORITHMS,
+        clockTolerance: SKEW_SECONDS,
+        currentDate: new Date(clock.nowMicros() / 1000)
+      })
+      // clients can't count longer sessions
+      const lifetimeMs = Math.min(exp * 1000 - clock.nowMicros() / 1000, PASSWORD_MS_MAX)
+      if (lifetimeMs < 1) {
+        return 'it has expired, or has no "exp"'
+      }
+      return typeof name === 'string' && isUserName(name) ? { name, lifetimeMs } : `it has no name in "${claim}"`
+    } catch (err) {
+      if (err instanceof BusyError) {
+        throw err
+      }
+      // the message may quote the token's header
+      return JSON.stringify((err as Error).message.slice(0, 200))
+    }
+  }
+}

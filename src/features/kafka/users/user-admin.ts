@@ -1,0 +1,193 @@
+/** Changes and lists the passwords and quotas of users. */
+import { ALL } from '../../../access/rules.js'
+import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
+import { passwordKey, whyNotQuota } from '../../../cluster/state/users.js'
+import { distinct, repeatedKeys } from '../distinct.js'
+import { adminFailure, KAFKA, KafkaError } from '../errors.js'
+import { Delegation } from './delegation.js'
+import type { UserPassword, UserQuota } from '../../../chain/pb/catalog.pb.js'
+import type { RequestOf, ResponseOf } from '../apis.js'
+import type { ItemOf } from '../schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { DelegationRuntime } from './delegation.js'
+import type { Logins } from './logins.js'
+
+const RATES = new Map([['producer_byte_rate', 'producerByteRate'], ['consumer_byte_rate', 'consumerByteRate']] as const)
+const USER = 'user'
+const ENTITY_TYPES = [USER, 'client-id', 'ip']
+/** how a part of a filter selects entities: by name, the default, or all of its type */
+const MATCH = { exact: 0, default: 1, any: 2 } as const
+
+type PasswordChanges = RequestOf<'AlterUserScramCredentials'>
+type QuotaChange = ItemOf<RequestOf<'AlterClientQuotas'>['entries']>
+
+export class UserAdmin {
+  readonly handlers: Handlers<
+    'DescribeUserScramCredentials' | 'AlterUserScramCredentials' | 'DescribeClientQuotas' | 'AlterClientQuotas'
+  >
+
+  readonly #runtime: DelegationRuntime
+
+  constructor (runtime: DelegationRuntime, logins: Pick<Logins, 'principalOf'>) {
+    const of = async (session: Session): Promise<Delegation> => await Delegation.of(runtime, logins, session)
+    this.#runtime = runtime
+    this.handlers = {
+      DescribeUserScramCredentials: async (request, session) => this.#describePasswords(request, await of(session)),
+      AlterUserScramCredentials: async (request, session) => await this.#alterPasswords(request, await of(session)),
+      DescribeClientQuotas: async (request, session) => this.#describeQuotas(request, await of(session)),
+      AlterClientQuotas: async (request, session) => await alterQuotas(request, await of(session))
+    }
+  }
+
+  #describePasswords (
+    { users }: RequestOf<'DescribeUserScramCredentials'>,
+    delegation: Delegation
+  ): ResponseOf<'DescribeUserScramCredentials'> {
+    const { passwords } = this.#runtime.catalog.users
+    const asked = (users ?? []).map(({ name }) => name)
+    if (!delegation.maySee(ALL)) {
+      const failure = adminFailure(delegation.refusal(), KAFKA.invalidRequest)
+      return { ...failure, results: asked.map(user => ({ user, errorCode: failure.errorCode })) }
+    }
+    const repeated = repeatedKeys(asked, name => name)
+
+    return {
+      results: [...new Set(asked.length > 0 ? asked : Array.from(passwords.values(), ({ user }) => user))].map(user => {
+        const credentialInfos = SCRAM_NUMBERS.flatMap(mechanism =>
+          passwords.get(passwordKey({ user, mechanism })) ?? []
+        )
+          .map(({ mechanism, iterations }) => ({ mechanism, iterations }))
+        return repeated.has(user)
+          ? { user, errorCode: KAFKA.duplicateResource, errorMessage: 'The request names this user more than once' }
+          : credentialInfos.length === 0
+          ? { user, errorCode: KAFKA.resourceNotFound, errorMessage: 'This user has no password' }
+          : { user, credentialInfos }
+      })
+    }
+  }
+
+  async #alterPasswords (
+    { deletions, upsertions }: PasswordChanges,
+    delegation: Delegation
+  ): Promise<ResponseOf<'AlterUserScramCredentials'>> {
+    const all = [...deletions, ...upsertions]
+    const [changes, repeated] = [distinct(all, ({ name }) => name), repeatedKeys(all, ({ name }) => name)]
+    const results = await delegation.apply(changes, {
+      check: change => {
+        delegation.demand(ALL)
+        if (repeated.has(change.name)) {
+          throw new KafkaError(KAFKA.duplicateResource, 'A request can change only one password of each user')
+        }
+        return [this.#passwordOf(change)]
+      },
+      invalid: KAFKA.unacceptableCredential,
+      commandOf: (passwords, requester) => ({ usersChanged: { passwords, quotas: [], requester } })
+    })
+
+    return { results: results.map((result, index) => ({ user: changes[index]!.name, ...result })) }
+  }
+
+  #passwordOf (change: ItemOf<PasswordChanges['deletions'] | PasswordChanges['upsertions']>): UserPassword {
+    const { catalog, vault } = this.#runtime
+    const { name: user, mechanism } = change
+    if (!isUserName(user)) {
+      throw new KafkaError(KAFKA.unacceptableCredential, 'The name of a user has 1 to 1,024 bytes')
+    }
+    if (!(mechanism in SCRAM)) {
+      throw new KafkaError(KAFKA.unsupportedSaslMechanism, 'A password is for SCRAM-SHA-256 or SCRAM-SHA-512')
+    }
+    if ('salt' in change) {
+      if (!vault.hasSecret) {
+        throw new KafkaError(
+          KAFKA.policyViolation,
+          'Passwords need a secret. Start all nodes with the same --kafka-secret FILE'
+        )
+      }
+      return vault.encrypt({ ...change, user })
+    }
+    if (!catalog.users.passwords.has(passwordKey({ user, mechanism }))) {
+      throw new KafkaError(KAFKA.resourceNotFound, 'This user has no password for this mechanism')
+    }
+
+    return { user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }
+  }
+
+  #describeQuotas (
+    { components, strict }: RequestOf<'DescribeClientQuotas'>,
+    delegation: Delegation
+  ): ResponseOf<'DescribeClientQuotas'> {
+    const types = new Set(components.map(({ entityType }) => entityType))
+    if (!delegation.maySee(ALL)) {
+      return adminFailure(delegation.refusal(), KAFKA.invalidRequest)
+    }
+    if ([...types].some(type => !ENTITY_TYPES.includes(type))) {
+      return {
+        errorCode: KAFKA.unsupportedVersion,
+        errorMessage: `The types of entities are ${ENTITY_TYPES.join(', ')}`
+      }
+    }
+    if (
+      types.size < components.length || (types.has('ip') && types.size > 1) ||
+      components.some(({ matchType, match }) =>
+        matchType < MATCH.exact || matchType > MATCH.any || (matchType === MATCH.exact) === (match == null)
+      )
+    ) {
+      return { errorCode: KAFKA.invalidRequest, errorMessage: 'The parts of the filter are invalid, or conflict' }
+    }
+    const found = [...this.#runtime.catalog.users.quotas.values()].filter(({ user = null }) =>
+      (!strict || types.has(USER)) &&
+      components.every(({ entityType, matchType, match }) =>
+        entityType === USER && (matchType === MATCH.any || match === user)
+      )
+    )
+
+    return {
+      entries: found.map(quota => ({
+        entity: [{ entityType: USER, entityName: quota.user }],
+        values: [...RATES].flatMap(([key, field]) => quota[field] == null ? [] : { key, value: quota[field] })
+      }))
+    }
+  }
+}
+
+async function alterQuotas (
+  { entries, validateOnly }: RequestOf<'AlterClientQuotas'>,
+  delegation: Delegation
+): Promise<ResponseOf<'AlterClientQuotas'>> {
+  const keyOf = ({ entity }: QuotaChange): string => JSON.stringify(entity)
+  const [changes, repeated] = [distinct(entries, keyOf), repeatedKeys(entries, keyOf)]
+  const results = await delegation.apply(changes, {
+    check: change => {
+      delegation.demand(ALL)
+      if (repeated.has(keyOf(change)) || repeatedKeys(change.ops, ({ key }) => key).size > 0) {
+        throw new KafkaError(KAFKA.invalidRequest, 'The request names this user, or one of its quotas, more than once')
+      }
+      return [quotaOf(change)]
+    },
+    invalid: KAFKA.invalidRequest,
+    commandOf: (quotas, requester) => validateOnly ? undefined : { usersChanged: { passwords: [], quotas, requester } }
+  })
+
+  return { entries: results.map((result, index) => ({ entity: changes[index]!.entity, ...result })) }
+}
+
+/** @throws {KafkaError} unless the change is valid, and the nodes would enforce it */
+function quotaOf ({ entity: [entity, ...more], ops }: QuotaChange): UserQuota {
+  if (entity?.entityType !== USER || more.length > 0) {
+    throw new KafkaError(KAFKA.invalidRequest, 'Quotas are for users only, and not for client ids or addresses')
+  }
+  const rates = ops.flatMap(({ key, value, remove }) => {
+    const field = RATES.get(key as 'producer_byte_rate')
+    if (!remove && (field == null || value <= 0)) {
+      throw new KafkaError(KAFKA.invalidRequest, `A quota is a positive ${[...RATES.keys()].join(' or ')}`)
+    }
+    return field == null ? [] : [[field, remove ? 0 : value] as const]
+  })
+  const quota = { user: entity.entityName ?? undefined, ...Object.fromEntries(rates) }
+  const reason = whyNotQuota(quota)
+  if (reason != null) {
+    throw new KafkaError(KAFKA.invalidRequest, reason)
+  }
+
+  return quota
+}

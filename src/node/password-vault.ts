@@ -1,0 +1,119 @@
+/**
+ * Encrypts what verifies the passwords of users, with a secret that the nodes share. Observers and backups read the
+ * catalog, and could otherwise guess the passwords offline, or pose as a node.
+ */
+import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto'
+import { readFile } from 'node:fs/promises'
+import { ITERATIONS_MIN, saltOf, SCRAM } from '../access/users.js'
+import { InvalidArgumentError } from '../base/errors.js'
+import { whyNotPassword } from '../cluster/state/users.js'
+import type { ScramNumber } from '../access/users.js'
+import type { Clock } from '../base/clock.js'
+import type { UserPassword } from '../chain/pb/catalog.pb.js'
+import type { SaltedPassword } from '../protocols/admin/service.js'
+
+const CIPHER = 'aes-256-gcm'
+const [NONCE_BYTES, TAG_BYTES] = [12, 16]
+/** a shorter secret could be guessed with a copy of the catalog */
+const SECRET_LENGTH_MIN = 32
+const SALT_BYTES_MAX = 1024
+
+/** What verifies a password, with the names of RFC 5802. */
+export interface Verifier {
+  readonly iterations: number
+  readonly salt: Uint8Array
+  readonly storedKey: Uint8Array
+  readonly serverKey: Uint8Array
+}
+
+export interface PasswordVaultOptions {
+  readonly nodeOptions: { readonly kafkaSecret?: string }
+  readonly clock: Pick<Clock, 'randomHex'>
+}
+
+export class PasswordVault {
+  readonly name = 'secret for passwords'
+  readonly #options: PasswordVaultOptions
+  #secret: string | undefined
+
+  constructor (options: PasswordVaultOptions) {
+    this.#options = options
+  }
+
+  /** false if the node has no secret, so that users have no passwords here */
+  get hasSecret (): boolean {
+    return this.#secret != null
+  }
+
+  /** @throws {InvalidArgumentError} if the secret can't be read, or is too short */
+  async start (): Promise<void> {
+    const file = this.#options.nodeOptions.kafkaSecret
+    const text = file == null ? undefined : await readFile(file, 'utf8').catch((err: unknown) => {
+      throw new InvalidArgumentError(`Could not read the secret ${file}: ${(err as Error).message}`, { cause: err })
+    })
+    if (text != null && text.trim().length < SECRET_LENGTH_MIN) {
+      throw new InvalidArgumentError(
+        `The secret in ${file} must have at least ${SECRET_LENGTH_MIN} characters. To create one: openssl rand -hex 32`
+      )
+    }
+    this.#secret = text?.trim()
+  }
+
+  /** Returns a password as the catalog stores it. @throws {InvalidArgumentError} if it is invalid, or has no secret */
+  encrypt ({ user, mechanism, iterations, salt, saltedPassword }: SaltedPassword): UserPassword {
+    const nonce = Buffer.from(this.#options.clock.randomHex(NONCE_BYTES), 'hex')
+    const invalid = whyNotPassword({ user, mechanism, iterations, encrypted: nonce })
+    if (invalid != null) {
+      throw new InvalidArgumentError(invalid)
+    }
+    const { hash, bytes } = SCRAM[mechanism as ScramNumber]
+    if (saltedPassword.length !== bytes || salt.length === 0 || salt.length > SALT_BYTES_MAX) {
+      throw new InvalidArgumentError(`A salted password has ${bytes} bytes, and its salt 1 to ${SALT_BYTES_MAX}`)
+    }
+    const storedKey = createHash(hash).update(createHmac(hash, saltedPassword).update('Client Key').digest()).digest()
+    const serverKey = createHmac(hash, saltedPassword).update('Server Key').digest()
+    const cipher = createCipheriv(CIPHER, this.#derive('key'), nonce).setAAD(boundTo({ user, mechanism, iterations }))
+    const text = [cipher.update(Buffer.concat([storedKey, serverKey, salt])), cipher.final()]
+
+    return { user, mechanism, iterations, encrypted: Buffer.concat([nonce, cipher.getAuthTag(), ...text]) }
+  }
+
+  /** Returns undefined if the password was encrypted with another secret, or for another user. */
+  decrypt (password: UserPassword): Verifier | undefined {
+    const { mechanism, iterations, encrypted } = password
+    const { bytes } = SCRAM[mechanism as ScramNumber]
+    const [nonce, tag] = [encrypted.subarray(0, NONCE_BYTES), encrypted.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES)]
+    try {
+      const decipher = createDecipheriv(CIPHER, this.#derive('key'), nonce, { authTagLength: TAG_BYTES })
+      decipher.setAAD(boundTo(password)).setAuthTag(tag)
+      const text = Buffer.concat([decipher.update(encrypted.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()])
+      const [storedKey, serverKey] = [text.subarray(0, bytes), text.subarray(bytes, 2 * bytes)]
+
+      return { iterations, storedKey, serverKey, salt: text.subarray(2 * bytes) }
+    } catch {
+      return undefined // the tag doesn't match
+    }
+  }
+
+  /** Returns a verifier that no password matches. Its salt is the same on all nodes, like that of a real user. */
+  invent (user: string, mechanism: ScramNumber): Verifier {
+    const noKey = new Uint8Array(SCRAM[mechanism].bytes)
+    const salt = saltOf(this.#derive(`salt ${mechanism} ${user}`).toString('hex'))
+
+    return { iterations: ITERATIONS_MIN, salt, storedKey: noKey, serverKey: noKey }
+  }
+
+  #derive (purpose: string): Buffer {
+    if (this.#secret == null) {
+      throw new InvalidArgumentError(
+        "This node can't store passwords. Start all nodes with the same --kafka-secret FILE"
+      )
+    }
+
+    return createHmac('sha256', this.#secret).update(`catenary/users/1 ${purpose}`).digest()
+  }
+}
+
+function boundTo ({ user, mechanism, iterations }: Omit<UserPassword, 'encrypted'>): Buffer {
+  return Buffer.from(`${mechanism} ${iterations} ${user}`)
+}

@@ -28,6 +28,19 @@ kafka:
   # A secret with `tls.crt` and `tls.key`, as cert-manager creates it. Clients need TLS to log in. The certificate must
   # cover the Service's name, the pods' names below it, and `external.host` if you use it.
   secretName: ""
+  # A secret whose key `secret` has at least 32 random characters. It encrypts the passwords of users, who have none
+  # without it. Keep a copy with your backups.
+  usersSecretName: ""
+  # A secret with `ca.crt`: the CAs whose certificates log clients in. Use one that signs nothing else.
+  clientCaSecretName: ""
+  # The part of such a certificate that is the user's name: subject or cn.
+  clientName: subject
+  # Logs clients in with tokens. `jwks` is the https URL of the issuer's keys, and `claim` has the user's name.
+  oauth:
+    issuer: ""
+    audience: ""
+    jwks: ""
+    claim: sub
 
 # Creates a Service for each pod, for clients outside the Kubernetes cluster.
 external:

@@ -123,6 +123,13 @@ install -m 600 /secret/key /private/key
 {{- if and (or $external.kafka .Values.kafka.secretName) (not .Values.kafka.enabled) }}
 {{- fail "external.kafka and kafka.secretName have no effect without kafka.enabled. Set it, too" }}
 {{- end }}
+{{- $oauth := .Values.kafka.oauth }}
+{{- if and (or .Values.kafka.usersSecretName .Values.kafka.clientCaSecretName $oauth.issuer) (not .Values.kafka.secretName) }}
+{{- fail "Kafka clients can only log in with TLS. Set kafka.secretName, too" }}
+{{- end }}
+{{- if and (or $oauth.issuer $oauth.audience $oauth.jwks) (not (and $oauth.issuer $oauth.audience $oauth.jwks)) }}
+{{- fail "kafka.oauth needs all of issuer, audience and jwks" }}
+{{- end }}
 {{- if and (or .Values.console.host .Values.console.dashboard) (not .Values.console.enabled) }}
 {{- fail "console.host and console.dashboard have no effect without console.enabled. Set it, too" }}
 {{- end }}

@@ -115,6 +115,18 @@ spec:
             - --kafka-cert=/kafka/tls.crt
             - --kafka-key=/kafka/tls.key
             {{- end }}
+            {{- if .Values.kafka.usersSecretName }}
+            - --kafka-secret=/kafka-users/secret
+            {{- end }}
+            {{- if .Values.kafka.clientCaSecretName }}
+            - --kafka-client-ca=/kafka-clients/ca.crt
+            - --kafka-client-name={{ .Values.kafka.clientName }}
+            {{- end }}
+            {{- if .Values.kafka.oauth.issuer }}
+            {{- range $name, $value := .Values.kafka.oauth }}
+            - {{ printf "--kafka-oauth-%s=%s" $name $value | quote }}
+            {{- end }}
+            {{- end }}
             {{- if .Values.console.enabled }}
             - --console=0.0.0.0:8080
             {{- end }}
@@ -221,6 +233,12 @@ spec:
             {{- if .Values.kafka.secretName }}
             - { name: kafka, mountPath: /kafka, readOnly: true }
             {{- end }}
+            {{- if .Values.kafka.usersSecretName }}
+            - { name: kafka-users, mountPath: /kafka-users, readOnly: true }
+            {{- end }}
+            {{- if .Values.kafka.clientCaSecretName }}
+            - { name: kafka-clients, mountPath: /kafka-clients, readOnly: true }
+            {{- end }}
             {{- with .Values.extraVolumeMounts }}
             {{- toYaml . | nindent 12 }}
             {{- end }}
@@ -243,6 +261,21 @@ spec:
           secret:
             secretName: {{ . }}
             defaultMode: 288
+        {{- end }}
+        {{- with .Values.kafka.usersSecretName }}
+        - name: kafka-users
+          secret:
+            secretName: {{ . }}
+            defaultMode: 288
+        {{- end }}
+        {{- with .Values.kafka.clientCaSecretName }}
+        - name: kafka-clients
+          secret:
+            secretName: {{ . }}
+            defaultMode: 288
+            # A secret of cert-manager may also have the CA's private key.
+            items:
+              - { key: ca.crt, path: ca.crt }
         {{- end }}
         {{- with .Values.extraVolumes }}
         {{- toYaml . | nindent 8 }}

@@ -1,5 +1,5 @@
 /**
- * Named users of Kafka clients. A user is a peer id for which nobody has a key, so rules, key groups and quotas apply
+ * Named users of Kafka clients. A user is a peer id for which no key is known, so rules, key groups and quotas apply
  * to it as to any peer, and only a node's gateway can act for it.
  */
 import { concat, fromText, peerIdOfKey, sha256 } from '../chain/index.js'

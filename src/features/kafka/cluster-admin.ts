@@ -25,7 +25,7 @@ export class ClusterAdmin {
     | 'ElectLeaders'
   > = {
     DescribeLogDirs: async (request, session) => this.#refusal(session) ?? await this.#logDirs(request, session),
-    ElectLeaders: async (request, session) => await this.#elect(request, session),
+    ElectLeaders: async (request, session) => await this.#elect(request, session)
   }
 
   readonly #runtime: Runtime

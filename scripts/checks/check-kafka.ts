@@ -1,8 +1,10 @@
 /**
- * Checks that Kafka's programs work with Catenary. Each part starts three nodes of its own.
+ * Checks that Kafka's programs work with Catenary. Each part starts nodes of its own.
  *
  *   npm run check -- kafka                           all of the following
  *   npm run check -- kafka differential [PATTERN]    raw requests, compared with Kafka's recorded answers; needs Go
+ *   npm run check -- kafka logins [PATTERN]          the same for logins, users and ACLs, on one node
+ *   npm run check -- kafka users                     one user's story with Kafka's tools, a certificate and a token
  *   npm run check -- kafka java [NAME...]            Java's clients, tools and frameworks; needs a JDK and Maven
  *   npm run check -- kafka clients [NAME...]         the documented configurations, with each installed client
  */
@@ -25,6 +27,9 @@ const SCRIPTS = join(import.meta.dirname, '../../../scripts/checks')
 const COMPACT_EVERY_MS = 5_000
 const PARTS: Readonly<Record<string, (args: readonly string[]) => Promise<number>>> = {
   differential: async args => await againstTestnet('kafka-differential/run.sh', ([first]) => first!, args),
+  logins: async args =>
+    await run(process.execPath, [join(import.meta.dirname, 'kafka-logins/differential.js'), ...args]),
+  users: async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-logins/story.js')]),
   java: async args => await againstTestnet('kafka-java/run.sh', all => all.join(), args),
   clients: async args => await run(process.execPath, [join(import.meta.dirname, 'kafka-clients/check.js'), ...args])
 }

@@ -29,7 +29,15 @@ func main() {
 	only := flag.String("only", "", "regular expression for the names of the scenarios to run")
 	sasl := flag.String("sasl", "", "address that accepts SASL/PLAIN without TLS (default: the bootstrap address)")
 	parallel := flag.Int("parallel", 8, "number of scenarios that run concurrently")
+	flag.StringVar(&logins.folder, "logins", "", "folder of keys: runs the scenarios about logins instead of the others")
+	flag.StringVar(&logins.tls, "tls", "", "for those: address that accepts certificates")
+	flag.StringVar(&logins.saslTLS, "sasl-tls", "", "for those: address that accepts certificates and SASL")
 	flag.Parse()
+	if logins.folder != "" {
+		clear(scenarios)
+		addLoginScenarios()
+		addUserScenarios()
+	}
 	if flag.NArg() != 1 {
 		fail("usage: differential [options] HOST:PORT")
 	}

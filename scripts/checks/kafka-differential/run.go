@@ -100,6 +100,9 @@ func discover(bootstrap, sasl string) *cluster {
 		for _, api := range ask(s.any(), kmsg.NewPtrApiVersionsRequest()).ApiKeys {
 			c.versions[kmsg.Key(api.ApiKey)] = [2]int16{api.MinVersion, api.MaxVersion}
 		}
+		if logins.folder != "" {
+			return // these need one broker, which answers nothing else without a login
+		}
 		for _, broker := range s.metadata().Brokers {
 			c.addresses[broker.NodeID] = net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
 		}
@@ -108,7 +111,7 @@ func discover(bootstrap, sasl string) *cluster {
 		fail(bootstrap + " can't be used: " + lines[0])
 	}
 	c.nodes = slices.Sorted(maps.Keys(c.addresses))
-	if len(c.nodes) != 3 {
+	if len(c.nodes) != 3 && logins.folder == "" {
 		fail(fmt.Sprintf("the scenarios need three brokers, and %s lists %d", bootstrap, len(c.nodes)))
 	}
 	return c

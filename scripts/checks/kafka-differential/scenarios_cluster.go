@@ -326,27 +326,4 @@ func init() {
 			}
 		}
 	})
-
-	scenario("acls/describe", func(s *run) {
-		s.eachVersion(kmsg.DescribeACLs, 1, 3, func() string {
-			r := ask(
-				s.any(),
-				&kmsg.DescribeACLsRequest{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1},
-			)
-			return fmt.Sprintf("%s message=%t resources=%d", code(r.ErrorCode), r.ErrorMessage != nil, len(r.Resources))
-		})
-	})
-	scenario("acls/describe-one-topic", func(s *run) {
-		request := &kmsg.DescribeACLsRequest{ResourceType: 2, ResourcePatternType: 3, Operation: 1, PermissionType: 1}
-		request.ResourceName = &s.topic(1).name
-		s.say("%s", code(ask(s.any(), request).ErrorCode))
-	})
-	scenario("acls/delete", func(s *run) {
-		filter := kmsg.DeleteACLsRequestFilter{ResourceType: 2, ResourceName: ptr(s.name("t")), ResourcePatternType: 3,
-			Operation: 1, PermissionType: 1}
-		r := ask(s.controller(), &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{filter, filter}})
-		s.say("%s", list(r.Results, func(result kmsg.DeleteACLsResponseResult) string {
-			return fmt.Sprintf("%s matches=%d", code(result.ErrorCode), len(result.MatchingACLs))
-		}))
-	})
 }

@@ -12,6 +12,7 @@ import type { AttackOptions, AttackOutcome } from './options.js'
 
 const METADATA = { key: 3, version: 1 }
 const PRODUCE = { key: 0, version: 3 }
+const HANDSHAKE = { key: 17, version: 1 }
 const LOGIN = { key: 36, version: 0 }
 /** where a batch has the number of its format */
 const MAGIC_AT = 16
@@ -70,6 +71,7 @@ export async function guessKafka (scene: Scene): Promise<AttackOutcome> {
     const login = Buffer.from(`\0${user}\0${untilSeconds}.${randomBytes(64).toString('base64url')}`)
     const length = Buffer.alloc(4)
     length.writeInt32BE(login.length)
+    await answerTo(socket, request(HANDSHAKE, Buffer.from('\0\u0005PLAIN')))
     const first = await answerTo(socket, request(LOGIN, Buffer.concat([length, login])))
     // the error follows the size and the request's number
     if (first?.readInt16BE(4 + 4) !== 0) {

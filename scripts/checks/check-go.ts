@@ -21,8 +21,11 @@ async function build (folder: string): Promise<void> {
   const files = (await readdir(join(ROOT, 'src'), { recursive: true })).filter(name => name.endsWith('.proto'))
   await cp(join(ROOT, 'scripts/checks/go-client'), folder, { recursive: true })
   run('go', 'build', '-mod=mod', '-o', 'protoc-gen-go', 'google.golang.org/protobuf/cmd/protoc-gen-go')
-  const options = [`--go_opt=module=${MODULE}`, ...files.map(file => `--go_opt=M${file}=${MODULE}/pb`)]
-  run('protoc', `--proto_path=${join(ROOT, 'src')}`, '--plugin=./protoc-gen-go', '--go_out=.', ...options, ...files)
+  const source = `--proto_path=${join(ROOT, 'src')}`
+  run('protoc', source, '--descriptor_set_out=all.pb', ...files)
+  const used = files.filter(file => /^(chain|protocols)\b/.test(file))
+  const options = [`--go_opt=module=${MODULE}`, ...used.map(file => `--go_opt=M${file}=${MODULE}/pb`)]
+  run('protoc', source, '--plugin=./protoc-gen-go', '--go_out=.', ...options, ...used)
   run('go', 'build', '-mod=mod', '-o', 'client', '.')
 }
 

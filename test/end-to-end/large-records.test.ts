@@ -46,7 +46,8 @@ describe('a record of 8 MiB', () => {
     cluster = await LocalCluster.start(3, { kafkaPorts: ports })
     client = await cluster.operator()
     const brokers = ports.map(port => `127.0.0.1:${port}`)
-    kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING, requestTimeout: patienceMs() })
+    const retry = { retries: 100, maxRetryTime: 500 } // a coordinator has to be created first
+    kafka = new kafkajs.Kafka({ brokers, logLevel: kafkajs.logLevel.NOTHING, requestTimeout: patienceMs(), retry })
   })
   after(async () => {
     await cluster.stop()

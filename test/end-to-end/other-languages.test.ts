@@ -106,6 +106,7 @@ describe('the proofs that Kafka clients get', () => {
     await operator.access.grant({ subject: ANONYMOUS, rights: ['append'], streams: '*' })
     await operator.access.grant({ subject: ANONYMOUS, rights: ['read'], streams: 'open.*' })
     kafka = await RawClient.connect(port)
+    await kafka.ask('ApiVersions', 0, {}) // a connection without a request is closed soon
   })
   after(async () => {
     kafka.close()

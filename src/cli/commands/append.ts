@@ -416,12 +416,11 @@ function whatIsLeft (
     )
   }
 
-  if (failure instanceof TooLargeError && failure.limit < LARGE_BLOCK_BYTES_MAX) {
-    lines.push('to allow larger blocks, run `catenary stream alter` with --block-size 8256KiB')
-  }
   if (failure instanceof TooLargeError || failure instanceof MalformedRecordError) {
     const before = failure instanceof TooLargeError ? input.taken : there
-    lines.push(`to skip that ${what} and all before it, use --skip-lines ${skip + before + 1}`)
+    const mayGrow = failure instanceof TooLargeError && failure.limit < LARGE_BLOCK_BYTES_MAX
+    const remedy = mayGrow ? "raise the stream's --block-size, or " : ''
+    lines.push(`${remedy}to skip that ${what} and all before it, use --skip-lines ${skip + before + 1}`)
   }
 
   return {

@@ -66,9 +66,11 @@ describe("a segment whose successor exceeds the stream's quota", () => {
           return { shards: [{ peerId: 'this node' }], promised: ['this node'] }
         },
         release: async () => {},
+        shardsOn: () => undefined,
         mayHave: () => true
       },
       lost: () => new Set(),
+      assigned: () => undefined,
       master: () => 'this node',
       isMaster: () => true,
       isSealAppended: () => seals.length > 0,

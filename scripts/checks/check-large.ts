@@ -28,6 +28,7 @@ const VALUE_BYTES = 8 * MIB
 const WRITERS = 10
 const [GROWTH_BYTES_MAX, SLOWDOWN_MAX] = [256 * MIB, 3]
 const PROBE_EVERY_MS = 10
+const PATIENT = { requestTimeoutMs: 60_000, deadlineMs: 300_000 }
 
 function report (isRight: boolean, text: string): void {
   console.log(isRight ? 'RIGHT' : 'WRONG', text)
@@ -92,9 +93,8 @@ async function writeLarge (peers: string[], pauseMs: number): Promise<void> {
   let [count, isEnding] = [0, false]
   process.once('message', () => isEnding = true)
   const writers = await Promise.all(Array.from({ length: WRITERS }, async (_, index) => {
-    const client = await connect({ peers })
-    const settings = { blockBytesMax: LARGE_BLOCK_BYTES_MAX, retention: { segments: 1 } }
-    return { client, stream: await client.createStream(`large-${index}`, settings) }
+    const client = await connect({ peers, ...PATIENT })
+    return { client, stream: await client.openStream(`large-${index}`) }
   }))
   process.send!('ready')
   await Promise.all(writers.map(async ({ client, stream }, index) => {
@@ -127,8 +127,11 @@ async function memoryOf (pid: number): Promise<number> {
 async function load (data: string, seconds: number, pauseMs: number): Promise<void> {
   const testnet = await startTestnet({ data })
   try {
-    await using client = await connect({ peers: testnet.peers })
+    await using client = await connect({ peers: testnet.peers, ...PATIENT })
     const stream = await client.createStream('small')
+    for (let index = 0; index < WRITERS; index++) {
+      await client.createStream(`large-${index}`, { blockBytesMax: LARGE_BLOCK_BYTES_MAX, retention: { segments: 1 } })
+    }
     const sample = async (): Promise<number[]> =>
       await Promise.all(testnet.nodes.map(async ({ pid }) => memoryOf(pid!)))
     await probe(stream, 3_000)
@@ -137,15 +140,18 @@ async function load (data: string, seconds: number, pauseMs: number): Promise<vo
     const writers = fork(import.meta.filename, [], {
       env: { ...process.env, WRITERS: JSON.stringify([testnet.peers, pauseMs]) }
     })
+    const ended = new AbortController()
+    writers.on('close', () => ended.abort(new Error('The writers have failed')))
+    const message = async (): Promise<unknown[]> => await once(writers, 'message', { signal: ended.signal })
     let growth = 0
     const sampling = setInterval(() => {
       void sample().then(all => growth = Math.max(growth, ...all.map((bytes, node) => bytes - before[node]!)))
     }, 50)
     try {
-      await once(writers, 'message')
+      await message()
       const loaded = await probe(stream, seconds * 1_000)
       writers.send('end')
-      const [count] = await once(writers, 'message') as [number]
+      const [count] = await message() as [number]
       const shown = ({ p50, p99 }: typeof usual): string => `${p99.toFixed(1)} ms (p50 ${p50.toFixed(1)})`
       console.log(`${WRITERS} writers appended ${count} records of 8 MiB in about ${seconds} s`)
       report(growth <= GROWTH_BYTES_MAX, `a node's memory grew by at most ${Math.round(growth / MIB)} MiB`)

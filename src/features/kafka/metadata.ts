@@ -304,7 +304,7 @@ export class Metadata {
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
       )
     }
-    const replicas = this.#replicasOf(named, leader == null ? undefined : master)
+    const replicas = this.replicasOf(named, leader == null ? undefined : master)
 
     return {
       errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
@@ -320,7 +320,7 @@ export class Metadata {
    * Returns the nodes of a partition's newest segment: as they were assigned, or else the leader first. One that was
    * opened while nodes were down may have too few: those are then listed too, so that monitors see what is missing.
    */
-  #replicasOf (named: NamedStream, leader: string | undefined): string[] {
+  replicasOf (named: NamedStream, leader: string | undefined): string[] {
     const { members, shards } = this.#runtime
     const present = this.shardsOf(named)
     const peers = present.map(({ peerId }) => peerId)

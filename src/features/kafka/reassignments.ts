@@ -5,7 +5,7 @@ import { activeMembers, isPlacedOn } from '../../placement/holders.js'
 import { COMMAND_BYTES } from './config-admin.js'
 import { distinctPartitions } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
-import { allowedPartition, demandAdmin } from './topic-access.js'
+import { allowedPartition, demandAdmin, isAdminOf } from './topic-access.js'
 import { allTopics, partitionOf, partitionsOf } from './topics.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { RequestOf, ResponseOf } from './apis.js'
@@ -54,7 +54,7 @@ export class Reassignments {
   }
 
   readonly #runtime: Runtime
-  readonly #metadata: Pick<Metadata, 'idsOf' | 'leaderOf' | 'shardsOf'>
+  readonly #metadata: Pick<Metadata, 'idsOf' | 'leaderOf' | 'replicasOf' | 'shardsOf'>
 
   constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
@@ -87,18 +87,24 @@ export class Reassignments {
     return { allowReplicationFactorChange, responses }
   }
 
-  /** Returns the partition and its new nodes; none if it has canceled a move. */
+  /** Returns the partition and its new nodes; none if there is no move to wait for. */
   async #assign (
     { topic, partitionIndex: partition, replicas }: Asked,
     { allowReplicationFactorChange }: Request,
     { peer, signal }: Session
   ): Promise<[NamedStream, string[]]> {
-    const { catalog, catalogStream, changeQuota, client } = this.#runtime
+    const { access, catalog, catalogStream, changeQuota, client, self } = this.#runtime
     const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
     if (typeof named === 'number') {
       throw new KafkaError(named, `${topic} has no partition ${partition}, or the client may not use it`)
     }
-    demandAdmin(this.#runtime, peer, partitionOf(catalog, topic, 0)!, KAFKA.policyViolation)
+    const whole = partitionOf(catalog, topic, 0)!
+    const reported = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
+    const isSame = this.#metadata.idsOf(reported).join() === replicas?.join() && !this.#isMoving(named)
+    if (isSame && isAdminOf(this.#runtime, peer, whole) && !access.may(self, 'alter', { stream: whole.stream })) {
+      return [named, []] // tools repeat the present assignment, which needs no permission of the nodes
+    }
+    demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
     const peers = replicas == null ? [] : peersOf(this.#runtime, replicas)
     if (replicas == null && !this.#isMoving(named)) {
       throw new KafkaError(KAFKA.noReassignmentInProgress, `Partition ${partition} of ${topic} is not being moved`)

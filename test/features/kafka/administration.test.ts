@@ -136,6 +136,13 @@ describe('the administration of topics by Kafka clients', () => {
     expect(await setOn('repartition')).to.deep.equal(configs)
   })
 
+  it('changes nothing for a request without any time', async () => {
+    const topics = [{ name: 'hasty', numPartitions: 1, replicationFactor: -1 }]
+    const { errorCode } = (await kafka.ask('CreateTopics', 7, { topics, timeoutMs: 0 })).topics![0]!
+
+    expect([errorCode, await create('hasty')]).to.deep.equal([KAFKA.requestTimedOut, KAFKA.none])
+  })
+
   it('needs a grant to the nodes, which one command gives for a pattern', async () => {
     for (const subject of ['@nodes', '*']) {
       await operator.access.revoke({ subject, rights: ['admin'], streams: '*' })

@@ -16,7 +16,7 @@ import type { Handlers, Session } from './session.js'
 
 /** how many partitions of a request are changed concurrently */
 const CONCURRENCY = 16
-/** how long a request waits for its moves, and how often it looks, in ms. ListPartitionReassignments reports the rest */
+/** how long a request waits for its moves, and how often it looks, in ms. Later ones are listed as in progress */
 const [MOVES_WAIT_MS, MOVES_EVERY_MS] = [5_000, 50]
 
 type Runtime = Pick<

@@ -39,7 +39,8 @@ export const command = defineCommand('key', 'create keys and key groups', {
             type: 'string',
             array: true,
             default: [] as string[],
-            describe: 'peer ids of all members, or User:NAME, which replace the previous ones; without any, the group is deleted'
+            describe:
+              'peer ids of all members, or User:NAME, which replace the previous ones; without any, the group is deleted'
           }),
       run: ({ name, peers }) => async ({ client, terminal, output }) => {
         const height = await client.access.group({ name, peers, signal: terminal.interrupt })

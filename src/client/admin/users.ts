@@ -112,10 +112,12 @@ export class ClusterUsers {
     const { calls, connector, router, options: { clock } } = this.#context
     const { hash, bytes } = SCRAM[of.mechanism]
     const salt = Uint8Array.from(saltOf(clock.randomHex(SALT_RANDOM_BYTES)))
-    const key = await crypto.subtle.importKey('raw', Uint8Array.from(fromText(password)), 'PBKDF2', false, [
+    // oxlint-disable-next-line no-restricted-globals -- it only hashes, also in browsers
+    const { subtle } = crypto
+    const key = await subtle.importKey('raw', Uint8Array.from(fromText(password)), 'PBKDF2', false, [
       'deriveBits'
     ])
-    const bits = await crypto.subtle.deriveBits(
+    const bits = await subtle.deriveBits(
       { name: 'PBKDF2', hash, salt, iterations: of.iterations },
       key,
       8 * bytes

@@ -387,7 +387,7 @@ export class Connection {
       const message = await response
       if (message != null) {
         const { parts, errors } = header === BARE_HEADER
-          ? encodeBare(message as ResponseOf<'SaslAuthenticate'>)
+          ? encodeBare(message)
           : encodeResponse(api, header.version, header.correlation, message)
         const bytes = parts.reduce((sum, part) => sum + part.length, size)
         budget.answered(

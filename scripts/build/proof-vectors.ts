@@ -133,6 +133,10 @@ async function addReal (cluster: LocalCluster): Promise<void> {
 }
 
 const cluster = await LocalCluster.start(3)
-await addReal(cluster).finally(async () => await cluster.stop())
+try {
+  await addReal(cluster)
+} finally {
+  await cluster.stop()
+}
 await addForgeries()
 await writeFile(VECTORS_FILE, `${JSON.stringify(vectors, null, 2)}\n`)

@@ -134,7 +134,10 @@ describe('a record of 8 MiB', () => {
       expect(described.resources[0]!.configEntries[0]!.configValue).to.equal(`${LARGE_BLOCK_BYTES_MAX}`)
       const transaction = await transactional.transaction()
       await transaction.send({ topic, messages: [{ value }] })
-      await transaction.commit()
+      // a busy coordinator asks for a repeat while it writes, which KafkaJS doesn't send
+      await transaction.commit().catch((err: unknown) => {
+        expect(err).to.include({ code: KAFKA.coordinatorLoadInProgress })
+      })
 
       const blocks = await eventually('the transaction is written', async () => {
         const all = await collect((await client.openStream(topic)).stream({ fresh: true }))

@@ -16,7 +16,7 @@ describe('docs/reference/kafka.md', () => {
   it('lists the APIs and versions that are served; npm run reference updates it', async () => {
     const page = await kafkaPage()
 
-    expect(page).to.match(/\nProduce 0–11, .*\sOffsetDelete\s0,/s)
+    expect(page).to.match(/\nProduce 0–13, .*\sOffsetDelete\s0,/s)
     expect((await readFile(KAFKA_FILE, 'utf8')).split('\n')).to.deep.equal(page.split('\n'))
   })
 })

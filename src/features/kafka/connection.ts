@@ -65,8 +65,8 @@ export interface ConnectionOptions {
   readonly hasAnyRight: (peer: string) => boolean
   readonly onLogin?: (peer: string) => void
   readonly admission: Pick<Admission, 'pass' | 'run'>
-  /** @default never */
-  readonly isShortOfCpu?: () => boolean
+  /** returns true while Produce requests should begin in rounds @default never */
+  readonly needsRounds?: () => boolean
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -110,7 +110,7 @@ export class Connection {
     const { socket, clock, peer } = options
     this.openedMs = clock.nowMs()
     this.#options = options
-    this.#rounds = new Rounds(clock, options.isShortOfCpu ?? (() => false))
+    this.#rounds = new Rounds(clock, options.needsRounds ?? (() => false))
     this.#peer = peer
     this.#host = socket.remoteAddress ?? ''
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {

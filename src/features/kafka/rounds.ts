@@ -14,7 +14,7 @@ const ROUND_MS_MAX = 250
 
 export class Rounds {
   readonly #clock: Clock
-  readonly #isShortOfCpu: () => boolean
+  readonly #isNeeded: () => boolean
   /** each begins a request, and resolves when that has ended */
   readonly #waiting: Array<() => Promise<unknown>> = []
   /** the requests that the client had in flight when the last round ended */
@@ -22,14 +22,14 @@ export class Rounds {
   #state: 'idle' | 'filling' | 'running' = 'idle'
   #disarm = (): void => {}
 
-  constructor (clock: Clock, isShortOfCpu: () => boolean) {
+  constructor (clock: Clock, isNeeded: () => boolean) {
     this.#clock = clock
-    this.#isShortOfCpu = isShortOfCpu
+    this.#isNeeded = isNeeded
   }
 
   /** Calls `work` now or in the next round, in the order of the calls, and settles like it. */
   run<T> (bytes: number, work: () => Promise<T>): Promise<T> {
-    if (this.#waiting.length === 0 && (bytes < ROUND_BYTES_MIN || !this.#isShortOfCpu())) {
+    if (this.#waiting.length === 0 && (bytes < ROUND_BYTES_MIN || !this.#isNeeded())) {
       return work()
     }
 

@@ -249,7 +249,7 @@ describe('groups of the consumer protocol', () => {
 
   it('limit regular expressions, none of which can take exponential time', async () => {
     grow(`${'a'.repeat(200)}-`, 1)
-    for (const invalid of ['(', '(a)\\1', 'a'.repeat(1025), '.{1000}'.repeat(5)]) {
+    for (const invalid of ['(', '(a)\\1', '(?i)é', 'a'.repeat(1025), '.{1000}'.repeat(5)]) {
       expect(await join('a', matching(invalid)), invalid).to.equal(KAFKA.invalidRegularExpression)
     }
     for (let index = 1; index <= PATTERNS_MAX; index++) {

@@ -118,6 +118,10 @@ export class SubscribedTopics {
 
 /** Compiles a client's regular expression. @throws {KafkaError} if it is invalid or too large */
 export function compile (pattern: string): RE2JS {
+  // RE2JS can take long to compile these, before their size is known
+  if (/\(\?[a-zA-Z-]*i/.test(pattern) && /[^ -~]|\\[pP]|\\x\{/.test(pattern)) {
+    throw new KafkaError(KAFKA.invalidRegularExpression, 'A regular expression that ignores case may only match ASCII')
+  }
   let expression: RE2JS | undefined
   try {
     expression = Buffer.byteLength(pattern) > PATTERN_BYTES_MAX ? undefined : RE2JS.compile(pattern)

@@ -242,9 +242,10 @@ export class TransactionalProducers {
     const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
       .filter(stream => shards.tail(stream)?.role === 'master')
     try {
-      const pattern = transactionalIdPattern == null || transactionalIdPattern === ''
-        ? undefined
-        : compile(transactionalIdPattern)
+      // a client without any permission sees no id, and must not make the node work
+      const pattern = (transactionalIdPattern ?? '') !== '' && this.#runtime.access.may(peer, 'describe')
+        ? compile(transactionalIdPattern!)
+        : undefined
       const lists = await Promise.all(here.map(async stream => {
         const coordinator = await services.transaction.coordinator(stream, self)
         const { wallMs } = coordinator.now

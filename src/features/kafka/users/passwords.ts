@@ -38,6 +38,8 @@ export type PasswordsRuntime = Pick<
 export class Passwords {
   readonly #runtime: PasswordsRuntime
   readonly #derivations = new PQueue({ concurrency: DERIVATIONS_MAX })
+  /** the number of those that wait or run, by address */
+  readonly #deriving = new Map<string, number>()
   /** the last waiting attempt, by name and address */
   readonly #attempts = new Map<string, Promise<unknown>>()
 
@@ -66,7 +68,7 @@ export class Passwords {
             session.signal.throwIfAborted()
             return await promisify(pbkdf2)(bytes, verifier.salt, verifier.iterations, length, hash)
           }
-          if (isClientKey(hash, hmac(hash, await this.#derivations.add(derive), 'Client Key'), verifier)) {
+          if (isClientKey(hash, hmac(hash, await this.#inTurn(session, derive), 'Client Key'), verifier)) {
             return stored
           }
         }
@@ -108,6 +110,20 @@ export class Passwords {
         return { identity, reply: `v=${hmac(hash, verifier.serverKey, signed).toString('base64')}` }
       }
       return { reply: challenge, next }
+    }
+  }
+
+  /** Addresses take turns, so that one which tries many names delays only its own logins. */
+  async #inTurn ({ host }: Session, derive: () => Promise<Buffer>): Promise<Buffer> {
+    const address = addressGroupOf(host)
+    const ahead = this.#deriving.get(address) ?? 0
+    this.#deriving.set(address, ahead + 1)
+    try {
+      return await this.#derivations.add(derive, { priority: -ahead })
+    } finally {
+      if (this.#deriving.set(address, this.#deriving.get(address)! - 1).get(address) === 0) {
+        this.#deriving.delete(address)
+      }
     }
   }
 

@@ -1,5 +1,6 @@
 /** Tells whether CPU time limits this node, so that it should do its work in fewer, larger steps. */
 import { readFileSync } from 'node:fs'
+// oxlint-disable-next-line no-restricted-imports -- it measures the use of the CPU, which a clock doesn't know
 import { performance } from 'node:perf_hooks'
 import type { Clock } from '../../base/clock.js'
 

@@ -111,6 +111,7 @@ describe('masterships that a node with disk space for small segments could take'
     const moved: number[] = []
     const owners = [1_024, ...Array.from({ length: 12 }, () => 64)].map(segmentBytes => ({
       role: 'master',
+      self: 0,
       status: { lag: [0] },
       descriptor: { settings: { name: 'orders', segmentBytes }, shards: ['full'] },
       shardIndexOf: (peerId: string) => peerId === 'full' ? 0 : -1,

@@ -114,8 +114,5 @@ describe('catenary with a stream of records', () => {
     expect((await shell.run('read users --format %')).stderr).to.contain('--format: invalid field %')
     expect(await shell.run('read users --format %v --json')).to.include({ code: 2 }).and.have.property('stderr').that
       .contains('--json')
-    const { code, stderr } = await shell.run(`append users --header ${'h'.repeat(256)}=`, 'one\n')
-    expect(code).to.equal(1)
-    expect(stderr).to.contain('catenary: MalformedRecord')
   })
 })

@@ -90,7 +90,7 @@ describe('a client of a stream of records', () => {
       [Uint8Array.of(9), MalformedRecordError, 'attributes 0x9'],
       [{ key: 5 }, InvalidArgumentError, 'key: data is 5'],
       [{ headers: { a: 5 } }, InvalidArgumentError, 'header a: data is 5'],
-      [{ headers: { '': 'a' } }, MalformedRecordError, 'the name of header 0 has 0 bytes'],
+      [{ headers: { '\ud800': 'a' } }, MalformedRecordError, 'the name of header 0 is not UTF-8'],
       [{ key: 'ada', valeu: 'a' }, InvalidArgumentError, 'valeu'],
       [{}, InvalidArgumentError, 'data is an object, and the stream is one of records'],
       [null, InvalidArgumentError, 'data is null, and the stream is one of records'],

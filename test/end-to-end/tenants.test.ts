@@ -105,18 +105,29 @@ describe('a tenant', () => {
       topics: [{ name: 'seen', topic: 'seen', count: 2, partitions }],
       resources: [{ resourceType: 2, resourceName: 'seen' }]
     }
+    const allowsReading = { operation: 3, permissionType: 3 }
     const special: Partial<Record<ApiName, object>> = {
       Produce: { acks: -1, topicData: [{ name: 'seen', partitionData: [{ index: 0, records: [batchOf(['x'])] }] }] },
-      AddPartitionsToTxn: { transactionalId: 'id', topics: [{ name: 'seen', partitions: [0] }] }
+      AddPartitionsToTxn: { transactionalId: 'id', topics: [{ name: 'seen', partitions: [0] }] },
+      CreateAcls: {
+        creations: [{ resourceType: 2, resourceName: 'seen', principal: 'User:a', host: '*', ...allowsReading }]
+      },
+      DeleteAcls: { filters: [{ resourceTypeFilter: 1, ...allowsReading }] },
+      AlterClientQuotas: {
+        entries: [{ entity: [{ entityType: 'user', entityName: 'a' }], ops: [{ key: 'producer_byte_rate', value: 1 }] }]
+      },
+      AlterUserScramCredentials: { deletions: [{ name: 'a', mechanism: 1 }] }
     }
     const refusals = /"errorCode":(29|30|31|53)\b/ // the topic, the group, the cluster or the transactional id
 
     for (const { name, versions, request } of APIS.values()) {
-      if (API_USES[name].does !== 'report' && name !== 'Metadata') {
+      if (API_USES[name].does !== 'report' && name !== 'Metadata' && name !== 'FindCoordinator') {
         const response = await client.ask(name, versions.min, special[name] ?? fieldsOf(request, common))
         expect(JSON.stringify(response), name).to.match(refusals)
       }
     }
+    // these two answer, but create nothing
+    await client.ask('FindCoordinator', 0, { key: 'g' })
     await client.ask('Metadata', 4, { topics: [{ name: 'unseen' }], allowAutoTopicCreation: true })
     expect((await operator.listStreams()).map(({ name }) => name)).to.have.members(['catalog', 'seen'])
   })

@@ -20,6 +20,7 @@ const SUITES = {
     'powercut/unsynced.test.ts',
     'end-to-end/disaster.test.ts',
     'end-to-end/learning-pages.test.ts',
+    'end-to-end/other-languages.test.ts',
     'faults/feature-pairs.test.ts',
     'faults/large-cluster.test.ts',
     'faults/partition-growth.test.ts',

@@ -362,13 +362,14 @@ export class Connection {
       )
       return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
     }
-    // any other response is made only when the ones before were taken, so that a slow client costs no memory
-    const response = api.name === 'Produce'
-      ? this.#rounds.run(size, run)
-      : api.name === 'Heartbeat'
-      ? run()
-      : this.#sent.then(run)
-    this.#send(api, header, response, size)
+    if (api.name === 'Produce') {
+      this.#send(api, header, this.#rounds.run(size, run), size)
+    } else if (api.name === 'Heartbeat') {
+      this.#send(api, header, run(), size)
+    } else {
+      // the response is made only when the ones before were taken, so that a slow client costs no memory
+      this.#send(api, header, this.#sent.then(run), size)
+    }
   }
 
   #send<Name extends ApiName> (

@@ -52,7 +52,7 @@ describe("the rounds of a connection's Produce requests", () => {
     expect(await after()).to.equal('abcdef')
   })
 
-  it('keep the order when the shortage ends, and wait 2 ms at most for a client that sends no more', async () => {
+  it('keep the order when the shortage ends, and wait 2 ms at most for a client that has stopped', async () => {
     void Promise.all([send('a'), send('b'), send('c')])
     await after()
     await after('abc')

@@ -138,7 +138,7 @@ log:
   # error, warn, info or debug
   level: info
 
-# There is no CPU limit, because a throttled node misses elections. Memory that a node doesn't use caches its files.
+# There is no CPU limit, because a throttled node delays its clients. Memory that a node doesn't use caches its files.
 resources:
   requests:
     cpu: 500m

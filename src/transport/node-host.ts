@@ -109,9 +109,18 @@ export async function createNodeHost<S extends ServiceMap> (
     const debug = libp2p.logger.forComponent('catenary:members')
     const log = options.log ?? Object.assign(debug, { warn: debug })
     // libp2p would store every client that has ever connected
-    libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
-      if (members?.has(peer.toString()) === false) {
+    const forget = (peer: PeerId): void => {
+      if (members?.has(peer.toString()) === false && libp2p.getConnections(peer).length === 0) {
         libp2p.peerStore.delete(peer).catch((err: unknown) => debug('could not forget peer %s: %e', peer, err))
+      }
+    }
+    libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
+      forget(peer)
+    })
+    // identify may store a client's protocols after it has left
+    libp2p.addEventListener('peer:update', ({ detail: { peer } }) => {
+      if (peer.protocols.length > 0) {
+        forget(peer.id)
       }
     })
     const dialer = new MemberDialer(libp2p, log)

@@ -120,6 +120,9 @@ describe("a node's host", () => {
     await connection.close()
 
     await eventually('the node has forgotten the client', async () => !await isKnown())
+
+    await host.libp2p.peerStore.patch(client.libp2p.peerId, { protocols: [PING_PROTOCOL] })
+    await eventually('the node has forgotten what identify stored too late', async () => !await isKnown())
   })
 
   it('reconnects to a member that was away, but not to a removed one', async () => {

@@ -110,6 +110,22 @@ describe('dead letters', function () {
     expect((await heightsOf(dead)).sort((a, b) => a - b)).to.deep.equal([1, 5, 9, 9])
   })
 
+  it('stay in the group while they are too large for the target, and are copied once it accepts them', async () => {
+    const blockBytesMax = 2 * 1024 * 1024
+    const films = await client.createStream('films', { replication: 1, blockBytesMax })
+    const dead = await client.createStream('films.dead', { replication: 1, content: 'records' })
+    const film = '5'.repeat(1_500_000)
+    await films.append(film)
+    await films.append('shows that the handler works')
+    const warned = new Promise<Error>(resolve => process.once('warning', resolve))
+    const consuming = consume(films, 'films.dead', ['5'])
+
+    expect((await warned).message).to.contain('has 1500000 bytes, more than films.dead accepts')
+    await (await (await cluster.operator()).openStream('films.dead')).alter({ blockBytesMax })
+    await consuming
+    expect((await blocksOf(dead)).map(block => block.record().value!.length)).to.deep.equal([film.length])
+  })
+
   it('can not be copied to a stream of bytes from records, or to their own stream', async () => {
     const orders = await client.openStream('orders')
     await client.createStream('bytes', { replication: 1 })

@@ -236,8 +236,18 @@ export class DeadLetters {
     const toBytes = bytesFor('records')
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
-    // if the headers make it too large, leave them out: the token leads to the original
-    return data.length <= blockBytesMaxOf(this.#target.settings) ? data : toBytes({ headers: added })
+    const fits = ({ length }: Uint8Array): boolean => length <= blockBytesMaxOf(this.#target.settings)
+    if (!fits(data)) {
+      await this.#target.info({ signal }) // its limit may have been raised
+    }
+    if (block != null && !fits(block.data)) {
+      throw new InvalidArgumentError(
+        `The block at height ${height} has ${block.data.length} bytes, more than ${this.#target.name} accepts. Raise that stream's blockBytesMax`
+      )
+    }
+
+    // if only the headers make it too large, they are all of the copy: the token leads to the original
+    return fits(data) ? data : toBytes({ headers: added })
   }
 
   /** Reads the original block; undefined if it no longer exists, and is then missing from the copy. */

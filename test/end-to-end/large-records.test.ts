@@ -107,6 +107,26 @@ describe('a record of 8 MiB', () => {
     expect(await digestsOf(stream)).to.deep.equal([DIGEST, DIGEST])
   })
 
+  it("raises a native stream's limit only for a max.message.bytes above it", async () => {
+    const stream = await client.createStream('limited', { content: 'records' })
+    const admin = kafka.admin()
+    const limitAfter = async (value: string): Promise<number | undefined> => {
+      const configEntries = [{ name: 'max.message.bytes', value }]
+      const resources = [{ type: kafkajs.ConfigResourceTypes.TOPIC, name: 'limited', configEntries }]
+      await admin.alterConfigs({ validateOnly: false, resources })
+      return (await stream.info()).settings.blockBytesMax
+    }
+    try {
+      await admin.connect()
+      expect([await limitAfter('500000'), await limitAfter('2000000')]).to.deep.equal([
+        undefined,
+        LARGE_BLOCK_BYTES_MAX
+      ])
+    } finally {
+      await admin.disconnect()
+    }
+  })
+
   it("is written by Kafka's producers as far as max.message.bytes allows its compressed batch", async () => {
     const [topic, name] = ['uploads', 'max.message.bytes']
     const resource = { type: kafkajs.ConfigResourceTypes.TOPIC, name: topic }

@@ -248,6 +248,24 @@ tests:
         alertname: CatenaryOverloaded
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 is overloaded, so clients and background work wait", runbook: "docs/operations/runbooks.md#catenaryoverloaded" } }
+  - name: CatenaryUpgradeUnfinished fires after a week, unless the level was raised
+    interval: 5m
+    input_series:
+      - series: 'catenary_level_max{instance="a:9464"}'
+        values: '2x2040'
+      - series: 'catenary_level{instance="a:9464"}'
+        values: '1x2040'
+      - series: 'catenary_level_max{instance="b:9464"}'
+        values: '2x2040'
+      - series: 'catenary_level{instance="b:9464"}'
+        values: '1x1000 2x1040'
+    alert_rule_test:
+      - eval_time: 6d
+        alertname: CatenaryUpgradeUnfinished
+      - eval_time: 169h
+        alertname: CatenaryUpgradeUnfinished
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 has supported a higher level than its cluster for a week", runbook: "docs/operations/runbooks.md#catenaryupgradeunfinished" } }
   - name: CatenaryAppendsRefused fires
     interval: 1m
     input_series:

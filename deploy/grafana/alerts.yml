@@ -107,6 +107,11 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} is overloaded, so clients and background work wait", runbook: "docs/operations/runbooks.md#catenaryoverloaded" }
+      - alert: CatenaryUpgradeUnfinished
+        expr: catenary_level_max > catenary_level
+        for: 7d
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} has supported a higher level than its cluster for a week", runbook: "docs/operations/runbooks.md#catenaryupgradeunfinished" }
       - alert: CatenaryGroupBehind
         expr: max by (stream, group) (catenary_group_lag_seconds) > 900
         for: 10m

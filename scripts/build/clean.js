@@ -11,3 +11,4 @@ const source = fileURLToPath(new URL('../../src/', import.meta.url))
 for (const file of readdirSync(source, { recursive: true }).filter(file => file.endsWith('.pb.ts'))) {
   rmSync(join(source, file))
 }
+rmSync(join(source, 'base/version.ts'), { force: true })

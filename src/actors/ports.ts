@@ -53,8 +53,11 @@ export interface ShardCatalog {
    * Compares the certificate of a seal with the listed recoveries.
    *
    * @throws {InvalidCertificateError} for a recovery that isn't listed, and for a seal that a listed one has replaced
+   * @throws {BusyError} if the seal needs a higher level than this node knows of
    */
-  checkSeal(certificate: Certificate, number: number | undefined): void
+  checkSeal(certificate: Certificate, number: number | undefined, level?: number): void
+  /** the cluster's level, which is on this node's disk */
+  readonly level: number
   /** the keys that new segments name */
   readonly recoveryKeys: readonly string[]
   /** height after the last block of the catalog that counts here */

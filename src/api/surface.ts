@@ -66,8 +66,10 @@ export type {
   StopOptions,
   ReplaceOptions,
   SignedStatement,
-  TicketOptions
+  TicketOptions,
+  UpgradeOptions
 } from '../client/admin/cluster.js'
+export type { ClusterVersion, NodeVersion } from '../client/admin/cluster-version.js'
 export type { ClusterUsers, UserOptions } from '../client/admin/users.js'
 export type { CloseOptions } from '../client/closing.js'
 export type {

@@ -706,6 +706,11 @@ export class NodeLossError extends CatenaryError {
   }
 }
 
+/** A feature is above the cluster's level, or a node or program is too old or too new for it. */
+export class UpgradeNeededError extends CatenaryError {
+  static override readonly declares: Declaration = { name: 'UpgradeNeededError', wireCode: 170 }
+}
+
 /** A backup is damaged, incomplete, of another cluster or of a newer format. */
 export class InvalidBackupError extends CatenaryError {
   static override readonly declares: Declaration = {

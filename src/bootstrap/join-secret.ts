@@ -98,14 +98,14 @@ export class JoinSecret {
 }
 
 function signed (from: string, to: string, standing?: NodeStanding): Uint8Array {
-  const { name, incarnation, zone, addresses, cluster, hasBegun } = standing ?? {}
+  const { name, incarnation, zone, addresses, cluster, hasBegun, levelMax } = standing ?? {}
 
   return fromText(
     JSON.stringify([
       DOMAIN,
       from,
       to,
-      ...standing == null ? [] : [name, incarnation, zone, addresses, cluster, hasBegun]
+      ...standing == null ? [] : [name, incarnation, zone, addresses, cluster, hasBegun, levelMax]
     ])
   )
 }

@@ -6,10 +6,12 @@ import { InvalidDescriptorError } from '../base/errors.js'
 import { concat, fromText } from './bytes.js'
 import { decoded } from './decoding.js'
 import { CatalogCommand as PbCatalogCommand, Command as PbCommand } from './pb/catalog.pb.js'
+import { withNeed } from '../base/level.js'
 import type { KafkaConfigs } from './pb/catalog.pb.js'
 import type { Signer, VerifySignature } from './certificate.js'
 import type { StreamId } from './ids.js'
 import type { Timestamp } from './numbers.js'
+import type { LevelNeed } from '../base/level.js'
 
 export type { Granted, KeyGroup, Quota, Revoked } from './pb/catalog.pb.js'
 
@@ -36,6 +38,8 @@ export interface CatalogCommand {
   }
   /** when the node that wrote the block received the command, by its clock; undefined if the block has no time */
   readonly takenAt?: Timestamp
+  /** its newest field, if that is above level 1, or unknown */
+  readonly need?: LevelNeed
 }
 
 export interface SigningOptions {
@@ -88,12 +92,16 @@ export async function readCommand (
   verify: VerifySignature
 ): Promise<CatalogCommand> {
   checkLength(data)
-  const { streamsNamed, signed, ...taken } = decoded(() => PbCatalogCommand.decode(data))
+  const [{ streamsNamed, signed, command, ...rest }, need] = withNeed(() => {
+    const block = decoded(() => PbCatalogCommand.decode(data))
+    return { ...block, command: block.signed && decoded(() => PbCommand.decode(block.signed!.command)) }
+  })
+  const taken = need == null ? rest : { ...rest, need }
   if (signed == null) {
     return { change: { streamsNamed }, ...taken }
   }
 
-  const { cluster: meant, nonce, issuedAt, ...change } = decoded(() => PbCommand.decode(signed.command))
+  const { cluster: meant, nonce, issuedAt, ...change } = command!
   if (meant !== cluster) {
     throw new InvalidDescriptorError('the command is for another cluster')
   }

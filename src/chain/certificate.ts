@@ -67,7 +67,7 @@ export interface VerifySignature {
 }
 
 /** @param number - that of the sealed segment, if it is known */
-export type SealCheck = (certificate: Certificate, number: number | undefined) => void
+export type SealCheck = (certificate: Certificate, number: number | undefined, level?: number) => void
 
 /** Returns a verifier that also checks the certificates of seals, as nodes do with their catalog's recoveries. */
 export function checkingSeals (verify: VerifySignature, checkSeal: SealCheck): VerifySignature {

@@ -4,6 +4,7 @@ import { decoded } from './decoding.js'
 import { decodeDescriptor } from './descriptor.js'
 import { isPeerId } from './ids.js'
 import { Seal as PbSeal } from './pb/descriptor.pb.js'
+import { needsLevel, strictly } from '../base/level.js'
 import type { Descriptor } from './descriptor.js'
 import type { Frame } from './frame.js'
 import type { Height } from './numbers.js'
@@ -27,6 +28,9 @@ export enum SealReason {
   /** so that its blocks can be uploaded to the archive */
   archiving = 12
 }
+
+/** The last reason of each level, from level 1. A new reason gets the next number. */
+const LAST_REASONS: readonly SealReason[] = [SealReason.archiving]
 
 export interface Seal {
   readonly reason: SealReason
@@ -55,12 +59,14 @@ export function decodeSealFrame (frame: Frame): Seal {
   return decodeSeal([...frame.data()][0]!)
 }
 
-/** @throws {InvalidDescriptorError} */
+/** @throws {InvalidDescriptorError} {@link UpgradeNeededError} if it has an unknown field or reason */
 export function decodeSeal (bytes: Uint8Array): Seal {
   const pb = decoded(() => PbSeal.decode(bytes))
-  if (SealReason[pb.reason] == null) {
-    throw new InvalidDescriptorError(`unknown reason ${pb.reason} of a seal`)
+  if (pb.reason < SealReason.full) {
+    throw new InvalidDescriptorError('a seal has no reason')
   }
+  const level = LAST_REASONS.findIndex(last => pb.reason <= last) + 1 || Infinity
+  strictly(() => needsLevel(`the seal reason ${SealReason[pb.reason] ?? pb.reason}`, level))
   if ((pb.reason === SealReason.locked) !== (pb.successorBytes == null)) {
     throw new InvalidDescriptorError('a seal has no successor if, and only if, it locks the stream')
   }

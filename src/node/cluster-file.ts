@@ -25,6 +25,7 @@ import { freePorts } from './free-ports.js'
 import { exists, writeFresh } from '../storage/disk/fresh-file.js'
 import { KEY_FILE, makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../transport/keys.js'
 import { claimFolder } from './node-folder.js'
+import { LEVEL_MAX } from '../base/level.js'
 import type { OptionTable } from '../base/options.js'
 import type { Founding, Genesis, Timestamp } from '../chain/index.js'
 import type { ClusterFile, ClusterNode } from '../cluster/members.js'
@@ -229,7 +230,7 @@ export function clusterOf (
     creator,
     nonce,
     createdAt,
-    founding
+    founding: { level: LEVEL_MAX, ...founding }
   }
   const genesisBytes = encodeGenesis(genesis)
 

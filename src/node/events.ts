@@ -1,6 +1,6 @@
 import type { ShardManagerEvents } from '../actors/lifecycle/shard-manager.js'
 import type { Member } from '../base/members.js'
-import type { Height, SegmentId, StreamId } from '../chain/index.js'
+import type { SegmentId, StreamId } from '../chain/index.js'
 import type { CatalogEvents } from '../cluster/catalog.js'
 import type { ShardRecord } from '../storage/segment-store.js'
 
@@ -18,8 +18,6 @@ export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents
   'peer:up': string
   /** the set of nodes that accept new segments, or of lost ones, is different */
   'members:changed': readonly Member[]
-  /** the catalog was read to its end for the first time in this run */
-  'catalog:read': Height | undefined
   /** the node has had little to do for some seconds, so caches should give up their memory */
   'node:idle': undefined
   /** the catalog has removed this node */

@@ -10,6 +10,7 @@ import { ADDRESSES_MAX } from '../cluster/state/members.js'
 import { BOOTSTRAP } from '../protocols/bootstrap/calls.js'
 import { Gate } from '../protocols/wire/gate.js'
 import { serveCalls } from '../protocols/wire/calls.js'
+import { LEVEL_MAX } from '../base/level.js'
 import type { Libp2p } from '@libp2p/interface'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
@@ -65,6 +66,7 @@ export function searchForPeers (
             zone: members.zoneOf(self) ?? '',
             addresses: addresses().slice(0, ADDRESSES_MAX),
             hasBegun: true,
+            levelMax: LEVEL_MAX,
             cluster: formatCluster({ ...cluster, isJoined: true })
           }), caller => {
             rejections.count('with a different join secret', caller)

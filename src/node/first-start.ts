@@ -32,6 +32,7 @@ import { claimFolder } from './node-folder.js'
 import { validatorsOf } from './option-kinds.js'
 import { FIRST_PEERS_OPTIONS } from './options.js'
 import { nodeName } from './validators.js'
+import { LEVEL_MAX, checkSupported } from '../base/level.js'
 import type { Plan, FounderState, Step } from '../bootstrap/founding.js'
 import type { PeerFinder } from '../bootstrap/peer-finder.js'
 import type { ClusterFile, ClusterNode } from '../cluster/members.js'
@@ -287,7 +288,8 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
     zone: node.zone ?? '',
     addresses: host.addresses().slice(0, ADDRESSES_MAX),
     cluster: plan == null ? '' : formatCluster(plan),
-    hasBegun: false
+    hasBegun: false,
+    levelMax: LEVEL_MAX
   })
   const dialer = dialCalls(new Libp2pNetwork(host.libp2p), BOOTSTRAP)
   /** the last error of each node by peer id, so that each is logged once */
@@ -385,11 +387,13 @@ function proposed (
 
     return { peerId, incarnation, zone, addresses }
   })
+  const level = Math.min(...present.filter(({ name }) => founders.includes(name)).map(({ levelMax }) => levelMax))
+  checkSupported(level)
 
   return clusterOf(
     nodes,
     Math.max(systemClock.nowMicros(), madeAfter + 1),
-    { operators: [...operators], open: false, joinKey: secret.key, names: founders },
+    { operators: [...operators], open: false, joinKey: secret.key, names: founders, level },
     undefined,
     CATALOG_REPLICATION
   )

@@ -18,6 +18,7 @@ import type { NodeParts } from './node-parts.js'
 import type { Service } from './service-list.js'
 import type { Feature, NodeFeature } from './feature.js'
 import type { ClientClass } from './local-connector.js'
+import type { UpgradeNeededError } from '../base/errors.js'
 
 /** limit for reading the catalog during a readiness check, in ms: probes time out after a second */
 const READ_TIMEOUT_MS = 500
@@ -32,6 +33,13 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
       await storage.close()
     }
   }),
+  // before anything is written or opened, because it has the cluster's level
+  ({ catalog }) => ({
+    name: 'state of the catalog',
+    start: async () => {
+      await catalog.load()
+    }
+  }),
   ({ generations }) => generations,
   ({ pressure }) => pressure,
   ({ vault }) => vault,
@@ -41,11 +49,8 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
       await host.stop()
     }
   }),
-  ({ catalog, access }) => ({
-    name: 'state of the catalog',
-    start: async () => {
-      await catalog.load()
-    },
+  ({ access }) => ({
+    name: 'permissions',
     stop: () => {
       access.stop()
     }
@@ -131,6 +136,8 @@ export class NodeCore<C = unknown> {
   readonly peerId: string
   /** resolves when the catalog has removed this node from its cluster: stop it then */
   readonly removed: Promise<void>
+  /** resolves if this build doesn't support the level that the cluster has now: stop it then */
+  readonly unsupported: Promise<UpgradeNeededError>
   readonly #parts: NodeParts
   readonly #runtime: NodeRuntime
   readonly #services: ServiceList
@@ -150,6 +157,7 @@ export class NodeCore<C = unknown> {
         resolve()
       })
     })
+    this.unsupported = new Promise(resolve => events.on('node:unsupported', resolve))
     registerMetrics(runtime)
     watchMembers(runtime)
     this.#services = new ServiceList([

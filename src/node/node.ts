@@ -34,6 +34,7 @@ import type { Feature } from './feature.js'
 import type { Checked } from '../base/options.js'
 import type { ValidatorsOf } from './option-kinds.js'
 import type { ClientClass } from './local-connector.js'
+import type { UpgradeNeededError } from '../base/errors.js'
 
 const OPTIONS = new Options('createNode', validatorsOf(NODE_OPTIONS))
 
@@ -47,6 +48,8 @@ export interface RunningNode<C> {
   client(): C
   /** resolves when the catalog has removed this node from its cluster: stop it then. Its files are kept */
   readonly removed: Promise<void>
+  /** resolves with the reason if the cluster has a level that this version doesn't support. The node then stops itself */
+  readonly unsupported: Promise<UpgradeNeededError>
   /** Stops serving, syncs all data and releases the data directory. Idempotent. */
   stop(): Promise<void>
 }
@@ -175,6 +178,7 @@ export async function startNode<C> (
       clientClass
     )
     await core.start()
+    core.unsupported.then(async () => await core!.stop()).catch((err: unknown) => log.error('could not stop: %e', err))
     const { maps, chain, index } = nativeParts()
     log('started: %s is listening at %s', core.peerId, core.addresses.join(', '))
     log('files are read by %s, blocks hashed by the %s chain, indexes made by the %s code', maps, chain, index)

@@ -25,6 +25,7 @@ import type { DataDirGenerations } from './data-dir-generations.js'
 import type { NodeServices } from './local-connector.js'
 import type { HostPorts } from './node-parts.js'
 import type { FeatureList } from './feature-list.js'
+import type { ClusterLevel } from '../base/level.js'
 
 export interface ProtocolsOptions {
   /** peer id of this node */
@@ -42,6 +43,7 @@ export interface ProtocolsOptions {
   readonly traffic: ShardTraffic
   readonly shards: { readonly count: number }
   readonly admission: Admission
+  readonly clusterLevel: ClusterLevel
   readonly gate: Gate
   readonly hub: ReplicateHub
   readonly guard: Guard
@@ -50,10 +52,11 @@ export interface ProtocolsOptions {
   readonly log: Logger
 }
 
-export function createGate ({ host, members, admission, clock, log }: ProtocolsOptions): Gate {
+export function createGate ({ host, members, admission, clusterLevel, clock, log }: ProtocolsOptions): Gate {
   return new Gate({
     libp2p: host.protocols,
     admission,
+    clusterLevel,
     clock,
     isNode: peer => members.has(peer),
     onOffence: connection => {

@@ -50,6 +50,7 @@ import type { ClusterFile } from './cluster-file.js'
 import type { NodeServices } from './local-connector.js'
 import type { HostPorts, NodeParts } from './node-parts.js'
 import type { NodePeers } from './node-peers.js'
+import type { ClusterLevel } from '../base/level.js'
 
 export class NodeRuntime extends ShardRuntime {
   readonly clusterFile: ClusterFile
@@ -71,6 +72,7 @@ export class NodeRuntime extends ShardRuntime {
 
   readonly generations: DataDirGenerations
   readonly admission: Admission
+  readonly clusterLevel: ClusterLevel
   readonly gate: Gate
   readonly hub: ReplicateHub
   readonly peers: NodePeers
@@ -116,6 +118,8 @@ export class NodeRuntime extends ShardRuntime {
     this.metricHistory = parts.metricHistory
     this.startId = this.clock.randomHex(16)
 
+    this.catalog = new CatalogActor(this)
+    this.clusterLevel = { catalog: this.catalog, recheck: async () => await this.catalogStream.recheck() }
     this.generations = new DataDirGenerations(this)
     this.admission = new Admission(this)
     this.gate = createGate(this)
@@ -124,7 +128,6 @@ export class NodeRuntime extends ShardRuntime {
     this.certificateVerifier = new ForkWatch(this)
     this.finder = new MissingSegmentFinder(this)
 
-    this.catalog = new CatalogActor(this)
     this.catalogStream = new CatalogStream(this)
     this.membership = new MemberSync(this)
     this.takeover = new Takeover(this)

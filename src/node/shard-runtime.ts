@@ -106,8 +106,8 @@ export abstract class ShardRuntime {
     this.self = signer.peerId
     this.storage = storage
     this.signer = signer
-    this.verify = checkingSeals(verify, (certificate, number) => {
-      this.catalog.checkSeal(certificate, number)
+    this.verify = checkingSeals(verify, (certificate, number, level) => {
+      this.catalog.checkSeal(certificate, number, level)
     })
     this.log = log
     this.meter = meter

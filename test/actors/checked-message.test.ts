@@ -1,7 +1,8 @@
 import { expect } from 'chai'
 import { checkedMessage } from '../../src/actors/shard/checked-message.js'
+import { BlockKind, encodeSeal, FrameBuilder, SealReason } from '../../src/chain/index.js'
 import { claim, laterDescriptor, sign, signer, verifySignature } from '../chain/examples.js'
-import type { Certificate } from '../../src/chain/index.js'
+import type { Certificate, Frame } from '../../src/chain/index.js'
 import type { InboundMessage } from '../../src/replication/types.js'
 
 const context = {
@@ -30,6 +31,33 @@ describe('messages of other shards', () => {
   it('pass immediately without proofs', () => {
     const message: InboundMessage = { type: 'stepDown', epoch: 3 }
     expect(checkedMessage(1, message, context)).to.equal(message)
+  })
+
+  it('lose a seal with an unknown field or reason, and keep the frames before it', () => {
+    const frameOf = (kind: BlockKind, data: Uint8Array): Frame => {
+      const builder = new FrameBuilder({ kind })
+      builder.add(data)
+      return builder.finish()
+    }
+    const data = frameOf(BlockKind.data, Uint8Array.of(1))
+    const append = {
+      type: 'append',
+      epoch: 3,
+      start: 0,
+      prev: 0,
+      prevHash: claim.hash,
+      commitEnd: 1,
+      round: 1
+    } as const
+
+    for (const seal of [
+      Uint8Array.of(...encodeSeal({ reason: SealReason.locked }), 0xa0, 0x06, 1),
+      encodeSeal({ reason: 200 as SealReason })
+    ]) {
+      const frames = [data, frameOf(BlockKind.seal, seal)]
+      expect(checkedMessage(1, { ...append, frames }, { ...context, catalog: { level: 1 } }))
+        .to.deep.equal({ ...append, frames: [data] })
+    }
   })
 
   it('pass with a certificate of a majority', async () => {

@@ -37,6 +37,7 @@ export class TestRuntime extends ShardRuntime {
       checkSeal: () => {},
       recoveryKeys: [],
       end: 0,
+      level: 1,
       lastDue: new Map(),
       dueErasures: () => undefined,
       archivedBelow: () => 0,

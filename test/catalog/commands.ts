@@ -18,7 +18,6 @@ export const [NODE, OPERATOR, ALICE, BOB, STRANGER] = [0, 1, 2, 3, 4].map(index 
 
 const OPEN_TO_ALL: Pick<Settings, 'writers' | 'readers' | 'admins'> = { writers: ['*'], readers: ['*'], admins: ['*'] }
 
-/** The genesis of a catalog: of before without `founding`. */
 export function catalogGenesis (founding: Founding = { operators: [OPERATOR], open: true }): Uint8Array {
   const descriptor = {
     ...firstDescriptor,
@@ -32,7 +31,13 @@ export function catalogGenesis (founding: Founding = { operators: [OPERATOR], op
     }
   }
 
-  return encodeGenesis({ descriptor, creator: NODE, nonce: '00'.repeat(16), createdAt: START, founding })
+  return encodeGenesis({
+    descriptor,
+    creator: NODE,
+    nonce: '00'.repeat(16),
+    createdAt: START,
+    founding: { level: 1, ...founding }
+  })
 }
 
 export function closedCatalog (): CatalogState {

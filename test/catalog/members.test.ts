@@ -70,7 +70,9 @@ describe('the members of a cluster, in its catalog', () => {
       incarnation: FOLDER,
       zone: 'left',
       addresses: ['/dns/a/tcp/1'],
-      height: 0
+      height: 0,
+      version: '',
+      levelMax: 1
     })
     expect(apply(state, signed(NODE, { nodeDescribed: told('ab') }))[0]).to.be.instanceOf(InvalidArgumentError)
   })

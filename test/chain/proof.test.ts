@@ -50,6 +50,17 @@ describe('a proof', () => {
     stream = await threeSegments()
   })
 
+  it('needs a newer verifier for a seal with an unknown field only if a majority has certified that', async () => {
+    for (const [signed, name] of [[2, 'UpgradeNeededError'], [1, 'InvalidCertificateError']] as const) {
+      const later = await threeSegments()
+      await later.seal(later.signers, later.signers.slice(0, signed), [0xa0, 0x06, 1])
+      later.append(['seven'])
+
+      expect(await verifyProof(await later.proof(later.end - 1, later.end), verifySignature).catch((err: Error) => err))
+        .to.include({ name })
+    }
+  })
+
   it('contains which blocks are where, and which nodes signed for them', async () => {
     const { segment } = stream.segment
     const [first, , second, , third, fourth] = stream.frames

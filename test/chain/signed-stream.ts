@@ -138,8 +138,12 @@ export class SignedStream {
     return { ...claim, signatures: await Promise.all(by.map(async index => sign(signer(index), claim))) }
   }
 
-  /** Seals the segment and goes on on other shards; `undefined` ends the stream. */
-  async seal (next: readonly number[] | undefined, by?: readonly number[]): Promise<CertifiedSeal> {
+  /** Seals the segment and goes on on other shards; `undefined` ends the stream. `suffix` has further fields. */
+  async seal (
+    next: readonly number[] | undefined,
+    by?: readonly number[],
+    suffix: readonly number[] = []
+  ): Promise<CertifiedSeal> {
     const { segment, descriptor } = this.segment
     const successor: Descriptor | undefined = next == null
       ? undefined
@@ -162,7 +166,7 @@ export class SignedStream {
       incarnation,
       signature: await privateKey.sign(voteBytes(segment, draft, incarnation))
     })))
-    builder.add(encodeSeal({ ...draft, votes }))
+    builder.add(Uint8Array.of(...encodeSeal({ ...draft, votes }), ...suffix))
     const frame = this.#place(builder.finish())
     const seal = { frameBytes: Uint8Array.from(frame.bytes), certificate: await this.receipt(by) }
 

@@ -14,12 +14,13 @@ describe("the nemesis's alert rules", () => {
     rules = new AlertRules(await readFile(new URL('../../../deploy/grafana/alerts.yml', import.meta.url), 'utf8'))
   })
 
-  it("are all of the cluster's, except those about the machine", () => {
+  it("are all of the cluster's, except those about the machine and its version", () => {
     expect(rules.ignored).to.deep.equal([
       'CatenaryNodeDown',
       'CatenaryRoomLow',
       'CatenaryDiskSlow',
-      'CatenaryOverloaded'
+      'CatenaryOverloaded',
+      'CatenaryUpgradeUnfinished'
     ])
   })
 

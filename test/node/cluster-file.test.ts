@@ -84,7 +84,7 @@ describe('the file of a cluster', () => {
     const { genesis } = await readClusterFile(file)
     const key = join(root, OPERATOR_KEY_FILE)
 
-    expect(genesis.founding).to.deep.equal({ operators: [peerIdOf(await loadKey(key))], open: false })
+    expect(genesis.founding).to.deep.equal({ operators: [peerIdOf(await loadKey(key))], open: false, level: 1 })
     expect((await stat(key)).mode & 0o777).to.equal(0o600)
   })
 

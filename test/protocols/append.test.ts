@@ -19,6 +19,8 @@ import {
 import { AppendRequest as PbRequest } from '../../src/protocols/append/append.pb.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { PEER_IN_FLIGHT_BYTES_MAX, serveAppend } from '../../src/protocols/append/handler.js'
+import { Channel } from '../../src/protocols/wire/channel.js'
+import { decodeError } from '../../src/protocols/wire/errors.js'
 import { Gate } from '../../src/protocols/wire/gate.js'
 import { giveUpSignal } from '../patience.js'
 import { MemoryLog } from './memory-log.js'
@@ -112,6 +114,20 @@ describe('append/1', () => {
       'AppendRequest.ackTimeoutMs is 4294967295, not a number of milliseconds from 0 to 2147483647'
     )
     expect(held.calls.length).to.equal(0)
+  })
+
+  it('refuses only the append that has an unknown field', async () => {
+    const held = new HeldAppends()
+    const { node, client } = await serve(held)
+    const channel = new Channel(await client.libp2p.dialProtocol(node.libp2p.getMultiaddrs(), APPEND_PROTOCOL), {
+      messageBytesMax: MiB
+    })
+    channel.send(Uint8Array.of(0xa0, 0x06, 1), ...encodeAppendRequest(1, request(frameOf('x'))))
+    channel.send(...encodeAppendRequest(2, request(frameOf('y'))))
+
+    const { id, failure } = decodeAppendAnswer((await channel.read({ signal: giveUpSignal() }))!)
+    expect([id, decodeError(failure).name]).to.deep.equal([1, 'UpgradeNeededError'])
+    await until(() => held.calls.length === 1)
   })
 
   it('waits for a majority if a request omits its ack', () => {

@@ -34,6 +34,9 @@ const status: NodeStatus = {
   cluster: someId(1),
   addresses: ['/ip4/127.0.0.1/tcp/1'],
   startedAtMs: 1_700_000_000_000,
+  version: '1.2.3',
+  levelMax: 1,
+  level: 1,
   nodes: [{
     peerId: 'p2',
     name: 'pod-1',

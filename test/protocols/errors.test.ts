@@ -85,6 +85,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.NotPublishedYetError(12, 10),
   new errors.WitnessError('example.org', 'it is unreachable'),
   new errors.NotRestoredError('orders'),
+  new errors.UpgradeNeededError('Settings.tag needs level 2'),
   new errors.HistoryMismatchError(stream, [peer], [`${peer} doesn't have it`], 12, stream)
 ]
 

@@ -1,6 +1,7 @@
 /** Compares the generated codecs with protobufjs, and violates each check that a `.proto` file declares. */
 import { expect } from 'chai'
-import { ProtocolError } from '../../src/base/errors.js'
+import { ProtocolError, UpgradeNeededError } from '../../src/base/errors.js'
+import { strictly } from '../../src/base/level.js'
 import { Settings } from '../../src/chain/pb/descriptor.pb.js'
 import { AdminCall, ChangeStreamRequest, ListPage, TrimStreamRequest } from '../../src/protocols/admin/admin.pb.js'
 import { ObserveResult } from '../../src/protocols/observe/observe.pb.js'
@@ -121,6 +122,20 @@ describe('the generated codecs', () => {
     expect(TrimStreamRequest.decode(Uint8Array.of(0x78, 1, ...bytes, 0x72, 1, 0))).to.deep.equal(request)
     expect(() => TrimStreamRequest.decode(Uint8Array.of(...bytes, 0x12, 1, 9)))
       .to.throw(ProtocolError, 'TrimStreamRequest.before has the wrong wire type')
+  })
+
+  it('reject an unknown field at any depth of a strict message or a request, and name an unknown call', () => {
+    const unknown = Uint8Array.of(0xa0, 0x06, 1)
+    const strict = MESSAGES.filter(({ codec }) => codec.isStrict)
+
+    expect(strict.map(({ codec }) => codec.name)).to.include.members(['Descriptor', 'Seal', 'GroupBlock', 'KeyedBlock'])
+    for (const { codec, samples, encode } of strict) {
+      expect(() => codec.decode(Buffer.concat([encode(samples[0]!), unknown])))
+        .to.throw(UpgradeNeededError, `field 100 of ${codec.name}`)
+    }
+    expect(() => strictly(() => AdminCall.decode(Uint8Array.of(0x12, unknown.length, ...unknown))))
+      .to.throw(UpgradeNeededError, 'field 100 of ListPage')
+    expect(() => strictly(() => AdminCall.decode(unknown))).to.throw(UpgradeNeededError, 'field 100 of AdminCall')
   })
 
   it('reject a field that is cut off, or that reaches beyond its message', () => {

@@ -169,12 +169,13 @@ function wireTypeOf (field, scope) {
 }
 
 function codecOf (message, scope) {
-  const { name, fields } = message
+  const { name, isStrict, fields } = message
 
   return [
     `export const ${name}: pb.Message<${name}> = /* @__PURE__ */ pb.defineMessage<${name}>({`,
     ...indented([
       `name: '${name}',`,
+      ...isStrict ? ['isStrict: true,'] : [],
       `fields: { ${fields.map(field => `${field.id}: '${field.name}'`).join(', ')} },`,
       'write: (w, m) => {',
       ...indented(fields.flatMap(field => writeField(field, message.unwrap ? 'm' : `m.${field.name}`, scope))),
@@ -240,7 +241,14 @@ function readFields (message, scope) {
     ...block('while (r.pos < end)', [
       'const tag = r.uint32()',
       ...block('switch (tag)', [
-        ...fields.flatMap(field => [`case ${tagOf(field)}:`, ...indented([...readField(field, name, scope), 'break'])]),
+        ...fields.flatMap(field => [
+          `case ${tagOf(field)}:`,
+          ...indented([
+            ...field.level == null ? [] : [`pb.needsLevel('${field.label}', ${field.level})`],
+            ...readField(field, name, scope),
+            'break'
+          ])
+        ]),
         'default:',
         `  pb.skipField(r, tag, ${name})`
       ])

@@ -63,7 +63,7 @@ function sectionOf ({ name, comment, fields }) {
   ]
 }
 
-function describeType ({ type, repeated, optional, oneof, omitEmpty, as, max, clamp, choices }) {
+function describeType ({ type, repeated, optional, oneof, omitEmpty, as, max, clamp, choices, level }) {
   const label = repeated ? 'repeated ' : optional ? 'optional ' : oneof == null ? '' : 'oneof '
   const values = choices?.map(({ name, number }) => type === 'string' ? `\`${name}\`` : `${number} ${name}`)
 
@@ -71,7 +71,8 @@ function describeType ({ type, repeated, optional, oneof, omitEmpty, as, max, cl
     `${label}${type}${as == null ? '' : ` as ${as}`}`,
     ...values == null ? [] : [values.join(', ')],
     ...max == null ? [] : [`${clamp ? 'cut to' : 'at most'} ${limits.get(max).toLocaleString('en')}`],
-    ...omitEmpty ? ['absent if empty'] : []
+    ...omitEmpty ? ['absent if empty'] : [],
+    ...level == null ? [] : [`from level ${level}`]
   ].join('; ')
 }
 

@@ -8,7 +8,7 @@ export const SOURCE = fileURLToPath(new URL('../../../src/', import.meta.url))
 export const OPTIONS_FILE = 'chain/pb/options.proto'
 
 const SCALARS = ['bool', 'bytes', 'string', 'uint32', 'uint64']
-const FIELD_OPTIONS = ['(as)', '(max)', '(clamp)', '(choices)', '(omit_empty)', 'packed', 'proto3_optional']
+const FIELD_OPTIONS = ['(as)', '(max)', '(clamp)', '(choices)', '(omit_empty)', '(level)', 'packed', 'proto3_optional']
 
 /** Returns the messages and limits of a file, and the files that it imports. Paths are relative to `src/`. */
 export function readSchema (path) {
@@ -45,7 +45,7 @@ function messageOf (type, path) {
     throw new Error(`${path}: ${type.name} has a nested declaration or a second oneof, which aren't supported`)
   }
 
-  return { name: type.name, comment: type.comment, unwrap, fields }
+  return { name: type.name, comment: type.comment, unwrap, isStrict: type.getOption('(strict)') === true, fields }
 }
 
 function fieldOf (field, path) {
@@ -60,6 +60,10 @@ function fieldOf (field, path) {
     [field.map || (!isMessage && !SCALARS.includes(type)), `must be a message or one of ${SCALARS.join(', ')}`],
     [unknown != null, `has the unknown option ${unknown}`],
     [type === 'Empty' && (optional || field.partOf == null), 'is Empty, so it must be in a oneof'],
+    [
+      options['(level)'] != null && !repeated && field.partOf == null && options['(omit_empty)'] == null,
+      'has a level, so it must be able to be absent: make it optional, or add the option (omit_empty)'
+    ],
     [isPacked, 'needs [packed = false]'],
     [options['(clamp)'] != null && options['(max)'] == null, 'has the option (clamp) without (max)'],
     [options['(max)'] != null && !repeated && !/^(string|uint)/.test(type), "can't have the option (max)"],
@@ -80,6 +84,7 @@ function fieldOf (field, path) {
     optional,
     oneof: optional ? undefined : field.partOf?.name,
     omitEmpty: options['(omit_empty)'] === true,
+    level: options['(level)'],
     as: options['(as)'],
     max: options['(max)'],
     clamp: options['(clamp)'] === true,

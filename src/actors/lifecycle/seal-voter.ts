@@ -1,10 +1,17 @@
 /** Votes on the seals that change a stream, and collects the votes for this node's own seals. */
 import { withDeadline, withTimeout } from '../../base/deadline.js'
-import { BusyError, InvalidArgumentError, InvalidCertificateError, NotAllowedError } from '../../base/errors.js'
+import {
+  BusyError,
+  InvalidArgumentError,
+  InvalidCertificateError,
+  NotAllowedError,
+  UpgradeNeededError
+} from '../../base/errors.js'
 import { changesOf, decodeSeal, encodeProposal, majority, voteBytes } from '../../chain/index.js'
 import { readRequest } from '../../protocols/admin/stream-request.js'
 import { listedOf } from '../sealed/segment-list.js'
 import { whyNotChange } from './change-rules.js'
+import { demandLevel, withNeed } from '../../base/level.js'
 import type { Access } from '../../access/access.js'
 import type { Clock } from '../../base/clock.js'
 import type { ChangeKind, Seal, SegmentId, ShardSignature, Signer, VerifySignature } from '../../chain/index.js'
@@ -29,7 +36,7 @@ export interface SealVoterOptions {
   readonly shards: { owner(segment: SegmentId): VotingShard | undefined }
   readonly peers: Pick<ShardPeers, 'members' | 'incarnationOf' | 'vote'>
   readonly storage: { readonly incarnation: string }
-  readonly catalog: Pick<ShardCatalog, 'removedAt' | 'partitionCount' | 'recoveryKeys'>
+  readonly catalog: Pick<ShardCatalog, 'level' | 'removedAt' | 'partitionCount' | 'recoveryKeys'>
   readonly catalogStream: { catchUp(): Promise<void> }
   readonly access: Pick<Access, 'may'>
   readonly sealHistory: Pick<SealHistory, 'find' | 'segment'>
@@ -46,8 +53,11 @@ export class SealVoter {
 
   /** Returns this node's signature for a seal. @throws the error of {@link whyNotChange}; `BusyError` if it lags */
   async vote ({ segment, proposal }: VoteRequest): Promise<Uint8Array> {
-    const { shards, signer, clock } = this.#options
-    const seal = decodeSeal(proposal)
+    const { shards, signer, catalog, clock } = this.#options
+    const [seal, need] = withNeed(() => decodeSeal(proposal))
+    if (need != null) {
+      await demandLevel(need, { catalog, recheck: async () => await this.#catchUp() })
+    }
     const untilMs = clock.nowMs() + CATCH_UP_MS
     while ((shards.owner(segment)?.commitEnd ?? -1) < (seal.dataEnd ?? 0) && clock.nowMs() < untilMs) {
       await clock.delay(LOOK_EVERY_MS)
@@ -158,5 +168,5 @@ export class SealVoter {
 
 /** Returns true for a refusal that no repetition changes. */
 function isVerdict (err: Error): boolean {
-  return err instanceof NotAllowedError || err instanceof InvalidArgumentError
+  return err instanceof NotAllowedError || err instanceof InvalidArgumentError || err instanceof UpgradeNeededError
 }

@@ -1,5 +1,6 @@
 import { BlockKind, changesOf, claimBytes, decodeSealFrame, verifyCertificate, verifyVotes } from '../../chain/index.js'
 import { InvalidCertificateError } from '../../base/errors.js'
+import { withNeed } from '../../base/level.js'
 import type { Certificate, Descriptor, Frame, Height, Seal, SegmentId, StreamId } from '../../chain/index.js'
 import type { InboundMessage, ShardIndex } from '../../replication/types.js'
 import type { CertificateVerifier } from '../ports.js'
@@ -11,11 +12,13 @@ export interface CheckContext {
   readonly segment: SegmentId
   readonly descriptor: Descriptor
   readonly certificateVerifier: CertificateVerifier
+  /** @default any seal that this build knows is accepted */
+  readonly catalog?: { readonly level: number }
 }
 
 /**
  * Verifies all proofs in another shard's message, which the core relies on. Removes an invalid signature from an
- * answer. Returns a message without proofs immediately and unchanged.
+ * answer, and a seal above the cluster's level from an Append. Returns a message without proofs immediately.
  *
  * @throws {InvalidCertificateError} for a certificate that doesn't belong to this segment, or contradicts the known
  *   one, and for a seal with a change that no majority has voted for
@@ -32,9 +35,18 @@ export function checkedMessage (
     return message
   }
   const { certificate } = message
-  const seals = message.type === 'append' && message.frames.some(isSeal)
-    ? message.frames.filter(isSeal).flatMap(frame => changingSealIn(frame, context) ?? [])
-    : NONE
+  let seals = NONE
+  if (message.type === 'append' && message.frames.some(isSeal)) {
+    const [changing, need] = withNeed(() =>
+      message.frames.filter(isSeal).flatMap(frame => changingSealIn(frame, context) ?? [])
+    )
+    if (need != null && need.level > (context.catalog?.level ?? Infinity)) {
+      // the master sends it again. In the catalog, the frames before it may have the raise that this node lacks
+      const frames = message.frames.slice(0, message.frames.findIndex(isSeal))
+      return checkedMessage(from, { ...message, frames }, context)
+    }
+    seals = changing
+  }
   if (certificate == null && seals.length === 0) {
     return message
   }

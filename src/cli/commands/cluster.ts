@@ -17,7 +17,7 @@ import type { ClusterFile, NodeLayout } from '../../node/cluster-file.js'
 import type { ClusterInitArguments, RestoreArguments } from '../layout.js'
 import type { Output, Terminal } from '../terminal.js'
 
-export const command = defineCommand('cluster', 'create a cluster, and admit nodes to it', {
+export const command = defineCommand('cluster', 'create a cluster, admit nodes to it, and raise its level', {
   commands: [
     defineCommand('init <directory>', 'create the files of a new cluster, or of one that continues a backup', {
       options: cli =>
@@ -131,6 +131,27 @@ export const command = defineCommand('cluster', 'create a cluster, and admit nod
             }. Keep one of them until those backups have expired, and run a new backup.`
           )
         }
+      }
+    }),
+    defineCommand('upgrade', "raise the cluster's level after all nodes were upgraded; this can't be undone", {
+      example: '--dry-run',
+      options: cli =>
+        cli
+          .option(
+            'level',
+            numberOption({ min: 1, max: 2 ** 32 - 1, whole: true }, 'new level [default: the highest of any node]')
+          )
+          .option('dry-run', { type: 'boolean', default: false, describe: 'only check that it can be raised' }),
+      run: ({ level: wanted, dryRun }) => async context => {
+        await followContext(context)
+        const { client, terminal: { interrupt: signal }, output } = context
+        const { before, level } = await client.cluster.upgrade({ level: wanted, dryRun, signal })
+        await output.result(
+          { before, level, dryRun },
+          level === before
+            ? `the cluster already has level ${level}`
+            : `${dryRun ? 'would raise' : 'raised'} the cluster from level ${before} to level ${level}`
+        )
       }
     }),
     defineCommand('tickets', 'list active tickets', {

@@ -7,8 +7,10 @@ import { defineCommand } from '../command.js'
 import { formatDuration, formatSize, formatTime } from '../sizes.js'
 import { COLUMNS, cut, makeTable, wrapped } from '../table.js'
 import { eachLook } from '../watch.js'
+import { clusterVersionOf } from '../../client/admin/cluster-version.js'
 import type { NodeReport } from '../../api/surface.js'
 import type { Output } from '../terminal.js'
+import type { ClusterVersion } from '../../client/admin/cluster-version.js'
 
 export const command = defineCommand('status', 'show the state of nodes and shards', {
   example: '--watch',
@@ -27,8 +29,12 @@ export const command = defineCommand('status', 'show the state of nodes and shar
           { cause: reports[0]?.error }
         )
       }
+      const { level, levelMax, version } = versionIn(reports) ?? {}
 
-      return { value: { nodes: reports.map(asObject) }, text: describeStatus(reports, Date.now(), output) }
+      return {
+        value: { level, levelMax, version, nodes: reports.map(asObject) },
+        text: describeStatus(reports, Date.now(), output)
+      }
     })
   }
 })
@@ -110,11 +116,39 @@ export function describeStatus (
 
   return [
     nodes.toString(),
+    ...levelLines(versionIn(reports)),
     ...rows.length > 0 ? [shardsTable(rows, isTerminal)] : [],
     ...remarks.length > 0 ? [remarks.map(remark => wrapped(remark)).join('\n')] : [],
     ...caveatsList(reports, output),
     ...forksTable(reports, output)
   ].join('\n\n')
+}
+
+function versionIn (reports: readonly NodeReport[]): ClusterVersion | undefined {
+  const statuses = reports.flatMap(({ status }) => status ?? [])
+
+  return statuses.length === 0 ? undefined : clusterVersionOf(statuses)
+}
+
+/** Describes the level and the versions, and what an unfinished upgrade needs. */
+function levelLines (cluster: ClusterVersion | undefined): string[] {
+  if (cluster == null) {
+    return []
+  }
+  const { level, levelMax, nodes } = cluster
+  const versions = [...new Set(nodes.flatMap(({ version }) => version ?? []))]
+  const namesOf = (some: typeof nodes): string => some.map(({ name }) => name).join(', ')
+  const running = versions.map(one =>
+    versions.length === 1 ? one : `${one} on ${namesOf(nodes.filter(({ version }) => version === one))}`
+  )
+  const older = nodes.filter(node => node.levelMax <= level)
+  const next = levelMax > level
+    ? ` All nodes support level ${levelMax}. To raise it, which rules out a rollback: catenary cluster upgrade`
+    : older.length < nodes.length
+    ? ` The level can be raised after an upgrade of ${namesOf(older)}.`
+    : ''
+
+  return [wrapped(`Level ${level}, Catenary ${running.join('; ')}.${next}`)]
 }
 
 /** Lists what voids the promise about one malicious node, according to any node. */

@@ -10,6 +10,8 @@ import type { AnyCatalogChange, Genesis, Height, CatalogChangeName, StreamId, Ti
 export interface ApplyContext {
   readonly cluster: StreamId
   readonly height: Height
+  /** the cluster's level: a rule may only change from a new level on */
+  readonly level: number
   /** when a node accepted the command: the only time that counts */
   readonly timestamp: Timestamp
   /** peer id of the signer; empty for a command that a node of the cluster wrote itself */

@@ -3,7 +3,13 @@
  * wherever they were read. Each command is checked at its height, with the state there and the time at which a node
  * accepted it; an invalid one has no effect, and returns the reason.
  */
-import { BusyError, CatenaryError, InvalidArgumentError, InvalidDescriptorError } from '../../base/errors.js'
+import {
+  BusyError,
+  CatenaryError,
+  InvalidArgumentError,
+  InvalidDescriptorError,
+  UpgradeNeededError
+} from '../../base/errors.js'
 import { CATALOG_AHEAD_MAX_MS } from '../../base/peer-claims.js'
 import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
@@ -19,6 +25,8 @@ import { recoveries } from './recoveries.js'
 import { recoveryKeys, setRecoveryKeys } from './recovery-keys.js'
 import { nameCatalog, streams } from './streams.js'
 import { users } from './users.js'
+import { whyAbove, withNeed } from '../../base/level.js'
+import { checkKnown, clusterLevel } from './level.js'
 import type {
   CatalogCommand,
   Frame,
@@ -30,9 +38,10 @@ import type {
 } from '../../chain/index.js'
 import type { Change, CatalogModule, ApplyContext } from './catalog-module.js'
 
-/** Every module of commands; a later one may use what those before it keep. */
+/** Every module of commands. The level is first, so that a state of a newer level is refused before it is decoded. */
 // oxlint-disable-next-line typescript/no-explicit-any -- each has a part of its own
 const MODULES: ReadonlyArray<CatalogModule<any>> = [
+  clusterLevel,
   access,
   recoveryKeys,
   members,
@@ -89,7 +98,12 @@ export interface CatalogState {
   readonly parts: Map<string, unknown>
 }
 
-/** Returns the state of a new cluster. @throws {InvalidDescriptorError} if the genesis is invalid */
+/**
+ * Returns the state of a new cluster.
+ *
+ * @throws {InvalidDescriptorError} if the genesis is invalid; {@link InvalidArgumentError} if it has no level
+ * @throws {UpgradeNeededError} if its level is unknown
+ */
 export function foundCatalog (genesisBytes: Uint8Array): CatalogState {
   const state = emptyState(genesisBytes)
   for (const module of MODULES) {
@@ -113,11 +127,17 @@ export function partOf<P> (state: CatalogState, module: CatalogModule<P>): P {
   return state.parts.get(module.name) as P
 }
 
+/** Returns the cluster's level. */
+export function levelOf (state: CatalogState): number {
+  return partOf(state, clusterLevel).level
+}
+
 /**
  * Applies the next block. Blocks without data may be left out.
  *
  * @returns the reason if its command is invalid; undefined if it is valid, or there is none
  * @throws {InvalidArgumentError} if the block was already applied
+ * @throws {UpgradeNeededError} from the block on that raises the cluster to an unknown level
  */
 export function applyBlock (
   state: CatalogState,
@@ -126,12 +146,15 @@ export function applyBlock (
   if (height < state.end) {
     throw new InvalidArgumentError(`Block ${height} of the catalog was applied before: the state ends at ${state.end}`)
   }
+  const above = whyAbove(command?.need, checkKnown(levelOf(state)))
   state.end = height + 1
-  state.timestamp = command?.takenAt ?? timestamp
+  state.timestamp = timestamp
 
-  if (command == null) {
-    return undefined
+  // an older node may be unable to decode such a command, so not even its time or its nonce counts
+  if (command == null || above != null) {
+    return above
   }
+  state.timestamp = command.takenAt ?? timestamp
   if (state.timestamp > timestamp + TAKEN_AHEAD_MICROS) {
     state.timestamp = timestamp
     return new InvalidArgumentError(
@@ -146,6 +169,7 @@ export function applyBlock (
     return judgement
   }
   judgement()
+  checkKnown(levelOf(state))
 
   return undefined
 }
@@ -160,7 +184,7 @@ export function applySeal (state: CatalogState, frame: Frame): void {
     ? decodeSeal(frame.data().next().value!)
     : {}
   if (recovery != null && successor != null) {
-    replaceMembers(partOf(state, members), successor, recovery.joinKey, height)
+    replaceMembers(partOf(state, members), successor, recovery.joinKey, height, levelOf(state))
     restoreAccess(partOf(state, access), state.cluster, successor.settings.writers, recovery.signer, height)
     setRecoveryKeys(partOf(state, recoveryKeys), successor.recoveryKeys!)
     detachArchive(partOf(state, archive), partOf(state, streams))
@@ -178,7 +202,7 @@ export function rejectionReason (
   command: CatalogCommand,
   timestamp: Timestamp
 ): CatenaryError | undefined {
-  const judgement = judge({ ...state, timestamp }, command)
+  const judgement = whyAbove(command.need, levelOf(state)) ?? judge({ ...state, timestamp }, command)
 
   return judgement instanceof CatenaryError ? judgement : undefined
 }
@@ -202,15 +226,22 @@ function judge (state: CatalogState, { change, signed }: CatalogCommand): Catena
     standing: ApplyContext
   ) => CatenaryError | Change
 
-  return wrong ?? judgeBy(partOf(state, module), change[name], {
-    cluster: state.cluster,
-    height: state.end - 1,
-    timestamp: state.timestamp,
-    author: signed?.author ?? '',
-    isNode: peer => partOf(state, members).members.has(peer),
-    holderOf: name => partOf(state, streams).byName.get(name)?.stream,
-    part: other => partOf(state, other)
-  })
+  const level = levelOf(state)
+  // a module decodes the geneses and seals in its commands
+  const [judgement, need] = withNeed(() =>
+    wrong ?? judgeBy(partOf(state, module), change[name], {
+      cluster: state.cluster,
+      height: state.end - 1,
+      level,
+      timestamp: state.timestamp,
+      author: signed?.author ?? '',
+      isNode: peer => partOf(state, members).members.has(peer),
+      holderOf: name => partOf(state, streams).byName.get(name)?.stream,
+      part: other => partOf(state, other)
+    })
+  )
+
+  return whyAbove(need, level) ?? judgement
 }
 
 type Signed = NonNullable<CatalogCommand['signed']>
@@ -308,7 +339,7 @@ export function encodeState (state: CatalogState): Uint8Array {
   })
 }
 
-/** @throws {InvalidDescriptorError} if the bytes aren't a valid state */
+/** @throws {InvalidDescriptorError} if the bytes aren't a valid state; {@link UpgradeNeededError} if it is too new */
 export function decodeState (bytes: Uint8Array): CatalogState {
   try {
     const { genesis, end, timestamp, judged, judgedAfter, parts } = PbSnapshot.decode(bytes)
@@ -330,7 +361,9 @@ export function decodeState (bytes: Uint8Array): CatalogState {
 
     return withViews(state)
   } catch (err) {
-    throw new InvalidDescriptorError(`not a state of the catalog: ${(err as Error).message}`)
+    throw err instanceof UpgradeNeededError
+      ? err
+      : new InvalidDescriptorError(`not a state of the catalog: ${(err as Error).message}`)
   }
 }
 

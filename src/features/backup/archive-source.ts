@@ -2,7 +2,7 @@
 import { ArchivedSegment, unlessDamaged } from '../archive/store/archived-segment.js'
 import { listSegment, listStream, sealNameOf } from '../archive/store/layout.js'
 import { prevails, readSealPages } from '../archive/store/seal-pages.js'
-import { ArchiveDamagedError, CatenaryError } from '../../base/errors.js'
+import { ArchiveDamagedError, CatenaryError, UpgradeNeededError } from '../../base/errors.js'
 import { groupBy } from '../../base/group-by.js'
 import {
   BlockKind,
@@ -177,8 +177,10 @@ export class ArchiveSource implements RecoverySource {
 
   async #endsOpen (seal: CertifiedSeal): Promise<boolean> {
     const open = this.#open
+    // a restore must not cut a stream at a certified seal that is only too new
+    const onError = (err: Error) => err instanceof UpgradeNeededError ? Promise.reject(err) : unlessInvalid(err)
 
-    return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, unlessInvalid) === true
+    return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, onError) === true
   }
 
   /** Adds the backup's seals and the verified ones after them. Returns the number of the former. */

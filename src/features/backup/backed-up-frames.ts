@@ -12,7 +12,7 @@ import {
   verifySeal
 } from '../../chain/index.js'
 import { ArchivedSegment } from '../archive/store/archived-segment.js'
-import { ArchiveDamagedError, CatenaryError, InvalidBackupError } from '../../base/errors.js'
+import { ArchiveDamagedError, CatenaryError, InvalidBackupError, UpgradeNeededError } from '../../base/errors.js'
 import { isIn } from '../../chain/heights.js'
 import { isInHole, lastBlockOf, lastSegmentOf, timelineOf } from './manifest.js'
 import { readParts } from './open-parts.js'
@@ -69,7 +69,7 @@ export async function segmentsOf (folder: BackupFolder, stream: BackedUpStream):
 
     return segments.slice(stream.firstSegment)
   } catch (err) {
-    throw err instanceof CatenaryError && !err.retryable
+    throw err instanceof CatenaryError && !err.retryable && !(err instanceof UpgradeNeededError)
       ? new InvalidBackupError(
         `stream ${name} can't be verified: ${err.message}. If the cluster still exists, move the folder streams/${id} elsewhere and run catenary backup. Otherwise restore an earlier run`,
         { cause: err }

@@ -5,6 +5,7 @@ import { members as membersFamily, validTickets } from '../../cluster/state/memb
 import { withDeadline } from '../../base/deadline.js'
 import { nextTurn } from '../../base/clock.js'
 import { BusyError } from '../../base/errors.js'
+import { BUILD } from '../../base/level.js'
 import type { Access } from '../../access/access.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -100,8 +101,11 @@ export class NodeStatusReader {
       cluster,
       addresses: host.addresses(),
       startedAtMs: this.#startedAtMs,
+      version: BUILD.version,
+      levelMax: BUILD.levelMax,
+      level: catalog.level,
       nodes: members.all().map(({ peerId, addresses, zone }) => {
-        const { name, number, draining, lost, replacedBy } = records.get(peerId) ?? {}
+        const { name, number, draining, lost, replacedBy, version, levelMax } = records.get(peerId) ?? {}
         return {
           peerId,
           name,
@@ -111,7 +115,9 @@ export class NodeStatusReader {
           zone,
           draining,
           lost,
-          replacedBy
+          replacedBy,
+          version: version || undefined,
+          levelMax
         }
       }),
       roomBytes: storage.roomBytes,

@@ -7,12 +7,14 @@ import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
+import { demandLevel, withNeed } from '../../base/level.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
 import type { Gate } from '../wire/gate.js'
 import type { AppendAnswer } from './codec.js'
 import type { AppendService } from './service.js'
+import type { ClusterLevel } from '../../base/level.js'
 
 /** maximum libp2p streams per peer: a client uses one for all appends, and a second while the first is closing */
 const STREAMS_MAX = 8
@@ -40,7 +42,7 @@ export async function serveAppend (gate: Gate, service: AppendService): Promise<
     unreadBytesMax: WINDOW_BYTES + APPEND_REQUEST_BYTES_MAX,
     streamsMax: STREAMS_MAX,
     handle: async (channel, peer, lane) => {
-      const session = new AppendServer(channel, peer, service, inFlight, gate.admission, lane)
+      const session = new AppendServer(channel, peer, service, inFlight, gate, lane)
       const first = await channel.read({ timeoutMs: gate.firstMessageTimeoutMs })
       if (first != null) {
         session.receive(first)
@@ -68,6 +70,7 @@ class AppendServer {
   /** bytes of frames being appended */
   #inFlightBytes = 0
   readonly #admission: Admission
+  readonly #cluster: ClusterLevel
   readonly #lane: Lane | undefined
   #reportedMs = -Infinity
 
@@ -76,14 +79,15 @@ class AppendServer {
     peer: string,
     service: AppendService,
     inFlight: Map<string, number>,
-    admission: Admission,
+    gate: Gate,
     lane: Lane | undefined
   ) {
     this.#channel = channel
     this.#peer = peer
     this.#service = service
     this.#inFlight = inFlight
-    this.#admission = admission
+    this.#admission = gate.admission
+    this.#cluster = gate.levelFor('anyone')
     this.#lane = lane
   }
 
@@ -105,7 +109,7 @@ class AppendServer {
   }
 
   receive (message: Uint8Array): void {
-    const { id, request, unpackedBytes } = decodeAppendRequest(message)
+    const [{ id, request, unpackedBytes }, need] = withNeed(() => decodeAppendRequest(message))
     const bytes = unpackedBytes ?? request.frame.length
     this.#inFlightBytes += bytes
     if (this.#inFlightBytes > WINDOW_BYTES + Math.max(bytes, FRAME_BYTES_MAX)) {
@@ -120,6 +124,11 @@ class AppendServer {
     const appended = ofPeer > PEER_IN_FLIGHT_BYTES_MAX
       ? Promise.reject(
         new BusyError(`Peer ${this.#peer} has more than ${PEER_IN_FLIGHT_BYTES_MAX} bytes in flight`, BUSY_MS)
+      )
+      : need != null && need.level > this.#cluster.catalog.level
+      // later appends have overtaken it by then
+      ? demandLevel(need, this.#cluster).then(() =>
+        Promise.reject(new BusyError("The cluster's level was just raised"))
       )
       : this.#admission.run(
         this.#lane,

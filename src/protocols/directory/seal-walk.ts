@@ -3,7 +3,7 @@
  * a different history.
  */
 import { allowsSkip, namedBySeal, verifySeal, verifySkip } from '../../chain/index.js'
-import { HistoryMismatchError, StreamUnavailableError } from '../../base/errors.js'
+import { BusyError, HistoryMismatchError, StreamUnavailableError, UpgradeNeededError } from '../../base/errors.js'
 import { firstAnswer } from '../../base/first-answer.js'
 import { nextTurn } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
@@ -86,14 +86,24 @@ export class SealWalk {
   }
 
   /**
-   * Returns seals starting with this segment's, from any peer that has valid ones. @throws {StreamUnavailableError} if
-   * none has
+   * Returns seals starting with this segment's, from any peer that has valid ones.
+   *
+   * @throws {StreamUnavailableError} if none has; {@link UpgradeNeededError} if a certified one is too new
    */
   async next (from: KnownSegment, signal: AbortSignal, limit = PAGE_SEALS): Promise<CheckedSeal[]> {
+    /** from the verification, and so not just a peer's claim */
+    let tooNew: UpgradeNeededError | undefined
+
     return await this.#anyOf(from.stream, signal, async (peerId, signal) => {
       const request = { stream: from.stream, from: from.descriptor.number, limit: Math.min(limit, PAGE_SEALS) }
       const seals = (await this.#options.ask(peerId, request, signal)).slice(0, limit)
-      return seals.length === 0 ? undefined : await this.#blaming(peerId, this.#verified(from, seals))
+      const verifying = this.#verified(from, seals).catch((err: unknown) => {
+        tooNew ??= err instanceof UpgradeNeededError ? err : undefined
+        throw err
+      })
+      return seals.length === 0 ? undefined : await this.#blaming(peerId, verifying)
+    }).catch((err: unknown) => {
+      throw signal.aborted ? err : tooNew ?? err
     })
   }
 
@@ -152,6 +162,11 @@ export class SealWalk {
       const isAsked = sealed?.descriptor.number === number - 1
 
       return isAsked ? { step: { seals: [previous, seal], next } } : undefined
+    }).catch((err: Error) => {
+      if (err.cause instanceof UpgradeNeededError) {
+        return { step: undefined } // only a walk proves that
+      }
+      throw err
     })
 
     return step
@@ -159,7 +174,9 @@ export class SealWalk {
 
   async #blaming<T> (peerId: string, verifying: Promise<T>): Promise<T> {
     return await verifying.catch((err: unknown) => {
-      this.#options.onInvalid?.(peerId, err as Error)
+      if (!(err instanceof UpgradeNeededError || err instanceof BusyError)) {
+        this.#options.onInvalid?.(peerId, err as Error)
+      }
       throw err
     })
   }
@@ -235,7 +252,7 @@ export class SealWalk {
           }
           return found
         } catch (err) {
-          cause = err
+          cause = cause instanceof UpgradeNeededError ? cause : err
           failures.set(peerId, (err as Error).message)
           return undefined
         }

@@ -7,6 +7,7 @@ import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { encodeFailed, throwIfFailed } from './errors.js'
 import { IdleStreamPool } from './idle-stream-pool.js'
 import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './window.js'
+import { demandLevel, strictly, withNeed } from '../../base/level.js'
 import type { Lane } from './admission.js'
 import type { Use } from '../../access/rights.js'
 import type { Channel } from './channel.js'
@@ -131,7 +132,9 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     message: Uint8Array,
     onEnd: (listener: () => void) => void
   ): Promise<void> {
-    const request = definition.decodeRequest(message)
+    const [request, need] = withNeed(() => definition.decodeRequest(message))
+    const cluster = gate.levelFor(definition.between)
+    const fitting = <T>(decode: () => T): T => strictly(decode, cluster.catalog.level)
     const window = new SendWindow(windowFor(definition, request))
     const stop = new AbortController()
     // keeps the single listener at the signal for all waits of this run
@@ -149,16 +152,16 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
     let earlyBytes = 0
     const deaf = channel.onMessage(message => {
       if ('decodeCredit' in definition) {
-        window.grant(definition.decodeCredit(message))
+        window.grant(fitting(() => definition.decodeCredit(message)))
       } else if (hear == null) {
         earlyBytes += message.length
         // until there is a listener, the caller has to wait
         if (earlyBytes > definition.requestBytesMax) {
           throw new ProtocolError(`${peer} sent more than ${definition.requestBytesMax} bytes before it was answered`)
         }
-        early.push(definition.decodeClientMessage(message))
+        early.push(fitting(() => definition.decodeClientMessage(message)))
       } else {
-        hear(definition.decodeClientMessage(message))
+        hear(fitting(() => definition.decodeClientMessage(message)))
       }
     })
     const isAbandoned = (): boolean => stop.signal.aborted
@@ -170,6 +173,9 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         gate.admit(peer, definition.protocol) // the peer may have left the cluster since its stream was accepted
       }
       await gate.admission.pass(lane, { timeoutMs: WAIT_MS_MAX, isAbandoned })
+      if (need != null) {
+        await demandLevel(need, cluster)
+      }
       const answering = answers(request, peer, stop.signal, listener => {
         hear = listener
         early.splice(0).forEach(listener)

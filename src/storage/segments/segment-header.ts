@@ -12,7 +12,7 @@ import {
   sha256,
   writeUint64
 } from '../../chain/index.js'
-import { CorruptSegmentError } from '../../base/errors.js'
+import { CorruptSegmentError, UpgradeNeededError } from '../../base/errors.js'
 import type { Descriptor } from '../../chain/index.js'
 import type { SegmentHeader } from '../segment-store.js'
 
@@ -140,6 +140,6 @@ function described (bytes: Uint8Array, wrong: (reason: string) => Error): Descri
   try {
     return decodeDescriptor(bytes)
   } catch (err) {
-    throw wrong((err as Error).message)
+    throw err instanceof UpgradeNeededError ? err : wrong((err as Error).message)
   }
 }

@@ -148,6 +148,9 @@ describe("the console's page", () => {
         cluster: 'c',
         addresses: [],
         startedAtMs: 0,
+        version: '1.2.3',
+        levelMax: 1,
+        level: 1,
         nowMicros: atMs * 1000,
         nodes: members,
         roomBytes: 1,
@@ -266,7 +269,7 @@ describe("the console's page", () => {
         [
           node('a', { health: { ...healthy, ...ill }, overloadedMs: 5_000 }),
           node('b', { health: { ...healthy, fullInMs: 3_600_000 } }),
-          node('c', { health: healthy, freeBytes: 2 ** 38 })
+          node('c', { health: healthy, freeBytes: 2 ** 38, build: { version: '2.0.0', levelMax: 2, level: 1 } })
         ],
         [],
         [],
@@ -311,6 +314,7 @@ describe("the console's page", () => {
       ['Node …b is running out of disk space.', 'CatenaryRoomLow'],
       ['Node …c is running out of disk space.', 'CatenaryRoomLow'],
       ['An unusual erasure was requested within the last 24 hours.', 'CatenaryErasureUnusual'],
+      ['An upgrade is unfinished.', 'CatenaryUpgradeUnfinished'],
       ['Pipeline copy to archive has stopped.', 'CatenaryPipelineStopped'],
       ['Node …a is running out of disk space.', 'CatenaryRoomLow'],
       ['Stream forked is forked.', 'CatenaryForkedStream'],

@@ -1,4 +1,4 @@
-import { ArchiveDamagedError, CatenaryError, InvalidProofError } from '../../../base/errors.js'
+import { ArchiveDamagedError, CatenaryError, InvalidProofError, UpgradeNeededError } from '../../../base/errors.js'
 import { nextTurn, systemClock } from '../../../base/clock.js'
 import { countOf, joined, without } from '../../../chain/heights.js'
 import { chainOf, PROVEN } from '../../../chain/proof-blocks.js'
@@ -548,7 +548,8 @@ async function blaming<T> (
     return await read()
   } catch (err) {
     if (
-      signal?.aborted === true || !(err instanceof CatenaryError) || err.retryable || err instanceof ArchiveDamagedError
+      signal?.aborted === true || !(err instanceof CatenaryError) || err.retryable ||
+      err instanceof ArchiveDamagedError || err instanceof UpgradeNeededError
     ) {
       throw err
     }

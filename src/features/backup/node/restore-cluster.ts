@@ -14,7 +14,7 @@ import { chooseCut, logOf } from '../../../client/admin/choose-cut.js'
 import { recoveredSource } from '../../../client/admin/recover.js'
 import { CatalogStore } from '../../../cluster/catalog-store.js'
 import { archive } from '../../../cluster/state/archive.js'
-import { applySeal, encodeState, partOf } from '../../../cluster/state/catalog-state.js'
+import { applySeal, encodeState, levelOf, partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { recoveryKeys } from '../../../cluster/state/recovery-keys.js'
 import { encodeOpenProof } from '../../../protocols/open/codec.js'
@@ -23,6 +23,7 @@ import { openFileStorage } from '../../../storage/index.js'
 import { createClientHost } from '../../../transport/client-host.js'
 import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/cluster-file.js'
+import { checkSupported } from '../../../base/level.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
@@ -74,6 +75,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   const folder = await BackupFolder.open(backup, trustKeys)
   const manifest = await folder.manifest()
   const state = await backedUpCatalog(folder, signal, manifest)
+  checkSupported(levelOf(state))
   const { genesis, genesisBytes } = state
   const source = await backupSource(folder, manifest.catalog)
   const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)

@@ -1,6 +1,6 @@
 /** Encodes the blocks of a group's stream (`docs/reference/formats.md`). */
 import { concat, decodeToken, encodeToken, formatToken, hashToId, idToHash, parseToken } from '../../../chain/index.js'
-import { invariant, InvalidArgumentError } from '../../../base/errors.js'
+import { InvalidArgumentError, invariant, UpgradeNeededError } from '../../../base/errors.js'
 import { NO_KEY } from './key-index.js'
 import { countOf } from '../../../chain/heights.js'
 import { decodeRuns, encodeRuns } from '../../../chain/run-codec.js'
@@ -49,7 +49,9 @@ export function decodeGroupBlock (bytes: Uint8Array): GroupBlock {
 
     return { commands: commands.map(commandFromPb), snapshotAt }
   } catch (err) {
-    throw new InvalidArgumentError(`Not a block of a group: ${(err as Error).message}`, { cause: err })
+    throw err instanceof UpgradeNeededError
+      ? err
+      : new InvalidArgumentError(`Not a block of a group: ${(err as Error).message}`, { cause: err })
   }
 }
 

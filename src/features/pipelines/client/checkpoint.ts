@@ -1,5 +1,5 @@
 import { concat, fromText, idToHash } from '../../../chain/index.js'
-import { InvalidArgumentError } from '../../../base/errors.js'
+import { InvalidArgumentError, UpgradeNeededError } from '../../../base/errors.js'
 import { PipelineCheckpoint as PbCheckpoint } from './pb/pipeline.pb.js'
 import type { Height, Sequence, Signer, StreamId, VerifySignature } from '../../../chain/index.js'
 import type { ForwardedErasures } from './erasure-forwarder.js'
@@ -79,6 +79,8 @@ export function decodePipelineCheckpoint (bytes: Uint8Array): SignedCheckpoint {
   try {
     return PbCheckpoint.decode(bytes)
   } catch (err) {
-    throw new InvalidArgumentError(`Not a block of a pipeline: ${(err as Error).message}`, { cause: err })
+    throw err instanceof UpgradeNeededError
+      ? err
+      : new InvalidArgumentError(`Not a block of a pipeline: ${(err as Error).message}`, { cause: err })
   }
 }

@@ -61,8 +61,11 @@ function copyBetween ({ settings: source }: Described, { settings: target }: Des
   if (source.content === target.content || (source.content !== 'records' && target.content !== 'records')) {
     return ({ data }) => data
   }
+  if (target.content === 'records') {
+    return ({ data }) => ({ value: data })
+  }
 
-  return target.content === 'records' ? ({ data }) => ({ value: data }) : block => {
+  return block => {
     const { value } = block.record()
     if (value == null) {
       throw new InvalidArgumentError(

@@ -1,5 +1,5 @@
 /** Finds the streams to which pipelines and groups have copied a stream, including those that the caller can't see. */
-import { InvalidArgumentError, StreamRemovedError } from '../../../base/errors.js'
+import { InvalidArgumentError, StreamRemovedError, UpgradeNeededError } from '../../../base/errors.js'
 import { kindOf, parentOf } from '../../../chain/index.js'
 import { decodePipelineCheckpoint } from '../client/checkpoint.js'
 import type { Clock } from '../../../base/clock.js'
@@ -72,7 +72,7 @@ export class CopyFinder {
       return token == null ? undefined : decodePipelineCheckpoint((await own.fetch(token, { signal })).data).source
     } catch (err) {
       // otherwise any writer of such a stream could make all searches incomplete
-      if (err instanceof InvalidArgumentError || err instanceof StreamRemovedError) {
+      if ([InvalidArgumentError, StreamRemovedError, UpgradeNeededError].some(kind => err instanceof kind)) {
         return undefined
       }
       throw err

@@ -23,7 +23,7 @@ export function NodePage (
       </main>
     )
   }
-  const { state, zone, startedAtMs, connected, others } = node
+  const { state, zone, startedAtMs, build, connected, others } = node
 
   return (
     <main>
@@ -34,6 +34,7 @@ export function NodePage (
             address(node.address),
             zone,
             peerId,
+            build && `Catenary ${build.version}, level ${build.level} of ${build.levelMax}`,
             startedAtMs == null ? undefined : `up for ${duration(Date.now() - startedAtMs)}`
           ]
             .filter(fact => fact != null).join(' · ')}

@@ -61,6 +61,7 @@ export function problemsIn (
         runbook: 'CatenaryErasureUnusual'
       }]
       : [],
+    ...ofLevel(nodes),
     ...streams.filter(({ isForked }) => isForked).map(({ name }) => ({
       isSevere: true,
       title: `Stream ${name} is forked.`,
@@ -116,6 +117,18 @@ export function problemsIn (
       })
     )
   ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere))
+}
+
+function ofLevel (nodes: readonly NodeRow[]): Problem[] {
+  const newer = nodes.flatMap(({ build }) => build != null && build.levelMax > build.level ? [build] : [])
+
+  return newer.slice(0, 1).map(({ level }) => ({
+    isSevere: false,
+    title: 'An upgrade is unfinished.',
+    text: `The cluster has level ${level}, and ${newer.length} of its ${nodes.length} nodes support a higher one.`,
+    command: 'catenary cluster upgrade --dry-run',
+    runbook: 'CatenaryUpgradeUnfinished'
+  }))
 }
 
 export function hasTooFewCopies ({ copies, wanted = 0 }: StreamRow, nodes: number): boolean {

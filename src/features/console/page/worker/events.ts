@@ -295,5 +295,7 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
     ? 'created a ticket for new nodes'
     : ticketWithdrawn != null
     ? 'withdrew a ticket'
+    : change.levelRaised != null
+    ? `set the cluster's level to ${change.levelRaised.level}`
     : undefined
 }

@@ -23,6 +23,8 @@ export interface NodeRow {
   readonly freeBytes: number | undefined
   /** how long it has been overloaded, if it is */
   readonly overloadedMs?: number | undefined
+  /** its version, the highest level that it supports, and the cluster's level; undefined if it doesn't answer */
+  readonly build?: { readonly version: string, readonly levelMax: number, readonly level: number } | undefined
   readonly masters: number
   readonly shards: number
   /** undefined until its metrics were read, and without the right to observe the cluster */
@@ -125,6 +127,7 @@ export function overviewOf (
         startedAtMs: status?.startedAtMs,
         freeBytes: status?.roomBytes,
         overloadedMs: status?.overloadedMs,
+        build: status && { version: status.version, levelMax: status.levelMax, level: newest!.level },
         masters: shards.filter(({ role }) => role === 'master').length,
         shards: shards.length,
         health

@@ -1,0 +1,132 @@
+/**
+ * The cluster's level decides which features its nodes may use (`docs/operations/upgrades.md`). Decoders report the
+ * features that they meet, and their callers compare those with the level.
+ */
+import { ProtocolError, UpgradeNeededError } from './errors.js'
+import { VERSION } from './version.js'
+
+/** the lowest level at which this build runs a node: the previous release's `LEVEL_MAX` */
+export const LEVEL_MIN: number = 1
+/** the highest level that this build supports */
+export const LEVEL_MAX: number = 1
+/** what a node reports to the catalog */
+export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
+
+/** A field, command or seal reason that needs a level above 1. The level is `Infinity` if this build doesn't know it. */
+export interface LevelNeed {
+  readonly name: string
+  readonly level: number
+}
+
+/** A node's view of the cluster's level. */
+export interface ClusterLevel {
+  readonly catalog: { readonly level: number }
+  /** Resolves once the node has read the current catalog. */
+  recheck(): Promise<void>
+}
+
+/** Accepts everything that this build knows. */
+export const ANY_LEVEL: ClusterLevel = { catalog: { level: LEVEL_MAX }, recheck: async () => {} }
+
+/** the highest need since the innermost `withNeed` began */
+let highest: LevelNeed | undefined
+
+/** Reports that the data which is being decoded needs a level. */
+export function needsLevel (name: string, level: number): void {
+  if (level > (highest?.level ?? 1)) {
+    highest = { name, level }
+  }
+}
+
+/**
+ * Runs a synchronous function, and returns its result with the highest need of everything that it has decoded, also
+ * of messages inside fields of bytes.
+ *
+ * @throws {UpgradeNeededError} if a message is incomplete without its unknown field, like the request of a new call
+ */
+export function withNeed<T> (decode: () => T): [T, LevelNeed | undefined] {
+  const outer = highest
+  highest = undefined
+  try {
+    return [decode(), highest]
+  } catch (err) {
+    // an error with a cause is about bytes that aren't protobuf
+    throw err instanceof ProtocolError && err.cause == null ? whyAbove(highest, LEVEL_MAX) ?? err : err
+  } finally {
+    if (outer != null) {
+      needsLevel(outer.name, outer.level)
+    }
+  }
+}
+
+/** Returns what `decode` returns. @throws {UpgradeNeededError} if that is above the level, or unknown */
+export function strictly<T> (decode: () => T, level = LEVEL_MAX): T {
+  const [value, need] = withNeed(decode)
+  checkNeed(need, level)
+
+  return value
+}
+
+/** Resolves if the cluster's level is enough. @throws {UpgradeNeededError} only after the node has caught up */
+export async function demandLevel (need: LevelNeed, cluster: ClusterLevel): Promise<void> {
+  if (need.level > cluster.catalog.level && need.level <= LEVEL_MAX) {
+    await cluster.recheck()
+  }
+  checkNeed(need, cluster.catalog.level)
+}
+
+function checkNeed (need: LevelNeed | undefined, level: number): void {
+  const refusal = whyAbove(need, level)
+  if (refusal != null) {
+    throw refusal
+  }
+}
+
+/** Returns the error for a need above a cluster's level; undefined if the level is enough. */
+export function whyAbove (need: LevelNeed | undefined, level: number): UpgradeNeededError | undefined {
+  if (need == null || need.level <= level) {
+    return undefined
+  }
+
+  return new UpgradeNeededError(
+    need.level > LEVEL_MAX
+      ? `Catenary ${VERSION} doesn't know ${need.name}. Install a newer version. If this error comes from a node, upgrade all nodes, and run catenary cluster upgrade`
+      : `${need.name} needs level ${need.level}, and the cluster has level ${level}. Upgrade all nodes, and run catenary cluster upgrade`
+  )
+}
+
+/** Returns why a build can't run a node in a cluster of this level; undefined if it can. */
+export function whyUnsupported (
+  level: number,
+  { version, levelMin, levelMax } = BUILD
+): UpgradeNeededError | undefined {
+  const levels = levelMin === levelMax ? `only level ${levelMax}` : `levels ${levelMin} to ${levelMax}`
+  const remedy = level > levelMax
+    ? 'Install a newer version'
+    : `Reach level ${levelMin} first: run an earlier version on all nodes, and then catenary cluster upgrade`
+
+  return level >= levelMin && level <= levelMax ? undefined : new UpgradeNeededError(
+    `This cluster has level ${level}, and Catenary ${version} supports ${levels}. ${remedy}. No data was changed.`
+  )
+}
+
+/** Returns the error that names the nodes which keep a cluster from a level; undefined if there are none. */
+export function whyNotRaised (
+  level: number,
+  nodes: Iterable<{ readonly name: string, readonly levelMax: number }>
+): UpgradeNeededError | undefined {
+  const reasons = [...nodes].filter(({ levelMax }) => levelMax < level)
+    .map(({ name, levelMax }) => `${name} supports at most level ${levelMax}`)
+
+  return reasons.length === 0 ? undefined : new UpgradeNeededError(
+    `The cluster can't be raised to level ${level}: ${reasons.join(', ')}. Upgrade each of these nodes, or remove it`
+  )
+}
+
+/** @throws {UpgradeNeededError} if this build can't run a node at this level */
+export function checkSupported (level: number): void {
+  const refusal = whyUnsupported(level)
+  if (refusal != null) {
+    throw refusal
+  }
+}

@@ -1,0 +1,50 @@
+/** The cluster's level. Only an operator raises it, once all members support the new one. It never decreases. */
+import { InvalidArgumentError } from '../../base/errors.js'
+import { checkSupported, LEVEL_MAX, whyNotRaised } from '../../base/level.js'
+import { LevelRaised as PbLevelRaised } from '../../chain/pb/catalog.pb.js'
+import { checkOperator, members } from './members.js'
+import type { CatalogModule } from './catalog-module.js'
+
+export const clusterLevel: CatalogModule<{ level: number }> = {
+  name: 'level',
+
+  start: ({ founding }, cluster) => {
+    if (founding?.level == null) {
+      throw new InvalidArgumentError(
+        `Cluster ${cluster} has no level, because a pre-release build of Catenary created it. Run it with that build, or create a new cluster`
+      )
+    }
+
+    return { level: checkKnown(founding.level) }
+  },
+
+  commands: {
+    levelRaised: (part, { level }, context) => {
+      const wrong = level < part.level
+        ? new InvalidArgumentError(`The cluster has level ${part.level}, which can't be lowered to ${level}`)
+        : whyNotRaised(level, context.part(members).members.values())
+
+      return checkOperator(context) ?? wrong ?? (() => {
+        part.level = level
+      })
+    }
+  },
+
+  encode: PbLevelRaised.encode,
+
+  decode: bytes => ({ level: checkKnown(PbLevelRaised.decode(bytes).level) })
+}
+
+/**
+ * Returns a level whose commands this build can apply. That includes those below `LEVEL_MIN`, because a catalog is
+ * replayed from its genesis.
+ *
+ * @throws {UpgradeNeededError}
+ */
+export function checkKnown (level: number): number {
+  if (level > LEVEL_MAX) {
+    checkSupported(level)
+  }
+
+  return level
+}

@@ -1,0 +1,116 @@
+import { expect } from 'chai'
+import { InvalidArgumentError, NotAllowedError, UpgradeNeededError } from '../../src/base/errors.js'
+import { VERSION } from '../../src/base/version.js'
+import { encodeStreamsNamed, readCommand } from '../../src/chain/index.js'
+import { decodeState, encodeState, foundCatalog, levelOf, partOf } from '../../src/cluster/state/catalog-state.js'
+import { members } from '../../src/cluster/state/members.js'
+import {
+  ALICE,
+  apply,
+  BOB,
+  catalogGenesis,
+  closedCatalog,
+  NODE,
+  OPERATOR,
+  SECOND,
+  signed,
+  START,
+  streamGenesis
+} from './commands.js'
+import type { CatalogCommand } from '../../src/chain/index.js'
+
+const TOO_OLD = `This cluster has level 2, and Catenary ${VERSION} supports only level 1`
+/** field 100, with the value 1 */
+const UNKNOWN_FIELD = [0xa0, 0x06, 1]
+
+const told = (levelMax: number, levelMin = 1) => ({
+  incarnation: Buffer.alloc(16, 1),
+  name: '',
+  zone: '',
+  addresses: [],
+  build: { version: `${levelMax}.0.0`, levelMin, levelMax }
+})
+const described = (levelMax: number): CatalogCommand => signed(NODE, { nodeDescribed: told(levelMax) })
+const admitted = (peerId: string, levelMax: number, levelMin?: number): CatalogCommand =>
+  signed(OPERATOR, { nodeAdmitted: { peerId, ...told(levelMax, levelMin) } })
+const raised = (level: number, author = OPERATOR): CatalogCommand => signed(author, { levelRaised: { level } })
+
+describe("the cluster's level", () => {
+  it('is missing in the genesis of a pre-release cluster, which is refused', () => {
+    expect(() => foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level: undefined })))
+      .to.throw(InvalidArgumentError, 'a pre-release build of Catenary created it')
+  })
+
+  it('stops an older build in a genesis, at a raise, at every later block, and in a snapshot', () => {
+    const state = closedCatalog()
+    apply(state, described(2))
+
+    expect(() => foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level: 2 })))
+      .to.throw(UpgradeNeededError, TOO_OLD)
+    expect(() => apply(state, raised(2))).to.throw(UpgradeNeededError, TOO_OLD)
+    expect(() => apply(state, described(2))).to.throw(UpgradeNeededError, TOO_OLD)
+    expect(() => decodeState(encodeState(state))).to.throw(UpgradeNeededError, TOO_OLD)
+  })
+
+  it('is raised only by an operator, and never lowered', () => {
+    const state = closedCatalog()
+    const [, byNode, lower, same] = apply(state, described(2), raised(2, NODE), raised(0), raised(1))
+
+    expect([byNode?.constructor, lower?.constructor, same]).to.deep.equal([
+      NotAllowedError,
+      InvalidArgumentError,
+      undefined
+    ])
+    expect(levelOf(state)).to.equal(1)
+  })
+
+  it('is not raised with an older member, even a lost one, until that is removed', () => {
+    const state = closedCatalog()
+    apply(state, described(2), admitted(ALICE, 2), admitted(BOB, 1), signed(NODE, { nodeLost: { peerId: BOB } }))
+
+    expect(partOf(state, members).members.get(BOB)).to.have.property('lost')
+    expect(apply(state, raised(2))[0]).to.be.instanceOf(UpgradeNeededError).and.include({
+      message:
+        "The cluster can't be raised to level 2: node-3 supports at most level 1. Upgrade each of these nodes, or remove it"
+    })
+    apply(state, signed(OPERATOR, { nodeRemoved: { peerId: BOB, draining: 0 } }))
+    expect(() => apply(state, raised(2))).to.throw(TOO_OLD)
+  })
+
+  it('is not raised after a node has reported its rollback', () => {
+    const state = closedCatalog()
+
+    expect(apply(state, described(2), described(1), raised(2))[2]).to.be.instanceOf(UpgradeNeededError)
+  })
+
+  it('keeps out a node whose build skips a release', () => {
+    expect(apply(closedCatalog(), admitted(ALICE, 3, 2))[0]?.message).to.contain(
+      'This cluster has level 1, and Catenary 3.0.0 supports levels 2 to 3. Reach level 2 first'
+    )
+  })
+
+  it('voids a command above it like a block without one: neither its time nor its nonce counts', () => {
+    const [above, empty] = [closedCatalog(), closedCatalog()]
+    const command = { ...described(1), takenAt: START + SECOND, need: { name: 'Command.new', level: 2 } }
+
+    expect(apply(above, command)[0]).to.be.instanceOf(UpgradeNeededError)
+    apply(empty, undefined as unknown as CatalogCommand)
+    expect(encodeState(above)).to.deep.equal(encodeState(empty))
+  })
+
+  it('voids an entry with an unknown field, also inside a genesis', async () => {
+    const state = closedCatalog()
+    const genesis = streamGenesis(OPERATOR, 'orders')
+    const commands = await Promise.all([
+      Uint8Array.of(...encodeStreamsNamed([genesis]), ...UNKNOWN_FIELD),
+      encodeStreamsNamed([Uint8Array.of(...genesis, ...UNKNOWN_FIELD)]),
+      encodeStreamsNamed([genesis])
+    ].map(async data => await readCommand(data, state.cluster, () => true)))
+
+    expect(apply(state, ...commands).map(err => err?.message.match(/field \d+ of \w+/)?.[0])).to.deep.equal([
+      'field 100 of CatalogCommand',
+      'field 100 of Genesis',
+      undefined
+    ])
+  })
+})

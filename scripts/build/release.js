@@ -1,7 +1,8 @@
 // Makes a release of this checkout, all of it but publishing: checks that the addon can be built for all machines and
-// that no bundled package has a security advisory, runs the tests, gives the changelog's unreleased part its version,
-// and the same to what installs the package or its image; commits, tags, and packs. Prints the remaining steps. If
-// anything fails before the commit, the files are as they were.
+// that no bundled package has a security advisory, runs the tests and the upgrades from the last release and to a next
+// one, gives the changelog's unreleased part its version, and the same to what installs the package or its image;
+// records the strict fields, commits, tags, and packs. Prints the remaining steps. If anything fails before the commit,
+// the files are as they were.
 //
 //   npm run release -- 0.2.0
 import { execFileSync } from 'node:child_process'
@@ -11,7 +12,7 @@ import { packedIn } from './packed.js'
 import { missingPrebuilds } from './prebuilds.js'
 
 const CHANGELOG = 'CHANGELOG.md'
-const FILES = [CHANGELOG, 'package.json', 'package-lock.json']
+const FILES = [CHANGELOG, 'package.json', 'package-lock.json', 'test/fixtures/strict-fields.json']
 const UNRELEASED = '## [Unreleased]\n'
 /** what may name the version that is installed, as `catenary-1.2.3.tgz`, `catenary:1.2.3` or `version: 1.2.3` */
 const INSTALLING = ['README.md', 'docs', 'deploy']
@@ -50,6 +51,11 @@ function release (version) {
   show('npm', 'run', 'lint')
   show('npm', 'run', 'test:faults')
   show('npm', 'run', 'test:long')
+  show('npm', 'run', 'check', '--', 'upgrade')
+  const [last] = run('git', 'tag', '--list', 'v*', '--merged', 'HEAD', '--sort=-creatordate').split('\n')
+  if (last !== '') {
+    show('npm', 'run', 'check', '--', 'upgrade', last)
+  }
 
   try {
     writeFileSync(CHANGELOG, changes)
@@ -57,6 +63,7 @@ function release (version) {
       writeFileSync(file, installed(readFileSync(file, 'utf8'), before, version))
     })
     run('npm', 'version', version, '--no-git-tag-version', '--allow-same-version')
+    show('npm', 'run', 'strict-fields')
     run('git', 'add', ...FILES, ...installing)
     run('git', 'commit', '--message', `chore: release ${version}`)
   } catch (err) {

@@ -61,7 +61,7 @@ describe('a release', () => {
         version: '0.1.0',
         devDependencies,
         files: ['CHANGELOG.md', 'prebuilds'],
-        scripts: { test, lint: test, 'test:faults': test, 'test:long': test }
+        scripts: { test, lint: test, 'test:faults': test, 'test:long': test, check: 'echo', 'strict-fields': test }
       })
     )
     await writeFile(
@@ -77,6 +77,8 @@ describe('a release', () => {
       })
     )
     await writeFile(join(folder, 'CHANGELOG.md'), CHANGELOG)
+    await mkdir(join(folder, 'test/fixtures'), { recursive: true })
+    await writeFile(join(folder, 'test/fixtures/strict-fields.json'), '{}')
     await run('git', 'add', '.')
     await run('git', 'commit', '--quiet', '--message', 'all')
   }

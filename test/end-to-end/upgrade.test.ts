@@ -1,0 +1,325 @@
+/** One cluster passes through an upgrade from this build to the next one. The tests depend on their order. */
+import { execFile } from 'node:child_process'
+import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect } from 'chai'
+import { VERSION } from '../../src/base/version.js'
+import { encodeStreamsNamed, signCommand, stampCommand } from '../../src/chain/index.js'
+import { CLUSTER_FILE } from '../../src/node/cluster-file.js'
+import { freePorts } from '../../src/node/free-ports.js'
+import { KEY_FILE, loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
+import { Cluster } from '../cluster/cluster.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { runCommand } from '../cluster/run-command.js'
+import * as older from '../upgrade/build.js'
+import { buildNext } from '../upgrade/next-build.js'
+import { snapshotHashes } from '../upgrade/snapshots.js'
+import type { Node } from '../../src/api/node/create-node.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { ClusterFile } from '../../src/node/cluster-file.js'
+import type { LogLine } from '../../src/observe/log-lines.js'
+import type { LocalCluster } from '../cluster/local-cluster.js'
+import type { Build } from '../upgrade/next-build.js'
+
+const TOO_OLD =
+  `This cluster has level 2, and Catenary ${VERSION} supports only level 1. Install a newer version. No data was changed.`
+const REMEDY = 'and run catenary cluster upgrade'
+/** the setting of the next build, which this one's types lack */
+const TAGGED = { tag: 'blue' } as object
+
+class MixedCluster extends Cluster<Node> {
+  readonly file: ClusterFile
+  readonly lines: LogLine[] = []
+  readonly #nodes = new Map<number, Node>()
+
+  constructor (dir: string, file: ClusterFile) {
+    super(dir, file.nodes)
+    this.file = file
+  }
+
+  node (index: number): Node {
+    return this.#nodes.get(index)!
+  }
+
+  async startNode (index: number, build: Build = older): Promise<Node> {
+    await this.stopNode(index)
+    const cluster = await build.readClusterFile(join(this.dir, CLUSTER_FILE))
+    const onLog = (line: LogLine): number => this.lines.push(line)
+    this.#nodes.set(index, await build.createNode({ cluster, data: this.data(index), http: '0', onLog }))
+
+    return this.node(index)
+  }
+
+  async stopNode (index: number): Promise<void> {
+    await this.#nodes.get(index)?.stop()
+  }
+
+  protected async stopNodes (): Promise<void> {
+    await Promise.all([...this.#nodes.values()].map(async node => await node.stop()))
+  }
+}
+
+async function expectRefusal (call: Promise<unknown>, ...parts: string[]): Promise<void> {
+  const { name, message } = await failureOf(call)
+  expect(name, message).to.equal('UpgradeNeededError')
+  parts.forEach(part => expect(message).to.contain(part))
+}
+
+describe('an upgrade', () => {
+  let folder: string
+  let newer: Build
+  let cluster: MixedCluster
+  let operator: Client
+  let orders: Stream
+  const clients: Client[] = []
+  const blamed: string[] = []
+
+  /** Connects an operator of the next build, who asks this node first. */
+  async function newerClient (index: number): Promise<Client> {
+    const peers = cluster.file.nodes[index]!.addresses
+    clients.push(await newer.connect({ peers, keyFile: join(cluster.dir, OPERATOR_KEY_FILE) }))
+
+    return clients.at(-1)!
+  }
+
+  const label = async ({ cluster }: Client): Promise<void> =>
+    await (cluster as unknown as { label(text: string): Promise<void> }).label('green')
+  const command = async (...args: string[]): ReturnType<typeof runCommand> =>
+    await runCommand(cluster as unknown as LocalCluster, args)
+  const reported = async (...levels: number[]): Promise<unknown> =>
+    await eventually(
+      `the catalog has the levels ${levels.join()}`,
+      async () => (await operator.cluster.nodes()).map(({ levelMax }) => levelMax).join() === levels.join()
+    )
+
+  before(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'catenary-upgrade-'))
+    await mkdir(join(folder, 'next'))
+    newer = await buildNext(join(folder, 'next'))
+    const dir = join(folder, 'cluster')
+    cluster = new MixedCluster(dir, await older.initCluster(dir, { nodes: 3, open: true }))
+    await Promise.all([older, newer, newer].map(async (build, index) => await cluster.startNode(index, build)))
+    operator = await cluster.operator()
+    await reported(1, 2, 2)
+    const reader = await cluster.connect(undefined, { onInvalidData: node => blamed.push(node) })
+    orders = await reader.createStream('orders', { segmentBytes: 65_536, admins: [operator.peerId] })
+    await orders.append('first')
+  })
+
+  after(async () => {
+    await Promise.all(clients.map(async client => await client.close()))
+    await cluster?.stop()
+    await rm(folder, { recursive: true })
+  })
+
+  describe('with an older node', () => {
+    it('refuses a setting above the level, whichever node is asked, and names it and the remedy', async () => {
+      const own = cluster.node(1).client()
+      clients.push(own)
+      await expectRefusal((await newerClient(0)).createStream('prices', TAGGED), 'field 100 of Settings', REMEDY)
+      for (const client of [await newerClient(1), own]) {
+        await expectRefusal(client.createStream('prices', TAGGED), 'Settings.tag needs level 2', REMEDY)
+      }
+      await expectRefusal((await (await newerClient(1)).openStream('orders')).alter(TAGGED), REMEDY)
+
+      expect((await operator.listStreams()).map(({ name }) => name)).to.not.include('prices')
+      expect((await orders.info()).segments).to.have.length(1)
+    })
+
+    it('refuses a command above the level', async () => {
+      await expectRefusal(label(await newerClient(0)), 'field 1000 of Command', REMEDY)
+      await expectRefusal(label(await newerClient(1)), 'Command.labeled needs level 2', REMEDY)
+    })
+
+    it('voids what a malicious node writes above the level, keeps running, and has identical snapshots', async () => {
+      const malicious = cluster.node(1).client()
+      clients.push(malicious)
+      const now = Date.now() * 1000
+      const signer = signerOf(await loadKey(join(cluster.dir, OPERATOR_KEY_FILE)))
+      const signing = { cluster: cluster.file.cluster, signer, issuedAt: now }
+      const ownKey = signerOf(await loadKey(join(cluster.data(1), KEY_FILE)))
+      const { descriptor, ...genesis } = cluster.file.genesis
+      const plain = { ...descriptor, settings: { ...descriptor.settings, name: 'smuggled' } }
+      const geneses = [
+        newer.encodeGenesis({
+          ...genesis,
+          founding: undefined,
+          descriptor: { ...plain, settings: { ...plain.settings, ...TAGGED } }
+        })
+      ]
+      const catalog = await malicious.openPartition(cluster.file.cluster)
+      for (const block of [
+        await newer.signCommand({ labeled: { level: 0, label: 'red' } } as object, {
+          ...signing,
+          nonce: '01'.repeat(16)
+        }),
+        await signCommand({ levelRaised: { level: 2 } }, { ...signing, signer: ownKey, nonce: '02'.repeat(16) }),
+        await signCommand({ levelRaised: { level: 2 } }, { ...signing, nonce: '03'.repeat(16) }),
+        encodeStreamsNamed(geneses)
+      ]) {
+        await catalog.append(stampCommand(block, now))
+      }
+
+      const hashes = await snapshotHashes(operator)
+      expect(hashes).to.deep.equal([hashes[0], hashes[0], hashes[0]])
+      expect((await operator.cluster.version()).level).to.equal(1)
+      expect((await operator.listStreams()).map(({ name }) => name)).to.not.include('smuggled')
+    })
+
+    it('refuses the raise and names the older node, also while that is down', async () => {
+      const message = "The cluster can't be raised to level 2: node-1 supports at most level 1"
+      await expectRefusal(operator.cluster.upgrade(), message)
+      expect((await command('status')).stdout.replaceAll(/\s+/g, ' ')).to.contain(
+        `Level 1, Catenary ${VERSION} on node-1; ${VERSION}-next on node-2, node-3. The level can be raised after an upgrade of node-1.`
+      )
+      await cluster.stopNode(0)
+      await expectRefusal(operator.cluster.upgrade(), message)
+    })
+
+    it('exits with a build that skips a release, and names the level to reach first', async () => {
+      const args = ['node', '--cluster', join(cluster.dir, CLUSTER_FILE), '--data', cluster.data(0)]
+      const failure = await failureOf(
+        promisify(execFile)(process.execPath, [join(folder, 'next/dist/src/bin/catenary.js'), ...args], {
+          env: { ...process.env, TEST_LEVEL_MIN: '2' }
+        })
+      )
+
+      expect(failure).to.include({ code: 1 }).and.have.property('stderr').that.contains(
+        `This cluster has level 1, and Catenary ${VERSION}-next supports only level 2. Reach level 2 first`
+      )
+    })
+
+    it('keeps three copies, so that the older node and a newer one accept writes', async () => {
+      await cluster.startNode(0)
+      await cluster.caughtUp(operator, orders)
+      await cluster.stopNode(2)
+      await orders.append('second')
+      await cluster.startNode(2, newer)
+    })
+  })
+
+  describe('of all nodes', () => {
+    it('shows in the status, the library and the metrics that the level can rise', async () => {
+      await cluster.startNode(0, newer)
+      await reported(2, 2, 2)
+      const version = `${VERSION}-next`
+      await eventually('all nodes answer', async () => (await operator.status()).every(({ status }) => status != null))
+
+      expect(await operator.cluster.version()).to.deep.equal({
+        level: 1,
+        levelMax: 2,
+        version,
+        nodes: cluster.file.nodes.map(({ peerId }, index) => ({
+          peerId,
+          name: `node-${index + 1}`,
+          version,
+          levelMax: 2
+        }))
+      })
+      expect(JSON.parse((await command('status', '--json')).stdout)).to.include({ level: 1, levelMax: 2, version })
+      expect((await command('status')).stdout).to.contain('All nodes support level 2')
+      expect((await (await fetch(`${cluster.node(0).http}/metrics`)).text()).split('\n')).to.include.members([
+        `catenary_build_info{version="${version}"} 1`,
+        'catenary_level 1',
+        'catenary_level_max 2'
+      ])
+      expect((await command('cluster', 'upgrade', '--dry-run')).stdout).to.contain('would raise')
+      expect((await operator.cluster.version()).level).to.equal(1)
+    })
+
+    it('enables the setting and the command with the raise', async () => {
+      await cluster.caughtUp(operator, orders)
+      await cluster.stopNode(0)
+      expect((await command('cluster', 'upgrade')).stdout).to.contain('raised the cluster from level 1 to level 2')
+      const client = await newerClient(1)
+      await label(client)
+      const tagged = await client.openStream('orders')
+      await tagged.alter(TAGGED)
+      await tagged.append('third')
+
+      expect(tagged.settings).to.include(TAGGED)
+    })
+
+    it('refuses a lower level, and accepts the same one', async () => {
+      expect(await failureOf(operator.cluster.upgrade({ level: 1 }))).to.include({
+        name: 'InvalidArgumentError',
+        message: "The cluster has level 2, which can't be lowered to 1"
+      })
+      expect(await operator.cluster.upgrade({ level: 2 })).to.deep.equal({ before: 2, level: 2 })
+    })
+
+    it('stops a node that was rolled back during the raise, which then no longer starts', async () => {
+      const node = await cluster.startNode(0)
+
+      expect(await node.unsupported).to.include({ name: 'UpgradeNeededError', message: TOO_OLD })
+      await eventually('it has stopped itself', async () => await fetch(node.http!).then(() => false, () => true))
+      await expectRefusal(cluster.startNode(0), TOO_OLD)
+    })
+
+    it('lets that node catch up with the new seal and command after its upgrade, and quarantines nothing', async () => {
+      await cluster.startNode(0, newer)
+      const client = await newerClient(0)
+      await cluster.caughtUp(client, await client.openStream('orders'))
+
+      await eventually(
+        'all nodes have the label',
+        async () => (await client.status()).every(({ status }) => (status as { label?: string })?.label === 'green')
+      )
+      expect(cluster.lines.filter(({ message }) => /quarantin/i.test(message))).to.deep.equal([])
+    })
+
+    it('refuses an older node that joins, with both levels', async () => {
+      await expectRefusal(older.joinCluster(join(folder, 'joining'), await operator.cluster.ticket()), TOO_OLD)
+      expect(await operator.cluster.nodes()).to.have.length(3)
+    })
+
+    it('fails an older client only on the stream with the new seal, and blames no node', async () => {
+      const read: string[] = []
+      await expectRefusal(
+        (async () => {
+          for await (const { data } of orders.stream({ from: 'start' })) {
+            read.push(Buffer.from(data).toString())
+          }
+        })(),
+        'Install a newer version'
+      )
+      await expectRefusal((await cluster.connect()).openStream('orders'), 'field 100 of Settings')
+
+      expect(read).to.deep.equal(['first', 'second'])
+      expect(blamed).to.deep.equal([])
+      await (await operator.createStream('plain')).append('works')
+    })
+
+    it('stops an older backup and an older restore at the raise', async () => {
+      const backup = join(folder, 'backup')
+      await expectRefusal(older.backup(operator, backup), TOO_OLD)
+      await newer.backup(await newerClient(0), backup)
+
+      await expectRefusal(older.restore(operator, backup), TOO_OLD)
+      await expectRefusal(older.restore(operator, backup, { prefix: 'copy-', streams: ['plain'] }), TOO_OLD)
+      await expectRefusal(older.restoreCluster(join(folder, 'new'), { backup, nodes: 1, recoveryKey: 'new' }), TOO_OLD)
+    })
+  })
+
+  describe('of some founders', () => {
+    it('lets the new cluster start at their lowest maximum', async () => {
+      const joinSecret = join(folder, 'secret')
+      await writeFile(joinSecret, 'a secret of the founders, which is long enough', { mode: 0o600 })
+      const sources = (await freePorts(2)).map(port => `/ip4/127.0.0.1/tcp/${port}`)
+      const founders = ['one', 'two']
+      const shared = { founders, operators: [operator.peerId], joinSecret, sources }
+      const nodes: Node[] = []
+      const files = await Promise.all([older, newer].map(async (build, index) => {
+        const [name, data] = [founders[index]!, join(folder, founders[index]!)]
+        const file = await build.startTogether(data, { ...shared, name, listen: [sources[index]!] })
+        // the other founder may still have to see this one
+        nodes.push(await build.createNode({ cluster: file, data, firstPeers: { sources, joinSecret } }))
+        return file
+      })).finally(async () => await Promise.all(nodes.map(async node => await node.stop())))
+
+      expect(files.map(({ genesis }) => genesis.founding!.level)).to.deep.equal([1, 1])
+    })
+  })
+})

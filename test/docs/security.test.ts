@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import * as existence from '../../src/directory/stream-existence-cache.js'
 import * as append from '../../src/protocols/append/handler.js'
 import * as gate from '../../src/protocols/wire/gate.js'
+import * as incomplete from '../../src/protocols/wire/incomplete-messages.js'
 import * as piped from '../../src/protocols/wire/streaming-rpc.js'
 import * as door from '../../src/transport/connection-guard.js'
 
@@ -11,7 +12,7 @@ const MIB = 2 ** 20
 
 describe('docs/operations/security.md', () => {
   it('has every budget with its figure', () => {
-    const known = { ...existence, ...append, ...gate, ...piped, ...door } as Readonly<Record<string, unknown>>
+    const known = { ...existence, ...append, ...gate, ...incomplete, ...piped, ...door } as Record<string, unknown>
     const limits = Object.entries(known).filter((entry): entry is [string, number] =>
       typeof entry[1] === 'number' && !/^(FIRST_MESSAGE_TIMEOUT_MS|STREAMS_BURST)$/.test(entry[0])
     )

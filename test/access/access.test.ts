@@ -112,7 +112,10 @@ describe('permissions', () => {
     const access = accessTo(rulesOf([['*', 'admin', '*']], lists))
 
     expect(access.may('stranger', 'append', { stream: ORDERS })).to.equal(true)
-    expect(['stranger', 'admin'].map(peer => access.may(peer, 'lock', { stream: ORDERS }))).to.deep.equal([false, true])
+    for (const right of ['lock', 'trim', 'erase'] as const) {
+      expect(['stranger', 'admin'].filter(peer => access.may(peer, right, { stream: ORDERS })), right)
+        .to.deep.equal(['admin'])
+    }
   })
 
   it('are rejected with the key, the object and the missing right', () => {

@@ -682,6 +682,15 @@ describe('grants in the catalog', () => {
     ])
   })
 
+  it("an admin by a grant to all peers can't remove a stream", () => {
+    const { streamId } = hashOf(streamGenesis(ALICE, 'a'))
+    const removal = (): CatalogCommand => signed(BOB, { streamRemoved: { streamId, graceMs: 0 } })
+    apply(state, grant(OPERATOR, ALICE, 'create', 'a'), streamNamed(ALICE, 'a'), grant(OPERATOR, '*', 'admin', 'a'))
+
+    expect(apply(state, removal(), grant(OPERATOR, BOB, 'admin', 'a'), removal()).map(err => err?.name))
+      .to.deep.equal(['NotAllowedError', undefined, undefined])
+  })
+
   it('the creator of a stream has no permission on a later stream with the same name', () => {
     const { streamId } = hashOf(streamGenesis(ALICE, 'shared'))
     apply(

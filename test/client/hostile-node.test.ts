@@ -1,4 +1,5 @@
 /** One of three nodes sends only what passes each single check, and still tries to mislead, stall or fill a client. */
+import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
 import {
   BlockNotFoundError,
@@ -108,6 +109,30 @@ describe('a hostile node', () => {
     })
 
     expect(await read(client, { node: all.cluster.node(0).peerId })).to.deep.equal(numbers(0, 3))
+  })
+
+  it('is named in one warning if it sends invalid data to a client without `onInvalidData`', async () => {
+    await appendNumbers(all.stream, 0, 3)
+    const client = connect(
+      answering(async function* () {
+        yield announcement(0, 3)
+        yield { type: 'frames', bytes: new Uint8Array(256).fill(1), commitEnd: 3 }
+      }),
+      { onInvalidData: undefined }
+    )
+    const warnings: string[] = []
+    const note = ({ code, message }: Error & { code?: string }): void => {
+      warnings.push(...code === 'CATENARY_INVALID_DATA' ? [message.split(',')[0]!] : [])
+    }
+    process.on('warning', note)
+    try {
+      expect([await read(client), await read(client)]).to.deep.equal([numbers(0, 3), numbers(0, 3)])
+      await turn()
+    } finally {
+      process.off('warning', note)
+    }
+
+    expect(warnings).to.deep.equal([`Node ${liar.peerId} sent invalid data`])
   })
 
   it("can't get other nodes blamed by sending the first half of a frame", async () => {

@@ -110,6 +110,14 @@ describe('the console', () => {
     expect(await status('', {}, 'POST')).to.equal(405)
   })
 
+  it('allows its page no other scripts than its own', async () => {
+    const { headers, body } = await fetch(server.url, { headers: { cookie } })
+    await body!.cancel()
+
+    expect(headers.get('content-security-policy')!.split('; '))
+      .to.include.members(["default-src 'none'", "script-src 'self'", "require-trusted-types-for 'script'"])
+  })
+
   it('sets its cookie for a code that is used once and within a minute, from a private file or typed', async function () {
     needs(this, 'file modes')
     const clock = new ManualClock()

@@ -1,8 +1,9 @@
-import { link, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { link, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
 import { FileDisk } from '../../src/storage/disk/file-disk.js'
+import { needs } from '../needs.js'
 
 describe('a disk of files', () => {
   let folder: string
@@ -14,6 +15,21 @@ describe('a disk of files', () => {
   })
   afterEach(async () => {
     await rm(folder, { recursive: true })
+  })
+
+  it('creates files and folders that only their owner can read, whatever the umask', async function () {
+    needs(this, 'file modes')
+    const umask = process.umask(0)
+    try {
+      await disk.makeFolder('streams/a')
+      await (await disk.open('streams/a/data', 'make')).close()
+    } finally {
+      process.umask(umask)
+    }
+    const modeOf = async (path: string): Promise<number> => (await stat(join(folder, path))).mode & 0o777
+
+    expect(await Promise.all(['streams', 'streams/a', 'streams/a/data'].map(modeOf)))
+      .to.deep.equal([0o700, 0o700, 0o600])
   })
 
   it('creates, moves and removes many files concurrently', async () => {

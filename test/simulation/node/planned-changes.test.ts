@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { ShardManager } from '../../../src/actors/lifecycle/shard-manager.js'
 import { CalmCluster } from './calm-cluster.js'
 import { peerIdOf } from './keys.js'
 import type { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
@@ -84,6 +85,26 @@ describe('a writer during a planned change', () => {
     stalled.life!.process.goOn()
     await cluster.pass(500)
     expectShortPauses()
+  })
+
+  it('has every shard on the new settings when their change returns, also one that opens slowly', async () => {
+    const slow = follower()
+    const owner = ownerAt(slow)
+    const open = Reflect.get(ShardManager.prototype, 'open')
+    ShardManager.prototype.open = async function (this: ShardManager, request) {
+      if (this.tail(stream.id) === owner) {
+        await slow.life!.process.delay(500)
+      }
+      await open.call(this, request)
+    }
+    try {
+      await cluster.until(stream.alter({ segmentBytes: 128 * 1024 }))
+    } finally {
+      ShardManager.prototype.open = open
+    }
+
+    expect(cluster.machines.flatMap(machine => ownerAt(machine)?.descriptor.settings.segmentBytes ?? []))
+      .to.deep.equal(Array(3).fill(128 * 1024))
   })
 
   it('hardly waits while masters hand over, and each node is restarted', async () => {

@@ -75,7 +75,7 @@ describe('the names in the documents', () => {
     const { scripts } = JSON.parse(read('package.json')) as { scripts: object }
     const isCheck = (name: string): boolean => tracked(`scripts/checks/check-${name}.*`)[0] !== ''
 
-    expect(missing(pages, /npm run (?:-s )?([a-z:]+)/g, name => name in scripts)).to.deep.equal([])
+    expect(missing(pages, /npm run (?:-s )?([a-z:-]+)/g, name => name in scripts)).to.deep.equal([])
     expect(missing(pages, /npm run check -- ([a-z]+)/g, isCheck)).to.deep.equal([])
   })
 

@@ -12,7 +12,9 @@ export const LEVEL_MAX: number = 1
 /** what a node reports to the catalog */
 export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
 
-/** A field, command or seal reason that needs a level above 1. The level is `Infinity` if this build doesn't know it. */
+/**
+ * A field, command or seal reason that needs a level above 1. The level is `Infinity` if this build doesn't know it.
+ */
 export interface LevelNeed {
   readonly name: string
   readonly level: number

@@ -48,7 +48,9 @@ export interface RunningNode<C> {
   client(): C
   /** resolves when the catalog has removed this node from its cluster: stop it then. Its files are kept */
   readonly removed: Promise<void>
-  /** resolves with the reason if the cluster has a level that this version doesn't support. The node then stops itself */
+  /**
+   * resolves with the reason if the cluster has a level that this version doesn't support. The node then stops itself
+   */
   readonly unsupported: Promise<UpgradeNeededError>
   /** Stops serving, syncs all data and releases the data directory. Idempotent. */
   stop(): Promise<void>

@@ -5,7 +5,7 @@
 replicas: 3
 
 # An image built from deploy/Dockerfile.
-image: catenary:0.1.0
+image: catenary:0.2.0
 imagePullPolicy: IfNotPresent
 imagePullSecrets: []
 

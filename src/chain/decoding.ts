@@ -9,10 +9,3 @@ export function decoded<T> (decode: () => T): T {
     throw err instanceof UpgradeNeededError ? err : new InvalidDescriptorError((err as Error).message)
   }
 }
-
-/** @throws {InvalidDescriptorError} if `part` isn't below `parts` */
-export function checkPart (part: number, parts: number): void {
-  if (part >= parts) {
-    throw new InvalidDescriptorError(`part ${part} is not one of ${parts}`)
-  }
-}

@@ -41,7 +41,7 @@ export function parseFrame (bytes: Uint8Array): Frame {
   }
 
   const kind = view.getUint8(AT.kind)
-  if (kind < BlockKind.data || kind > BlockKind.producers) {
+  if (kind !== BlockKind.data && kind !== BlockKind.seal && kind !== BlockKind.producers) {
     throw new InvalidFrameError(`unknown kind ${kind}`, AT.kind)
   }
 

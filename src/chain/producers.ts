@@ -1,5 +1,6 @@
 /** The producers that a segment hands over to the next one: the data of the blocks before the seal. */
-import { checkPart, decoded } from './decoding.js'
+import { InvalidDescriptorError } from '../base/errors.js'
+import { decoded } from './decoding.js'
 import { Producers } from './pb/descriptor.pb.js'
 import type { Producer } from './pb/descriptor.pb.js'
 
@@ -14,7 +15,9 @@ export function encodeProducers (part: number, parts: number, producers: readonl
 /** @throws {InvalidDescriptorError} */
 export function decodeProducers (bytes: Uint8Array): Producers {
   const producers = decoded(() => Producers.decode(bytes))
-  checkPart(producers.part, producers.parts)
+  if (producers.part >= producers.parts) {
+    throw new InvalidDescriptorError(`part ${producers.part} is not one of ${producers.parts}`)
+  }
 
   return producers
 }

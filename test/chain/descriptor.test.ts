@@ -4,14 +4,12 @@ import {
   decodeGenesis,
   decodeProducers,
   decodeSeal,
-  decodeSnapshot,
   DESCRIPTOR_BYTES_MAX,
   descriptorBytesMax,
   encodeDescriptor,
   encodeGenesis,
   encodeProducers,
   encodeSeal,
-  encodeSnapshot,
   frameBytesMax,
   isListed,
   majority,
@@ -240,15 +238,11 @@ describe('a seal', () => {
   })
 })
 
-describe("producers' and snapshots' blocks", () => {
+describe("producers' blocks", () => {
   it('are parts of a whole', () => {
     expect(() => decodeProducers(encodeProducers(2, 2, []))).to.throw(InvalidDescriptorError, /part 2/)
     expect(() => decodeProducers(new Uint8Array(0))).to.throw(InvalidDescriptorError, /part 0/)
-    expect(() => decodeSnapshot(encodeSnapshot({ part: 1, parts: 1, state: new Uint8Array(0) }))).to.throw(
-      InvalidDescriptorError,
-      /part 1/
-    )
-    expect(() => decodeSnapshot(Buffer.from('ffff', 'hex'))).to.throw(InvalidDescriptorError, /protobuf/)
+    expect(() => decodeProducers(Buffer.from('ffff', 'hex'))).to.throw(InvalidDescriptorError, /protobuf/)
   })
 
   it('hold ids of 16 bytes, safe integers, and no more entries than a segment remembers', () => {

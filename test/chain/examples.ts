@@ -200,6 +200,5 @@ export const frames: Readonly<Record<string, Frame>> = {
   'frame-data-erased': withErased(filledFrame(texts, { producer, sequence: 41 }), 0, 1),
   'frame-data-large': filledFrame([Buffer.alloc(5000, 'large')]),
   'frame-seal': filledFrame([Buffer.from('seal')], { kind: BlockKind.seal }),
-  'frame-snapshot': filledFrame(texts, { kind: BlockKind.snapshot }),
   'frame-producers': filledFrame(texts, { kind: BlockKind.producers })
 }

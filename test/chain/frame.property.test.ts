@@ -32,7 +32,7 @@ interface Written {
 
 const unnumbered = fc.record({
   data: fc.array(anyData, { minLength: 1, maxLength: 12 }),
-  kind: fc.constantFrom(BlockKind.data, BlockKind.snapshot, BlockKind.producers)
+  kind: fc.constantFrom(BlockKind.data, BlockKind.producers)
 }).map(({ data, kind }) => write(data, data.map(() => 0), new FrameBuilder({ kind })))
 
 const numbered = fc.record({

@@ -143,6 +143,7 @@ describe('parsing a frame', () => {
     ['less than a header', frame.bytes.subarray(0, FRAME_HEADER_BYTES - 1), FRAME_HEADER_BYTES - 1],
     ['another magic', changed(frame, bytes => bytes.write('CTN3')), 0],
     ['kind 0', changed(plain, bytes => bytes.writeUInt8(0, 4)), 4],
+    ['kind 3', changed(plain, bytes => bytes.writeUInt8(3, 4)), 4],
     ['kind 5', changed(plain, bytes => bytes.writeUInt8(5, 4)), 4],
     ['an unknown flag', changed(frame, bytes => bytes.writeUInt8(4, 5)), 5],
     ['reserved bytes that are not zero', changed(frame, bytes => bytes.writeUInt16LE(1, 6)), 6],
@@ -178,7 +179,7 @@ describe('parsing a frame', () => {
     ['the flag without erased data', changed(frame, bytes => bytes.writeUInt8(2, 5)), 5],
     [
       'the flag in control blocks',
-      changed(filledFrame([one], { kind: BlockKind.snapshot }), bytes => bytes.writeUInt8(2, 5)),
+      changed(filledFrame([one], { kind: BlockKind.producers }), bytes => bytes.writeUInt8(2, 5)),
       5
     ],
     [

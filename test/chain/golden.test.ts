@@ -13,14 +13,12 @@ import {
   decodeGenesis,
   decodeProducers,
   decodeSeal,
-  decodeSnapshot,
   decodeToken,
   encodeCertificate,
   encodeDescriptor,
   encodeGenesis,
   encodeProducers,
   encodeSeal,
-  encodeSnapshot,
   encodeStreamsNamed,
   encodeToken,
   formatToken,
@@ -171,13 +169,9 @@ describe('golden bytes', () => {
     })
   })
 
-  it("producers' and snapshots' blocks are encoded and decoded as before", () => {
+  it("producers' blocks are encoded and decoded as before", () => {
     expect(Buffer.from(encodeProducers(1, 2, producers)).toString('hex')).to.equal(golden('producers').toString('hex'))
     expect(decodeProducers(golden('producers'))).to.deep.equal({ part: 1, parts: 2, producers })
-
-    const snapshot = { part: 0, parts: 1, state: Buffer.from('a state') }
-    expect(Buffer.from(encodeSnapshot(snapshot)).toString('hex')).to.equal(golden('snapshot').toString('hex'))
-    expect(Buffer.from(decodeSnapshot(golden('snapshot')).state).toString()).to.equal('a state')
   })
 
   it("the catalog's blocks contain the committed genesis", async () => {

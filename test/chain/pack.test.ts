@@ -108,7 +108,7 @@ describe('a pack', () => {
     ['some records with times', 'records', undefined, () => placed(unplaced(eventsOf(30, at => at || undefined)))],
     ['times that are far apart', 'records', undefined, () => placed(unplaced(eventsOf(30, at => at * 2 ** 27)))],
     ['own sequences', 'bytes', undefined, () => placed(unplaced(texts, { producer, sequences: true }))],
-    ['another kind', 'bytes', undefined, () => placed(unplaced(texts), unplaced(texts, { kind: BlockKind.snapshot }))],
+    ['another kind', 'bytes', undefined, () => placed(unplaced(texts), unplaced(texts, { kind: BlockKind.producers }))],
     ['an erased block', 'bytes', undefined, () => withoutData(placed(unplaced(texts)), [{ from: 1_020, to: 1_021 }])]
   ]
 

@@ -19,6 +19,7 @@ import {
 } from '../../src/chain/index.js'
 import { genesis, rootOf, sign, signer } from './examples.js'
 import { sealByRecovery } from '../../src/replication/index.js'
+import type { NumberedSalts } from '../salts.js'
 import type {
   Certificate,
   CertifiedSeal,
@@ -114,8 +115,8 @@ export class SignedStream {
     return Math.max(this.frames.at(-1)?.end ?? 0, this.segment.descriptor.baseHeight)
   }
 
-  append (texts: readonly string[], kind = BlockKind.data): Frame {
-    const builder = new FrameBuilder({ kind })
+  append (texts: readonly string[], salts?: NumberedSalts): Frame {
+    const builder = new FrameBuilder({ clock: salts })
     texts.forEach(text => builder.add(Buffer.from(text)))
     return this.#place(builder.finish())
   }

@@ -544,7 +544,7 @@ describe('the command line', () => {
       )
       expect(JSON.parse((await shell.run('stream verify orders --json')).stdout)).to.deep.include({
         genesis: true,
-        blocks: { data: 2, seal: 1, snapshot: 0, producers: 0 }
+        blocks: { data: 2, seal: 1, producers: 0 }
       })
       expect(await shell.run('append orders', 'late\n')).to.include({ code: 1 })
     })

@@ -965,7 +965,7 @@ describe('reading a stream', () => {
     })
 
     expect(result).to.deep.include({ from: 0, to: 33, genesis: true, locked: false, segments: 3, frames: 33 })
-    expect(result.blocks).to.deep.equal({ data: 30, seal: 2, snapshot: 0, producers: 1 })
+    expect(result.blocks).to.deep.equal({ data: 30, seal: 2, producers: 1 })
     expect(result.certificates).to.equal(2)
     expect(seen.at(-1)).to.equal(33)
 

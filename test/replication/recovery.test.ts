@@ -38,6 +38,7 @@ import { readSeal, sealByRecovery } from '../../src/replication/index.js'
 import { sealBytes } from '../../src/replication/sealing.js'
 import { genesis, producer, signer, signers, unplacedFrame, verifySignature } from '../chain/examples.js'
 import { keyOf, SignedStream } from '../chain/signed-stream.js'
+import { NumberedSalts } from '../salts.js'
 import { collect } from '../client/support.js'
 import { failureOf } from '../cluster/eventually.js'
 import type { CertifiedSeal, Descriptor, Receipt, Seal } from '../../src/chain/index.js'
@@ -99,7 +100,7 @@ describe('a recovery', () => {
 
     it('as before, and its id is the hash of the signed bytes', async () => {
       stream = new SignedStream(undefined, [KEY])
-      stream.append(['a block'], BlockKind.snapshot) // data blocks have random salts
+      stream.append(['a block'], new NumberedSalts())
       const { recovery, seal } = await stream.recover({ receipt: await stream.receipt(), joinKey: signer(3).peerId })
       const { certificate } = seal
       const signed = Buffer.concat([

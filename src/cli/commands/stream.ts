@@ -870,12 +870,12 @@ async function verifyStream<Result extends VerifyResult> (
     })
   const seconds = (performance.now() - startedAt) / 1000
   const { blocks, certificates, recoveries, survivors } = result
-  const total = blocks.data + blocks.seal + blocks.snapshot + blocks.producers
+  const total = blocks.data + blocks.seal + blocks.producers
   const lines = [
     `verified ${name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
       formatSize(result.bytes)
     } in ${seconds.toFixed(2)} s`,
-    `blocks by kind: data ${blocks.data}, seals ${blocks.seal}, producers ${blocks.producers}, snapshots ${blocks.snapshot}`,
+    `blocks by kind: data ${blocks.data}, seals ${blocks.seal}, producers ${blocks.producers}`,
     ...(result.trimmed == null
       ? []
       : [

@@ -31,7 +31,6 @@ export interface VerifyResult {
   readonly blocks: {
     readonly data: number,
     readonly seal: number,
-    readonly snapshot: number,
     readonly producers: number
   }
   /** number of data blocks whose data was erased */
@@ -58,7 +57,7 @@ export function sumOfResults (all: readonly VerifyResult[]): VerifyResult {
     ...all[0]!,
     ...sums(all, 'segments', 'frames', 'bytes', 'erased', 'certificates'),
     ...survivors.length === 0 ? {} : { survivors: sums(survivors, 'records', 'erased', 'bytes') },
-    blocks: sums(all.map(({ blocks }) => blocks), 'data', 'seal', 'snapshot', 'producers'),
+    blocks: sums(all.map(({ blocks }) => blocks), 'data', 'seal', 'producers'),
     locked: all.every(({ locked }) => locked)
   }
 }
@@ -120,7 +119,7 @@ export async function verifyStream (
     { ...context, genesisBytes },
     { ...place, until, limit: 0, waitMs: 0, fresh: last == null ? undefined : 'decided', signal, onPlace }
   )
-  const blocks = { data: 0, seal: 0, snapshot: 0, producers: 0 }
+  const blocks = { data: 0, seal: 0, producers: 0 }
   const segments = new Set<number>()
   const isConfirmed = context.options.trust === 'majority'
   let [end, bytes, frames, erased, certificates] = [0, 0, 0, 0, 0]

@@ -297,7 +297,7 @@ export class ArchivedStream {
     const seals = this.#seals
     const { damage } = this.#parts.source
     const kept = this.#kept
-    let tally: Tally = { data: 0, seal: 0, snapshot: 0, producers: 0, frames: 0, bytes: 0, erased: 0, last: undefined }
+    let tally: Tally = { data: 0, seal: 0, producers: 0, frames: 0, bytes: 0, erased: 0, last: undefined }
     for (let number = 0; number < this.#count; number++) {
       signal?.throwIfAborted()
       if (number < kept.number) {

@@ -127,7 +127,7 @@ describe('an archive without a cluster', () => {
       to: 126,
       segments: 6,
       certificates: 6,
-      blocks: { data: 120, seal: 6, snapshot: 0, producers: 0 },
+      blocks: { data: 120, seal: 6, producers: 0 },
       token: tokenAt(124)
     })
     await expectFailure(stream.prove({ height: 126 }), BlockNotFoundError)

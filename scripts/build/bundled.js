@@ -5,12 +5,13 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
+import { libzstdVersion } from './libzstd.js'
 
 /** The CycloneDX file in the package. */
 const BOM = 'dist/src/bin/bom.cdx.json'
 const METAFILE = 'dist/bundles.meta.json'
 
-/** Writes the CycloneDX file from esbuild's metafile. It lists the packages of which any code is in a bundle. */
+/** Writes the CycloneDX file: the packages of which esbuild's metafile has any code, and the addon's libzstd. */
 export async function writeBom (root, metafile) {
   const plugin = createRequire(import.meta.url).resolve('@cyclonedx/cyclonedx-esbuild')
   // the plugin describes one build, whereas its command accepts the merged metafile of all of them
@@ -19,6 +20,22 @@ export async function writeBom (root, metafile) {
 
   writeFileSync(join(root, METAFILE), JSON.stringify(metafile))
   await promisify(execFile)(process.execPath, [command, ...options, METAFILE], { cwd: root })
+
+  const bom = JSON.parse(readFileSync(join(root, BOM), 'utf8'))
+  const version = libzstdVersion()
+  const purl = `pkg:github/facebook/zstd@v${version}`
+  bom.components.push({
+    type: 'library',
+    name: 'libzstd',
+    version,
+    'bom-ref': purl,
+    licenses: [{ license: { id: 'BSD-3-Clause' } }],
+    cpe: `cpe:2.3:a:facebook:zstandard:${version}:*:*:*:*:*:*:*`,
+    purl
+  })
+  bom.dependencies.find(({ ref }) => ref === bom.metadata.component['bom-ref']).dependsOn.push(purl)
+  bom.dependencies.push({ ref: purl })
+  writeFileSync(join(root, BOM), JSON.stringify(bom, undefined, 2))
 }
 
 /**

@@ -127,10 +127,11 @@ describe('what is quick to start', () => {
       const { name, version } = JSON.parse(read(`../${folder}/package.json`)) as { name: string, version: string }
       return `${name}@${version}`
     })
+    const [, libzstd] = /^libzstd ([\d.]+),/m.exec(read('src/bin/LICENSES.txt'))!
 
     expect(bomFormat).to.equal('CycloneDX')
     expect(bundled.length).to.be.above(100)
-    expect(listed).to.have.members([...new Set(bundled)])
+    expect(listed).to.have.members([...new Set(bundled), `pkg:github/facebook/zstd@v${libzstd}`])
   })
 
   it('can be loaded with require', async () => {

@@ -7,7 +7,8 @@ import {
   NotAllowedError,
   UpgradeNeededError
 } from '../../base/errors.js'
-import { changesOf, decodeSeal, encodeProposal, majority, voteBytes } from '../../chain/index.js'
+import { changesOf, decodeSeal, encodeProposal, voteBytes } from '../../chain/index.js'
+import { signatureMajority } from '../../chain/signature-majority.js'
 import { readRequest } from '../../protocols/admin/stream-request.js'
 import { listedOf } from '../sealed/segment-list.js'
 import { whyNotChange } from './change-rules.js'
@@ -89,8 +90,6 @@ export class SealVoter {
   async collect ({ segment, descriptor: { shards } }: VotingShard, seal: Seal): Promise<ShardSignature[]> {
     const { signer, peers, verify, clock } = this.#options
     const request = { segment, proposal: encodeProposal(seal) }
-    const needed = majority(shards.length)
-    const votes: ShardSignature[] = []
     const failures = new Map<string, Error>()
     const failure = (): Error => {
       const reasons = [...failures].map(([peerId, { message }]) => `${peerId}: ${message}`).join('; ') || 'no answer'
@@ -99,25 +98,18 @@ export class SealVoter {
     }
 
     return await withDeadline(clock, COLLECT_MS, { late: failure }, async signal => {
-      const { promise, resolve, reject } = Promise.withResolvers<ShardSignature[]>()
-      const ask = async ({ peerId, incarnation }: Omit<ShardSignature, 'signature'>): Promise<void> => {
+      const votes = await signatureMajority(shards, async ({ peerId, incarnation }) => {
         const signature = await (peerId === signer.peerId ? this.vote(request) : peers.vote(peerId, request, signal))
         if (!await verify(peerId, voteBytes(segment, seal, incarnation), signature)) {
           throw new InvalidCertificateError('it has voted for something else')
         }
-        if (votes.push({ peerId, incarnation, signature }) === needed) {
-          resolve([...votes])
-        }
-      }
-      for (const shard of shards) {
-        ask(shard).catch((err: Error) => {
-          if (failures.set(shard.peerId, err).size > shards.length - needed) {
-            reject(failure())
-          }
-        })
+        return signature
+      }, failures)
+      if (votes == null) {
+        throw failure()
       }
 
-      return await promise
+      return votes
     })
   }
 

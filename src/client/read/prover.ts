@@ -11,6 +11,7 @@ import {
   verifyCertificate,
   verifyProof
 } from '../../chain/index.js'
+import { signatureMajority } from '../../chain/signature-majority.js'
 import {
   BlockNotFoundError,
   InvalidCertificateError,
@@ -23,7 +24,7 @@ import { proofBlocksOf } from './proof-blocks-of.js'
 import { Reader } from './reader.js'
 import { isInvalidData } from './invalid-data.js'
 import { reportBadCopy } from './report-bad-copy.js'
-import type { Certificate, CertifiedSeal, DescribedSegment, Height, Proof, ShardSignature } from '../../chain/index.js'
+import type { Certificate, CertifiedSeal, DescribedSegment, Height, Proof } from '../../chain/index.js'
 import type { SealStep } from '../../protocols/directory/seal-walk.js'
 import type { CertifiedHeight, PeerAddresses } from '../../protocols/directory/service.js'
 import type { BoundedSegment, ProvenRecovery } from './proven-segments.js'
@@ -144,26 +145,19 @@ export class Prover {
       return { link: { genesisBytes, seals: [], signatures: [] } }
     }
     const newest = await proven.newest(whole.#context, signal)
-    const { shards } = newest.descriptor
-    const signatures: ShardSignature[] = []
-    const failures = new Map<string, unknown>()
-    await new Promise(resolve => {
-      const asking = shards.map(async ({ peerId, incarnation }) => {
-        const confirm = async (peer: PeerAddresses, signal: AbortSignal): Promise<void> => {
-          const { signature } = await connector.confirmPartition(peer, stream, signal)
-          if (!await proven.verify(peerId, partitionClaimBytes(stream, incarnation), signature)) {
-            throw new InvalidCertificateError(`${peerId} hasn't signed as a shard of ${newest.segment}`)
-          }
-          if (signatures.push({ peerId, incarnation, signature }) === majority(shards.length)) {
-            resolve(undefined)
-          }
+    const failures = new Map<string, Error>()
+    const signatures = await signatureMajority(newest.descriptor.shards, async ({ peerId, incarnation }) => {
+      const confirm = async (peer: PeerAddresses, signal: AbortSignal): Promise<Uint8Array> => {
+        const { signature } = await connector.confirmPartition(peer, stream, signal)
+        if (!await proven.verify(peerId, partitionClaimBytes(stream, incarnation), signature)) {
+          throw new InvalidCertificateError(`${peerId} hasn't signed as a shard of ${newest.segment}`)
         }
-        await router.ask(metadata.peer(peerId), confirm, signal).catch((err: unknown) => failures.set(peerId, err))
-      })
-      Promise.all(asking).then(resolve, resolve)
-    })
-    if (signatures.length >= majority(shards.length)) {
-      return { link: { genesisBytes, signatures: [...signatures], seals: await whole.#sealsBefore(newest, signal) } }
+        return signature
+      }
+      return await router.ask(metadata.peer(peerId), confirm, signal)
+    }, failures)
+    if (signatures != null) {
+      return { link: { genesisBytes, signatures, seals: await whole.#sealsBefore(newest, signal) } }
     }
     if (await whole.#masterIfOpen(signal) != null) {
       throw metadata.unavailable(partitionOf, failures)

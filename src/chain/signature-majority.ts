@@ -1,0 +1,34 @@
+import { majority } from './descriptor.js'
+import type { ShardSignature } from './certificate.js'
+import type { Shard } from './descriptor.js'
+
+/**
+ * Asks all shards concurrently, and returns the first majority of their signatures. Returns undefined as soon as too
+ * many have failed.
+ *
+ * @param sign - returns a shard's verified signature
+ * @param failures - receives the error of each shard that fails, by peer id
+ */
+export async function signatureMajority (
+  shards: readonly Shard[],
+  sign: (shard: Shard) => Promise<Uint8Array>,
+  failures: Map<string, Error>
+): Promise<ShardSignature[] | undefined> {
+  const needed = majority(shards.length)
+  const signatures: ShardSignature[] = []
+
+  return await new Promise(resolve => {
+    for (const shard of shards) {
+      const { peerId, incarnation } = shard
+      sign(shard).then(signature => {
+        if (signatures.push({ peerId, incarnation, signature }) === needed) {
+          resolve([...signatures])
+        }
+      }, (err: Error) => {
+        if (failures.set(peerId, err).size > shards.length - needed) {
+          resolve(undefined)
+        }
+      })
+    }
+  })
+}

@@ -1,7 +1,5 @@
-import { AnySignal } from '../../base/abort.js'
-import { firstSegment, signCommand, streamIdOf } from '../../chain/index.js'
+import { firstSegment, signCommand } from '../../chain/index.js'
 import {
-  ClosedError,
   HistoryMismatchError,
   InvalidArgumentError,
   InvalidDescriptorError,
@@ -9,17 +7,13 @@ import {
   ProtocolError,
   StreamNotFoundError
 } from '../../base/errors.js'
+import { voteInCatalog } from '../routing/catalog-vote.js'
 import { dissentersOf } from '../routing/majority-votes.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
-import type { CatalogChange, Checkpoint, DescribedSegment, Height, Shard, StreamId } from '../../chain/index.js'
+import type { CatalogChange, Checkpoint, DescribedSegment, Height, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
 import type { CatalogPlace } from '../options.js'
-import type { Question, VoteResult } from '../routing/majority-votes.js'
-
-/** A question to the catalog's shards. The signal of `ask` aborts when the vote is over. */
-export interface CatalogQuestion<T> extends Pick<Question<T>, 'given' | 'signal'> {
-  readonly ask: (peerId: string, signal: AbortSignal) => Promise<T>
-}
+import type { CatalogQuestion, CatalogVote } from '../routing/catalog-vote.js'
 
 /** a command is rejected only if its time differs from the nodes' time by much more than this, in µs */
 const CLOCK_SLACK_MICROS = 60_000_000
@@ -140,47 +134,8 @@ export class CatalogClient {
   }
 
   /** Asks the catalog's shards until a majority gives the same answer. Returns the result, and these shards. */
-  async vote<T> (
-    { ask, given, signal }: CatalogQuestion<T>
-  ): Promise<VoteResult<T> & { readonly shards: readonly Shard[] }> {
-    const { metadata, proven, votes } = this.#context
-    const among = async ({ descriptor: { shards } }: DescribedSegment) => {
-      const asking = new AnySignal(signal)
-      try {
-        return { shards, ...await votes.take({ shards, given, ask: async id => await ask(id, asking.signal), signal }) }
-      } finally {
-        asking.abort(new ClosedError('the vote is over'))
-      }
-    }
-
-    const of = { stream: await this.clusterId(signal), genesisBytes: undefined }
-    const known = proven.lastKnown(of.stream) ?? await this.#someSegment(of.stream, signal)
-    const result = await among(known)
-    const newest = result.answer == null ? await proven.newest(of, signal) : known
-    if (newest.segment === known.segment) {
-      return result
-    }
-    await metadata.holders(of.stream, newest.segment, newest.descriptor.shards, signal) // it has moved to other nodes
-
-    return await among(newest)
-  }
-
-  /** Returns a segment of the catalog: the newest that one node knows. A majority of any has an honest shard. */
-  async #someSegment (cluster: StreamId, signal: AbortSignal): Promise<DescribedSegment> {
-    const { metadata, proven, options: { catalog } } = this.#context
-    const { genesisBytes, tail } = await metadata.lookup({ key: { stream: cluster }, limit: 1 }, signal)
-    const isGenesis = genesisBytes.length > 0 && streamIdOf(genesisBytes) === cluster
-    const of = { stream: cluster, genesisBytes: isGenesis ? genesisBytes : undefined }
-    const trusted = catalog == null || catalog.number === 0 ? undefined : await proven.walk.at(cluster, catalog, signal)
-    const first = await proven.first(of, signal)
-    if (trusted != null) {
-      proven.add(trusted)
-    }
-
-    return await proven.at(of, Math.max(tail.number, catalog?.number ?? 0), signal).catch(() => {
-      signal.throwIfAborted()
-      return trusted ?? first // the node may have made up the number
-    })
+  async vote<T> (question: CatalogQuestion<T>): Promise<CatalogVote<T>> {
+    return await voteInCatalog(this.#context, await this.clusterId(question.signal), question)
   }
 
   /** Returns the newest segment of the catalog, found by following the seals from the last known one. */

@@ -10,12 +10,12 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { numberOption } from '../../src/cli/arguments.js'
 import { percentile } from '../bench/harness/statistics.js'
 import { scriptArguments } from '../script-arguments.js'
 import { connectTo, FLOODED, FLOODS } from './overload/floods.js'
 import { LimitedCluster } from './overload/limited-cluster.js'
+import { build, chosenRows, describeRows, onInterrupt } from './overload/rows.js'
 import type { ChildProcess } from 'node:child_process'
 import type { Stream } from '../../src/api/index.js'
 import type { FloodResult } from './overload/flooder.js'
@@ -31,8 +31,7 @@ const COLUMNS = ['row', 'in flight', 'cores', 'per second', 'second half', 'elec
   .concat('failed calls', 'quiet p99: usual, flooded', 'last call ends after', 'then usual after')
 
 const options = scriptArguments(
-  `Rows, all of them if none is named: ${Object.keys(FLOODS).join(', ')}\n\n` +
-    'CATENARY_BEFORE: the folder of another build, to be measured instead of this one',
+  describeRows(FLOODS),
   cli =>
     cli
       .positional('rows', { array: true, default: [], describe: 'the rows to measure' })
@@ -44,18 +43,10 @@ const options = scriptArguments(
       .option('keep', { type: 'string', describe: "a folder that keeps the nodes' logs and data" })
       .option('profile', { type: 'boolean', default: false, describe: 'write CPU profiles to the folder of --keep' })
 )
-const build = resolve(process.env['CATENARY_BEFORE'] ?? fileURLToPath(new URL('../../..', import.meta.url)))
-const rows: readonly string[] = options.rows.length > 0 ? options.rows : Object.keys(FLOODS)
-const unknown = rows.find(row => !(row in FLOODS))
-if (unknown != null) {
-  console.error(`There is no row ${unknown}. Choose from ${Object.keys(FLOODS).join(', ')}`)
-  process.exit(2)
-}
+const rows = chosenRows(FLOODS, options.rows)
 
 let cleanUp = async (): Promise<void> => {}
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-  process.once(signal, () => void cleanUp().finally(() => process.exit(1)))
-}
+onInterrupt(async () => await cleanUp())
 
 const rates = new Map<string, { whole: number, late: number }>()
 const notes: string[] = []

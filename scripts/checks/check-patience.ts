@@ -6,13 +6,13 @@
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { fileURLToPath } from 'node:url'
 import { percentile } from '../bench/harness/statistics.js'
 import { scriptArguments } from '../script-arguments.js'
 import { connectTo } from './overload/floods.js'
 import { LimitedCluster } from './overload/limited-cluster.js'
+import { build, chosenRows, describeRows, onInterrupt } from './overload/rows.js'
 import type { Client, Stream } from '../../src/api/index.js'
 
 const ROUNDS = 5
@@ -30,22 +30,13 @@ const ROWS: Readonly<Record<string, () => Promise<string>>> = {
 }
 
 const options = scriptArguments(
-  `Rows, all of them if none is named: ${Object.keys(ROWS).join(', ')}\n\n` +
-    'CATENARY_BEFORE: the folder of another build, to be measured instead of this one',
+  describeRows(ROWS),
   cli => cli.positional('rows', { array: true, default: [], describe: 'the rows to measure' })
 )
-const build = resolve(process.env['CATENARY_BEFORE'] ?? fileURLToPath(new URL('../../..', import.meta.url)))
-const rows: readonly string[] = options.rows.length > 0 ? options.rows : Object.keys(ROWS)
-const unknown = rows.find(row => !(row in ROWS))
-if (unknown != null) {
-  console.error(`There is no row ${unknown}. Choose from ${Object.keys(ROWS).join(', ')}`)
-  process.exit(2)
-}
+const rows = chosenRows(ROWS, options.rows)
 
 let cleanUp = async (): Promise<void> => {}
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
-  process.once(signal, () => void cleanUp().finally(() => process.exit(1)))
-}
+onInterrupt(async () => await cleanUp())
 for (const row of rows) {
   console.log(`${row}: ${await ROWS[row]!()}`)
 }

@@ -26,7 +26,6 @@ export interface ShardStatus {
   /** the log ends with producers' blocks or the seal: appends of data are rejected */
   readonly sealing: boolean
   readonly sealAppended: boolean
-  readonly sealCommitted: boolean
   /** the certificate exists, and the whole log is on disk */
   readonly sealCertified: boolean
   /** see `needsSeal` */
@@ -56,7 +55,6 @@ export function shardStatus (state: ShardState): ShardStatus {
     room: room(state),
     sealing: isSealing(state),
     sealAppended,
-    sealCommitted: sealAppended && commitEnd === log.end,
     sealCertified: state.certificate != null,
     needsSeal: needsSeal(state),
     uncertified: uncertified(state),

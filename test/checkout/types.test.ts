@@ -1,10 +1,11 @@
 /** The package's types, as projects of several kinds resolve them. */
-import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, readFile, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import ts from 'typescript'
+import { publicTypes, REPORT_FILE } from '../../scripts/build/public-types.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const SOURCE = `
@@ -40,6 +41,13 @@ describe('types of the package', function () {
   })
   after(async () => {
     await rm(project, { recursive: true })
+  })
+
+  it('are those of the committed report; npm run reference updates it', async () => {
+    const report = publicTypes()
+
+    expect(report).to.include('\n    openStream(nameOrId: string').and.not.include('openPartition(')
+    expect(report).to.equal(await readFile(REPORT_FILE, 'utf8'))
   })
 
   for (const [name, options] of Object.entries<ts.CompilerOptions>({

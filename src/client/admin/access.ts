@@ -152,6 +152,7 @@ export class ClusterAccess {
   readonly #context: ClientContext
   readonly #catalog: CatalogClient
 
+  /** @internal */
   constructor (context: ClientContext, catalog: CatalogClient) {
     this.#context = context
     this.#catalog = catalog

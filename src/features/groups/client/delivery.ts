@@ -61,15 +61,15 @@ export interface Holder {
  */
 export class Delivery {
   readonly block: StreamBlock
-  /** its lease, for the member that delivers it */
+  /** its lease, for the member that delivers it @internal */
   lease: Lease
-  /** hash of its key; 0 if the order doesn't depend on keys */
+  /** hash of its key; 0 if the order doesn't depend on keys @internal */
   readonly key: number
-  /** when it was delivered or `working()` was called, in whole ms, which need no extra memory; -1 before */
+  /** when it was delivered or `working()` was called, in whole ms, which need no extra memory; -1 before @internal */
   sinceMs = -1
-  /** it may be delivered now, and later blocks of its key wait for it */
+  /** it may be delivered now, and later blocks of its key wait for it @internal */
   hasTurn = false
-  /** a handler that the group calls is working on it */
+  /** a handler that the group calls is working on it @internal */
   isAtHandler = false
   /** @internal */
   readonly holder: Holder
@@ -80,6 +80,7 @@ export class Delivery {
   /** created on demand, because there is a delivery for each block and few callers use the signal */
   #ending: AbortController | undefined
 
+  /** @internal */
   constructor (block: StreamBlock, lease: Lease, key: number, holder: Holder) {
     this.block = block
     this.lease = lease
@@ -154,18 +155,18 @@ export class Delivery {
     this.sinceMs = Math.floor(this.holder.nowMs())
   }
 
-  /** Marks the block as lost to another member. Called by the member that delivered it. */
+  /** Marks the block as lost to another member. @internal */
   lose (reason: string): void {
     this.#lost ??= new LeaseLostError(this.block.height, reason)
     this.#ending?.abort(this.#lost)
   }
 
-  /** true if its handler has been asked to stop */
+  /** true if its handler has been asked to stop @internal */
   get isAborted (): boolean {
     return this.#ending?.signal.aborted === true
   }
 
-  /** Marks the block as this member's again, with a newer lease. */
+  /** Marks the block as this member's again, with a newer lease. @internal */
   renew (lease: Lease): void {
     this.lease = lease
     this.#lost = undefined
@@ -173,23 +174,24 @@ export class Delivery {
     this.working()
   }
 
-  /** the error for a settlement that came too late */
+  /** the error for a settlement that came too late @internal */
   get lossReason (): Error {
     return this.#lost ??
       new LeaseLostError(this.block.height, 'the group has handed it to another member, or was moved')
   }
 
-  /** Records that the block was settled; resolves with the decision. Called by the member that delivered it. */
+  /** Records that the block was settled; resolves with the decision. @internal */
   settleWith (settled: Promise<unknown>, how: Settlement): void {
     this.#settled = settled
     this.#how = how
   }
 
-  /** Records that the settlement came too late. Called by the member that delivered it. */
+  /** Records that the settlement came too late. @internal */
   refuse (): void {
     this.#isRefused = true
   }
 
+  /** @internal */
   get isRefused (): boolean {
     return this.#isRefused
   }

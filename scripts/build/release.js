@@ -6,7 +6,7 @@
 //
 //   npm run release -- 0.2.0
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import { bundledAdvisories } from './bundled.js'
 import { packedIn } from './packed.js'
 import { missingPrebuilds } from './prebuilds.js'
@@ -35,6 +35,9 @@ function release (version) {
   }
   if (run('git', 'tag', '--list', tag) !== '') {
     throw new Error(`there is a ${tag} already`)
+  }
+  if (/^\d+\.\d+\.0$/.test(version) && !existsSync(`test/fixtures/releases/${version}`)) {
+    throw new Error(`its files are not frozen. Run npm run freeze -- ${version}, and commit them`)
   }
   const changes = released(readFileSync(CHANGELOG, 'utf8'), version, new Date().toISOString().slice(0, 10))
   const before = JSON.parse(readFileSync('package.json', 'utf8')).version

@@ -13,7 +13,7 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('../..', import.meta.url))
 /** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
 const SUITES = {
-  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege'],
+  '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases'],
   // each of these takes a minute of CPU time or more
   '--long': [
     'simulation/node/mistakes.test.ts',

@@ -94,6 +94,7 @@ describe('a release', () => {
     folder = await mkdtemp(join(tmpdir(), 'catenary-release-'))
     await run('git', 'init', '--quiet')
     await writeFile(join(folder, '.gitignore'), 'prebuilds/\ndist/\n')
+    await mkdir(join(folder, 'test/fixtures/releases/0.2.0'), { recursive: true })
     await mkdir(join(folder, 'dist/src/bin'), { recursive: true })
     await writeFile(
       join(folder, 'dist/src/bin/bom.cdx.json'),
@@ -158,6 +159,7 @@ describe('a release', () => {
     await rm(join(folder, 'prebuilds/darwin-arm64'), { recursive: true })
     expect(await refusal('0.2.0')).to.include('not released: the package would have no addon for darwin-arm64. Install')
     expect(await refusal()).to.include('a version is like 1.2.3')
+    expect(await refusal('0.3.0')).to.include('not frozen. Run npm run freeze -- 0.3.0')
     await run('git', 'tag', 'v0.2.0')
     expect(await refusal('0.2.0')).to.include('there is a v0.2.0 already')
     await writeFile(join(folder, 'new'), '')

@@ -1,7 +1,9 @@
 /** A cluster of nodes in this process: real libp2p, real files, in a folder of its own. */
-import { copyFile, mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { formatCluster } from '../../src/cluster/members.js'
+import { freePorts } from '../../src/node/free-ports.js'
 import { CLUSTER_FILE, initCluster, readClusterFile } from '../../src/node/cluster-file.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { restoreCluster } from '../../src/features/backup/node/restore-cluster.js'
@@ -20,6 +22,7 @@ export type LocalOptions =
       NodeOptions,
       | 'archive'
       | 'dht'
+      | 'firstPeers'
       | 'gossip'
       | 'http'
       | 'kafkaCertificate'
@@ -84,6 +87,20 @@ export class LocalCluster extends Cluster<Node> {
     }
 
     return await LocalCluster.#run(dir, options)
+  }
+
+  /** Starts the nodes of an existing directory on other ports. It is deleted when the cluster stops. */
+  static async open (dir: string, options: LocalOptions = {}): Promise<LocalCluster> {
+    const file = await readClusterFile(join(dir, CLUSTER_FILE))
+    const ports = await freePorts(file.nodes.length)
+    const nodes = file.nodes.map((node, index) => ({
+      ...node,
+      addresses: [`/ip4/127.0.0.1/tcp/${ports[index]}/p2p/${node.peerId}`]
+    }))
+    await writeFile(join(dir, CLUSTER_FILE), formatCluster({ ...file, nodes }))
+
+    // the catalog still has the former addresses
+    return await LocalCluster.#run(dir, { ...options, firstPeers: { sources: nodes.flatMap(node => node.addresses) } })
   }
 
   static async #run (dir: string, options: LocalOptions): Promise<LocalCluster> {

@@ -1,0 +1,167 @@
+/** This build must understand the files that each release has written, and keep its interfaces. */
+import { readdirSync, readFileSync } from 'node:fs'
+import { copyFile, cp, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
+import { backup, verifyBackup } from '../../src/features/backup/index.js'
+import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { collect } from '../cluster/keyed-records.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
+import { restoreFully } from '../cluster/stream-shapes.js'
+import { patienceMs } from '../patience.js'
+import { describeBackup, describeProofs, describeStore, OF_CLUSTER, textOf } from './contents.js'
+import { INTERFACES } from './interfaces.js'
+import { openNodes, optionsIn, RELEASES, unpack } from './release.js'
+import type { Client, StreamBlock } from '../../src/api/surface.js'
+import type { Contents } from './contents.js'
+import type { Interfaces } from './interfaces.js'
+import type { Running } from './release.js'
+
+/** A restore adds a recovery to each stream, and transactional producers start again. */
+const NOT_RESTORED = ['recoveries', 'Kafka transactions', 'published logs']
+
+/** Returns a value without the fields of objects that a later build has added. */
+function asKnownTo (expected: unknown, actual: unknown): unknown {
+  if (typeof expected !== 'object' || typeof actual !== 'object' || expected == null || actual == null) {
+    return actual
+  }
+  const of = (value: object, key: string | number): unknown => (value as Record<string, unknown>)[key]
+
+  return Array.isArray(actual)
+    ? actual.map((item, index) => asKnownTo(of(expected, index), item))
+    : Object.fromEntries(Object.keys(expected).map(key => [key, asKnownTo(of(expected, key), of(actual, key))]))
+}
+
+function expectSame (actual: unknown, expected: unknown): void {
+  expect(asKnownTo(expected, JSON.parse(JSON.stringify(actual)))).to.deep.equal(expected)
+}
+
+const valuesOf = (blocks: readonly StreamBlock[]): string[] => blocks.map(block => textOf(block.record().value))
+
+for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
+  const read = (name: string): unknown => JSON.parse(readFileSync(join(RELEASES, version, name), 'utf8'))
+  const expected = read('expected.json') as Contents
+
+  describe(`the release ${version}`, () => {
+    const { nowMicros } = systemClock
+    let home: string
+    let running: Running | undefined
+    let client: Client
+
+    before(async () => {
+      home = await unpack(join(RELEASES, version))
+      await copyFile(join(home, 'cluster', OPERATOR_KEY_FILE), join(home, OPERATOR_KEY_FILE))
+      await cp(join(home, 'backup'), join(home, 'restored-backup'), { recursive: true })
+      // It is always a minute after the nodes were stopped, so that nothing has expired.
+      const behindMicros = nowMicros() - (Date.parse(expected.frozenAt) + 60_000) * 1000
+      systemClock.nowMicros = () => nowMicros() - behindMicros
+    })
+
+    after(async () => {
+      systemClock.nowMicros = nowMicros
+      await rm(home, { recursive: true })
+    })
+
+    function hasItsContents (except: readonly string[] = []): void {
+      for (const what of Object.keys(expected.cluster).filter(what => !except.includes(what))) {
+        it(`have the same ${what}`, async () => {
+          expectSame(await OF_CLUSTER[what]!(client, running!), expected.cluster[what])
+        })
+      }
+    }
+
+    async function stopNodes (): Promise<void> {
+      await running?.cluster.stop()
+      running = undefined
+    }
+
+    it('has proofs that are valid', async () => {
+      expectSame(await describeProofs(join(home, 'proofs'), expected.cluster), expected.proofs)
+    })
+
+    it('has an archive that is valid, with the same records', async () => {
+      expectSame(await describeStore(join(home, 'archive'), false), expected.archive)
+    })
+
+    it('has a backup that is valid, with the same records', async () => {
+      expectSame(await describeBackup(join(home, 'backup')), expected.backup)
+    })
+
+    describe('and nodes that start from its data directories', () => {
+      before(async () => {
+        running = await openNodes(home)
+        client = await running.cluster.operator()
+      })
+      after(stopNodes)
+
+      hasItsContents()
+
+      for (const [what, lines] of Object.entries(read('interfaces.json') as Interfaces)) {
+        it(`have all its ${what}`, async () => {
+          const present = new Set(await INTERFACES[what as keyof Interfaces](running!))
+          expect(lines.filter(line => !present.has(line))).to.deep.equal([])
+        })
+      }
+
+      it('find no damage in their segments', async () => {
+        expect(await client.scrub()).to.deep.equal([])
+      })
+
+      it('recognize the blocks that a writer repeats', async () => {
+        const orders = await client.openStream('orders')
+        await using writer = orders.writer({ name: 'import', lastSequence: 5 })
+        await writer.append({ key: 'order', value: '5' })
+        await writer.append({ key: 'order', value: '6' })
+
+        expect(valuesOf(await collect(orders.stream({ fresh: true })))).to.deep.equal([...'0123456'])
+      })
+
+      it('let a group continue after its commits', async () => {
+        const group = (await client.openStream('orders')).group('billing')
+        const blocks = []
+        for await (const delivery of group.deliveries({ signal: AbortSignal.timeout(patienceMs()) })) {
+          await delivery.ack()
+          if (blocks.push(delivery.block) === 3) {
+            break
+          }
+        }
+
+        expect(valuesOf(blocks)).to.deep.equal([...'456'])
+      })
+
+      it('let a pipeline continue without duplicates', async () => {
+        const [orders, piped] = [await client.openStream('orders'), await client.openStream('piped')]
+        await orders.lock()
+        await orders.pipe(piped, { name: 'copy' })
+
+        expect(valuesOf(await collect(piped.stream({ fresh: true })))).to.deep.equal([...'0123456'])
+      })
+
+      it('continue each chain, and the backup', async () => {
+        const names = Object.keys(expected.cluster.ids).filter(name => !['locked', 'orders'].includes(name))
+        await Promise.all(names.map(async name => {
+          for (const partition of (await client.openStream(name)).partitions) {
+            await partition.append({ key: 'later', value: 'later' })
+          }
+        }))
+        await backup(client, join(home, 'backup'))
+
+        expect(await verifyBackup(join(home, 'backup'))).to.deep.include({ run: 2, holes: [], errors: [] })
+      })
+    })
+
+    describe('and nodes that are restored from its backup', () => {
+      before(async () => {
+        const [location, options] = [join(home, 'restored-backup'), await optionsIn(home, 1)]
+        const cluster = await LocalCluster.restore(location, 1, { ...options, keyFile: join(home, OPERATOR_KEY_FILE) })
+        running = { home, cluster, kafkaPorts: options.kafkaPorts }
+        client = await cluster.operator()
+        await restoreFully(client, location)
+      })
+      after(stopNodes)
+
+      hasItsContents(NOT_RESTORED)
+    })
+  })
+}

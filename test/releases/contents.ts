@@ -130,12 +130,12 @@ export const OF_CLUSTER: Readonly<Record<string, (client: Client, running: Runni
     return { source, upTo, blocks: (await pipeline.verify()).blocks }
   },
 
-  permissions: async client =>
-    (await client.access.list()).map(({ subject, right, pattern, quota, acl }) => ({
-      rule: `${subject} ${right} ${pattern}`,
-      quota,
-      acl
-    })),
+  async permissions (client) {
+    // the nodes write to the catalog, and a restore replaces them
+    const entries = (await client.access.list()).filter(({ pattern }) => pattern !== 'catalog')
+    return entries.map(({ subject, right, pattern, quota, acl }) => ({ rule: `${subject} ${right} ${pattern}`, quota, acl }))
+      .sort((a, b) => a.rule < b.rule ? -1 : 1)
+  },
 
   users: async client => await client.users.list(),
 

@@ -30,6 +30,9 @@ const COMMANDS = [
   'verify-proof ../proofs/plain.last.json'
 ]
 
+/** fields that depend on the machine's load, or on background work */
+const TRANSIENT = /\.(overloadedMs|caveats|oldestWaitingMs)\b/
+
 function syntaxOf ({ path, syntax, subcommands }: SyntaxCommand): string[] {
   const flags = [...syntax.flags].map(([name, { variable }]) => `--${name}${variable == null ? '' : ` $${variable}`}`)
   const positionals = [...syntax.positionals.keys()].map((name, index) => `${index + 1}: <${name}>`)
@@ -56,14 +59,24 @@ export const INTERFACES = {
 
   async 'fields of --json' ({ cluster }: Running) {
     const fields: string[] = []
+    // The commands share one client, so they must not close it.
+    const client = await cluster.operator()
+    const shared = new Proxy(client, {
+      get (_, name) {
+        const value: unknown = name === 'close' ? async () => {} : Reflect.get(client, name)
+        return typeof value === 'function' ? value.bind(client) as unknown : value
+      }
+    })
     for (const line of COMMANDS) {
-      const { code, stdout, stderr } = await runCommand(cluster, [...line.split(' '), '--json'])
+      const { code, stdout, stderr } = await runCommand(cluster, [...line.split(' '), '--json'], {
+        connect: async () => shared
+      })
       if (code !== 0) {
         throw new Error(`catenary ${line} has failed: ${stderr}${stdout}`)
       }
       fields.push(...stdout.trim().split('\n').flatMap(result => fieldsOf(JSON.parse(result), `${line} `)))
     }
-    return unique(fields)
+    return unique(fields).filter(field => !TRANSIENT.test(field))
   },
 
   async metrics ({ cluster }: Running) {

@@ -105,7 +105,9 @@ for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
       }
 
       it('find no damage in their segments', async () => {
-        expect(await client.scrub()).to.deep.equal([])
+        const found = (await client.scrub()).map(({ progress, error }) => error ?? progress.damaged)
+
+        expect(found).to.deep.equal([0, 0, 0])
       })
 
       it('recognize the blocks that a writer repeats', async () => {
@@ -142,7 +144,7 @@ for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
         const names = Object.keys(expected.cluster.ids).filter(name => !['locked', 'orders'].includes(name))
         await Promise.all(names.map(async name => {
           for (const partition of (await client.openStream(name)).partitions) {
-            await partition.append({ key: 'later', value: 'later' })
+            await partition.append('later')
           }
         }))
         await backup(client, join(home, 'backup'))

@@ -96,7 +96,12 @@ async function createFiles (home: string): Promise<ReadonlyMap<string, Model>> {
     }
     await writeProofs(join(home, 'proofs'), models)
     const keyFile = join(scratch, 'log.key')
-    await publish(models.get('plain')!.stream, { to: folder(join(home, 'log')), origin: 'test/plain', keyFile, once: true })
+    await publish(models.get('plain')!.stream, {
+      to: folder(join(home, 'log')),
+      origin: 'test/plain',
+      keyFile,
+      once: true
+    })
     await backup(operator, join(home, 'backup'))
 
     await Promise.all(cluster.file.nodes.map(async (_, index) => await cluster.stopNode(index)))
@@ -151,7 +156,12 @@ async function useKafka (operator: Client, { kafkaPorts }: Running): Promise<voi
   for (const subject of [`User:${USER.name}`, '@nodes']) {
     await operator.access.grant({ subject, rights: ['admin'], streams: '*' })
   }
-  await operator.access.grant({ subject: 'User:tenant', rights: ['create'], streams: 'tenant-*', quota: { streams: 5 } })
+  await operator.access.grant({
+    subject: 'User:tenant',
+    rights: ['create'],
+    streams: 'tenant-*',
+    quota: { streams: 5 }
+  })
   await asUser(kafkaPorts[0]!, async kafka => {
     const configs = [{ name: 'segment.bytes', value: '1048576' }, { name: 'retention.ms', value: '-1' }]
     const topics = [{ name: 'topic', numPartitions: 1, replicationFactor: NODES, assignments: [], configs }]

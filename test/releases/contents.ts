@@ -49,7 +49,9 @@ async function recordsOf (blocks: AsyncIterable<StreamBlock>, { content }: Setti
   const hash = createHash('sha256')
   const hex = (bytes: Uint8Array | undefined): string | undefined => bytes && Buffer.from(bytes).toString('hex')
   const list = (await collect(blocks)).map(block => {
-    const { key, value, headers, time }: StreamRecord = content === 'records' ? block.record() : { value: block.data, headers: [] }
+    const { key, value, headers, time }: StreamRecord = content === 'records'
+      ? block.record()
+      : { value: block.data, headers: [] }
     const named = headers.map(header => [header.name, hex(header.value)])
     hash.update(JSON.stringify([block.token, block.timestamp, hex(key), hex(value), named, time]))
     return `${block.height}:${textOf(key)}=${textOf(value)}`
@@ -133,7 +135,11 @@ export const OF_CLUSTER: Readonly<Record<string, (client: Client, running: Runni
   async permissions (client) {
     // the nodes write to the catalog, and a restore replaces them
     const entries = (await client.access.list()).filter(({ pattern }) => pattern !== 'catalog')
-    return entries.map(({ subject, right, pattern, quota, acl }) => ({ rule: `${subject} ${right} ${pattern}`, quota, acl }))
+    return entries.map(({ subject, right, pattern, quota, acl }) => ({
+      rule: `${subject} ${right} ${pattern}`,
+      quota,
+      acl
+    }))
       .sort((a, b) => a.rule < b.rule ? -1 : 1)
   },
 
@@ -180,7 +186,9 @@ export async function describeStore (location: string, acceptErased: boolean): P
     const stream = await store.openStream(id)
     const { from, to, blocks, erased, locked, survivors } = await stream.verify()
     // only a cluster can read survivors
-    const records = survivors == null ? (await recordsOf(stream.stream(), stream.settings)).sha256 : `${survivors.records} survivors`
+    const records = survivors == null
+      ? (await recordsOf(stream.stream(), stream.settings)).sha256
+      : `${survivors.records} survivors`
     described[name] = `[${from}, ${to})${locked ? ' locked' : ''}, ${blocks.data} blocks, ${erased} erased: ${records}`
   }
 

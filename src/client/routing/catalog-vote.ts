@@ -35,7 +35,9 @@ export async function voteInCatalog<T> (
 
   const known = proven.lastKnown(cluster) ?? await someSegment(context, cluster, signal)
   const result = await among(known)
-  const newest = result.answer == null ? await proven.newest({ stream: cluster, genesisBytes: undefined }, signal) : known
+  const newest = result.answer == null
+    ? await proven.newest({ stream: cluster, genesisBytes: undefined }, signal)
+    : known
   if (newest.segment === known.segment) {
     return result
   }

@@ -140,12 +140,11 @@ for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
         expect(valuesOf(await collect(piped.stream({ fresh: true })))).to.deep.equal([...'0123456'])
       })
 
-      it('continue each chain, and the backup', async () => {
+      it('continue each stream, and the backup', async () => {
         const names = Object.keys(expected.cluster.ids).filter(name => !['locked', 'orders'].includes(name))
         await Promise.all(names.map(async name => {
-          for (const partition of (await client.openStream(name)).partitions) {
-            await partition.append('later')
-          }
+          const stream = await client.openStream(name)
+          await stream.append(name === 'invoices' ? 'later' : { key: 'later', value: 'later' })
         }))
         await backup(client, join(home, 'backup'))
 

@@ -74,6 +74,7 @@ describe('an upgrade', () => {
   let operator: Client
   let orders: Stream
   const clients: Client[] = []
+  const founded: Node[] = []
   const blamed: string[] = []
 
   /** Connects an operator of the next build, who asks this node first. */
@@ -110,6 +111,7 @@ describe('an upgrade', () => {
 
   after(async () => {
     await Promise.all(clients.map(async client => await client.close()))
+    await Promise.all(founded.map(async node => await node.stop()))
     await cluster?.stop()
     await rm(folder, { recursive: true })
   })
@@ -310,14 +312,13 @@ describe('an upgrade', () => {
       const sources = (await freePorts(2)).map(port => `/ip4/127.0.0.1/tcp/${port}`)
       const founders = ['one', 'two']
       const shared = { founders, operators: [operator.peerId], joinSecret, sources }
-      const nodes: Node[] = []
       const files = await Promise.all([older, newer].map(async (build, index) => {
         const [name, data] = [founders[index]!, join(folder, founders[index]!)]
         const file = await build.startTogether(data, { ...shared, name, listen: [sources[index]!] })
         // the other founder may still have to see this one
-        nodes.push(await build.createNode({ cluster: file, data, firstPeers: { sources, joinSecret } }))
+        founded.push(await build.createNode({ cluster: file, data, firstPeers: { sources, joinSecret } }))
         return file
-      })).finally(async () => await Promise.all(nodes.map(async node => await node.stop())))
+      }))
 
       expect(files.map(({ genesis }) => genesis.founding!.level)).to.deep.equal([1, 1])
     })

@@ -137,6 +137,10 @@ async function check (older: Build, newer: Build): Promise<void> {
       }
     }
   }
+  await eventually(
+    'all nodes have reported the newer build',
+    async () => (await client.cluster.nodes()).every(({ levelMax }) => levelMax === newer.BUILD.levelMax)
+  )
   const { before, level } = await client.cluster.upgrade()
   await progressed(before === level ? `the level stays ${level}` : `raised the level from ${before} to ${level}`)
 

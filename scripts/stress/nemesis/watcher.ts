@@ -119,6 +119,7 @@ export class Watcher {
   async #whyNotWhole (): Promise<string | undefined> {
     // first, because more is written all the time
     const ends = await Promise.all(this.#streams.map(async stream => (await stream.tail()).end))
+    const before = openShards(await this.look())
     const reports = await this.look()
     const silent = reports.find(({ status }) => status == null)
     if (silent != null) {
@@ -135,7 +136,8 @@ export class Watcher {
     }
 
     for (const [index, stream] of this.#streams.entries()) {
-      const why = await this.#whyNotWholeStream(stream, ends[index]!, reports)
+      const { number } = newest(before.filter(shard => shard.stream === stream.id))
+      const why = await this.#whyNotWholeStream(stream, { end: ends[index]!, number }, reports)
       if (why != null) {
         return why
       }
@@ -148,8 +150,12 @@ export class Watcher {
     return short == null ? undefined : `${short.name} is open on ${this.shardsOf(short.name).length} nodes`
   }
 
-  async #whyNotWholeStream (stream: Stream, end: number, reports: readonly NodeReport[]): Promise<string | undefined> {
-    const { number } = newest(openShards(reports).filter(shard => shard.stream === stream.id))
+  /** All shards must have reached the end and the segment that the stream had before they were asked. */
+  async #whyNotWholeStream (
+    stream: Stream,
+    { end, number }: { readonly end: number, readonly number: number },
+    reports: readonly NodeReport[]
+  ): Promise<string | undefined> {
     const copies = Math.min(stream.settings.replication, this.#victims.length)
     const current: ShardStatus[] = []
 

@@ -44,7 +44,7 @@ for (const version of readdirSync(RELEASES).filter(name => /^\d/.test(name))) {
   const expected = read('expected.json') as Contents
 
   describe(`the release ${version}`, () => {
-    const { nowMicros } = systemClock
+    const nowMicros = systemClock.nowMicros.bind(systemClock)
     let home: string
     let running: Running | undefined
     let client: Client

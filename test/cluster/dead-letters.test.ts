@@ -56,11 +56,9 @@ describe('dead letters', function () {
       headers: Object.fromEntries(Array.from({ length: 64 }, (_, index) => [`h${index}`, 'x'])),
       value: 'four'
     })
-    await orders.append({
-      value: '5'.repeat(
-        blockBytesMax(frameBytesMax({ capacity: orders.settings.segmentBytes, settings: orders.settings })) - 20
-      )
-    })
+    const { settings } = orders
+    const largestBytes = blockBytesMax(frameBytesMax({ capacity: settings.segmentBytes, settings })) - 20
+    await orders.append({ value: '5'.repeat(largestBytes) })
     await orders.append({ value: 'six' }) // shows that the handler works
     await consume(orders, 'orders.dead', ['two', 'four', '5'])
 
@@ -69,7 +67,7 @@ describe('dead letters', function () {
     expect(others).to.deep.equal([])
     expect(manyHeaders!.record().headers.length, 'its own and seven more').to.equal(71)
     expect(headersOf(manyHeaders!)).to.include({ h0: 'x', 'catenary-height': '3' })
-    expect(large!.record().value).to.equal(undefined)
+    expect(large!.record().value!.length).to.equal(largestBytes)
     expect(headersOf(large!)).to.include({ 'catenary-height': '4' })
     const { key, value } = letter!.record()
     expect([key, value].map(bytes => Buffer.from(bytes!).toString())).to.deep.equal(['k', 'two'])
@@ -120,7 +118,7 @@ describe('dead letters', function () {
     const warned = new Promise<Error>(resolve => process.once('warning', resolve))
     const consuming = consume(films, 'films.dead', ['5'])
 
-    expect((await warned).message).to.contain('has 1500000 bytes, more than films.dead accepts')
+    expect((await warned).message).to.match(/height 0 has 1500\d{3} bytes, more than films.dead accepts/)
     await (await (await cluster.operator()).openStream('films.dead')).alter({ blockBytesMax })
     await consuming
     expect((await blocksOf(dead)).map(block => block.record().value!.length)).to.deep.equal([film.length])

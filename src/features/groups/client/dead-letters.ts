@@ -236,18 +236,20 @@ export class DeadLetters {
     const toBytes = bytesFor('records')
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
-    const fits = ({ length }: Uint8Array): boolean => length <= blockBytesMaxOf(this.#target.settings)
-    if (!fits(data)) {
+    if (data.length > LARGE_BLOCK_BYTES_MAX) {
+      return toBytes({ headers: added }) // no stream accepts it: the token leads to the original
+    }
+    const fits = (): boolean => data.length <= blockBytesMaxOf(this.#target.settings)
+    if (!fits()) {
       await this.#target.info({ signal }) // its limit may have been raised
     }
-    if (block != null && !fits(block.data)) {
+    if (!fits()) {
       throw new InvalidArgumentError(
-        `The block at height ${height} has ${block.data.length} bytes, more than ${this.#target.name} accepts. Raise that stream's blockBytesMax`
+        `The copy of height ${height} has ${data.length} bytes, more than ${this.#target.name} accepts. Raise that stream's blockBytesMax`
       )
     }
 
-    // if only the headers make it too large, they are all of the copy: the token leads to the original
-    return fits(data) ? data : toBytes({ headers: added })
+    return data
   }
 
   /** Reads the original block; undefined if it no longer exists, and is then missing from the copy. */
@@ -276,7 +278,7 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
     content: 'records',
     replication,
     // the highest, so that a copy has space for its headers
-    blockBytesMax: source.settings.blockBytesMax && LARGE_BLOCK_BYTES_MAX,
+    blockBytesMax: LARGE_BLOCK_BYTES_MAX,
     writers,
     readers,
     admins: [...new Set([...admins, streams.peerId])]

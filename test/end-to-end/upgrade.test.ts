@@ -13,6 +13,7 @@ import { KEY_FILE, loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transp
 import { Cluster } from '../cluster/cluster.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { runCommand } from '../cluster/run-command.js'
+import { giveUpSignal } from '../patience.js'
 import * as older from '../upgrade/build.js'
 import { buildNext } from '../upgrade/next-build.js'
 import { snapshotHashes } from '../upgrade/snapshots.js'
@@ -168,6 +169,24 @@ describe('an upgrade', () => {
       expect(hashes).to.deep.equal([hashes[0], hashes[0], hashes[0]])
       expect((await operator.cluster.version()).level).to.equal(1)
       expect((await operator.listStreams()).map(({ name }) => name)).to.not.include('smuggled')
+    })
+
+    it("accepts an operator's command again after a malicious node has written a void copy of it", async () => {
+      const malicious = cluster.node(1).client()
+      clients.push(malicious)
+      const now = Date.now() * 1000
+      const signer = signerOf(await loadKey(join(cluster.dir, OPERATOR_KEY_FILE)))
+      const signing = { cluster: cluster.file.cluster, signer, issuedAt: now, nonce: '04'.repeat(16) }
+      const command = await signCommand({ levelRaised: { level: 1 } }, signing)
+      const unknownField = [0xa0, 0x06, 1]
+      const catalog = await malicious.openPartition(cluster.file.cluster)
+      const { height } = await catalog.append(Uint8Array.of(...stampCommand(command, now), ...unknownField))
+      await snapshotHashes(operator) // all nodes have applied it
+      const { peerId, addresses } = cluster.node(2)
+
+      expect(await operator.context.connector.command({ peerId, addresses }, command, giveUpSignal())).to.be.above(
+        height
+      )
     })
 
     it('refuses the raise and names the older node, also while that is down', async () => {

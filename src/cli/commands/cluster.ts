@@ -139,7 +139,10 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
         cli
           .option(
             'level',
-            numberOption({ min: 1, max: 2 ** 32 - 1, whole: true }, 'new level [default: the highest of any node]')
+            numberOption(
+              { min: 1, max: 2 ** 32 - 1, whole: true },
+              'new level [default: what the upgraded nodes support]'
+            )
           )
           .option('dry-run', { type: 'boolean', default: false, describe: 'only check that it can be raised' }),
       run: ({ level: wanted, dryRun }) => async context => {

@@ -13,7 +13,7 @@ describe('the turns of large frames', () => {
 
   beforeEach(async () => {
     clock = new ManualClock()
-    turns = new LargeTurns(clock)
+    turns = new LargeTurns(clock, { isOverloaded: true })
     waiting = unplacedFrame([Buffer.from('two')])
     endFirst = turns.add(first, unplacedFrame([Buffer.from('one')]))
     turns.add(second, waiting)
@@ -46,6 +46,16 @@ describe('the turns of large frames', () => {
     await clock.advance(1)
     await turns.ahead(second)
     expect(waiting.dataHash).to.have.length(32)
+  })
+
+  it('follow each other without a pause on a node that has time', async () => {
+    const calm = new LargeTurns(clock, { isOverloaded: false })
+    const frame = unplacedFrame([Buffer.from('four')])
+    calm.add(first, unplacedFrame([Buffer.from('three')]))
+    calm.add(second, frame)
+    await calm.ahead(second)
+
+    expect(frame.dataHash).to.have.length(32)
   })
 
   it('delay no append of a stream without a waiting large frame', async () => {

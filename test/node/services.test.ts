@@ -129,6 +129,7 @@ describe('a node without a shard of the segment that contains a repeated append'
       peers,
       clock: systemClock,
       addressesOf: () => [],
+      pressure: { isOverloaded: false },
       findMaster: async () => undefined
     })
     const ack = await service.append({
@@ -192,6 +193,7 @@ describe('the master of a stream of records', () => {
       peers: noPeers,
       clock: systemClock,
       addressesOf: () => [],
+      pressure: { isOverloaded: false },
       findMaster: async () => undefined
     })
     const frame = unplacedFrame([encodeRecord({ headers: [], value: Buffer.from('one') }), Buffer.from('two')])
@@ -235,6 +237,7 @@ describe('the quota of a client that appends', () => {
       peers: noPeers,
       clock: systemClock,
       addressesOf: () => [],
+      pressure: { isOverloaded: false },
       findMaster: async () => undefined
     })
     const told: unknown[] = []
@@ -268,6 +271,7 @@ describe('a node whose segment is damaged', () => {
       peers: noPeers,
       clock: systemClock,
       addressesOf: () => [],
+      pressure: { isOverloaded: false },
       findMaster: async () => undefined
     })
     const frame = unplacedFrame([Buffer.from('once')])
@@ -411,6 +415,7 @@ describe('an append with erased data', () => {
       peers: noPeers,
       clock: systemClock,
       addressesOf: () => [],
+      pressure: { isOverloaded: false },
       findMaster: async () => undefined
     })
     const frame = withErased(unplacedFrame([Buffer.from('gone'), Buffer.from('there')]), 0)

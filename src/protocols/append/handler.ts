@@ -22,6 +22,8 @@ const STREAMS_MAX = 8
 export const PEER_IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024
 /** what each request counts besides its frame: small ones wait for admission, before any check of permissions */
 const REQUEST_BYTES = 1024
+/** what a large frame counts as for admission: its sender is no longer one that asks for little */
+const LARGE_COUNTS_AS_BYTES = 128 * 1024
 /** how long a peer over that limit should wait before it retries, in ms */
 const BUSY_MS = 50
 /** maximum bytes of unsent acks, which is several thousand: only a client that doesn't read them reaches this */
@@ -132,7 +134,13 @@ class AppendServer {
       )
       : this.#admission.run(
         this.#lane,
-        { bytes, stream: request.stream, timeoutMs: request.timeoutMs, isAbandoned: () => this.#channel.isClosed },
+        {
+          // a large frame waits for a turn of its own, and must leave room for other requests meanwhile
+          bytes: request.frame.length > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
+          stream: request.stream,
+          timeoutMs: request.timeoutMs,
+          isAbandoned: () => this.#channel.isClosed
+        },
         () => this.#service.append(request, this.#peer)
       )
     const answer: Promise<AppendAnswer> = appended.then(

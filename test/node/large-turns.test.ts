@@ -2,10 +2,10 @@ import { expect } from 'chai'
 import { LargeTurns } from '../../src/node/services/large-turns.js'
 import { unplacedFrame } from '../chain/examples.js'
 import { ManualClock } from '../manual-clock.js'
-import type { Frame, StreamId } from '../../src/chain/index.js'
+import type { Frame } from '../../src/chain/index.js'
 
 describe('the turns of large frames', () => {
-  const [first, second] = ['first', 'second'] as [StreamId, StreamId]
+  const [first, second] = ['first', 'second'] as const
   let clock: ManualClock
   let turns: LargeTurns
   let waiting: Frame
@@ -61,6 +61,6 @@ describe('the turns of large frames', () => {
   it('delay no append of a stream without a waiting large frame', async () => {
     await clock.advance(0)
 
-    expect([turns.ahead(first), turns.ahead('third' as StreamId)]).to.deep.equal([undefined, undefined])
+    expect([turns.ahead(first), turns.ahead('third')]).to.deep.equal([undefined, undefined])
   })
 })

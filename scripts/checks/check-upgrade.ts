@@ -155,7 +155,7 @@ async function check (older: Build, newer: Build): Promise<void> {
 
   if (level > older.BUILD.levelMax) {
     const { message } = await failureOf(start(0, older))
-    ok(message.includes(`exited with 1: catenary: This cluster has level ${level}`), message)
+    ok(message.includes(`exited with 1: catenary: UpgradeNeeded: This cluster has level ${level}`), message)
     report(`the older node exits: ${message.split('catenary: ')[1]}`)
   }
 

@@ -136,7 +136,7 @@ class AppendServer {
         this.#lane,
         {
           // a large frame waits for a turn of its own, and must leave room for other requests meanwhile
-          bytes: request.frame.length > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
+          bytes: bytes > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
           stream: request.stream,
           timeoutMs: request.timeoutMs,
           isAbandoned: () => this.#channel.isClosed

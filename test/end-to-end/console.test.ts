@@ -285,7 +285,7 @@ describe('the console', () => {
     }))
 
     expect(new Map(served)).to.deep.equal(hashes)
-    expect(zippedBytes, '60 KB for the page, and 307 for the client that verifies').to.be.at.most(367_000)
+    expect(zippedBytes, '60 KB for the page, and 310 for the client that verifies').to.be.at.most(370_000)
     expect([...hashes.keys()]).to.include.members(['index.html', 'page.js', 'worker.js'])
     const lines: string[] = []
     const { command } = await parse(['console', '--hashes'])

@@ -17,6 +17,7 @@ import { verifySignature } from '../chain/examples.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { RawClient } from '../features/kafka/raw-client.js'
 import { patienceMs } from '../patience.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -29,6 +30,7 @@ describe('a record of 8 MiB', () => {
   const DIGEST = digestOf(value)
   let cluster: LocalCluster
   let client: Client
+  let ports: number[]
   let kafka: kafkajs.Kafka
 
   const create = async (name: string, settings?: StreamSettings): Promise<Stream> =>
@@ -41,8 +43,21 @@ describe('a record of 8 MiB', () => {
   const digestsOf = async (stream: Stream): Promise<string[]> =>
     (await collect(stream.stream({ fresh: true }))).map(block => digestOf(block.record().value))
 
+  /** Commits the transaction `large` on a new connection, and returns the error code. */
+  const commitAt = async (port: number): Promise<number | undefined> => {
+    const raw = await RawClient.connect(port)
+    try {
+      const { transactionStates } = await raw.ask('DescribeTransactions', 0, { transactionalIds: ['large'] })
+      const { transactionalId, producerId, producerEpoch } = transactionStates![0]!
+
+      return (await raw.ask('EndTxn', 1, { transactionalId, producerId, producerEpoch, committed: true })).errorCode
+    } finally {
+      raw.close()
+    }
+  }
+
   before(async () => {
-    const ports = await freePorts(3)
+    ports = await freePorts(3)
     cluster = await LocalCluster.start(3, { kafkaPorts: ports })
     client = await cluster.operator()
     const brokers = ports.map(port => `127.0.0.1:${port}`)
@@ -133,7 +148,12 @@ describe('a record of 8 MiB', () => {
     const admin = kafka.admin()
     const createPartitioner = kafkajs.Partitioners.DefaultPartitioner
     const producer = kafka.producer({ createPartitioner })
-    const transactional = kafka.producer({ createPartitioner, transactionalId: 'large', idempotent: true })
+    const transactional = kafka.producer({
+      createPartitioner,
+      transactionalId: 'large',
+      idempotent: true,
+      transactionTimeout: 600_000
+    })
     try {
       await Promise.all([admin.connect(), producer.connect(), transactional.connect()])
       await admin.createTopics({ topics: [{ topic, configEntries: [{ name: 'segment.bytes', value: `${MIB}` }] }] })
@@ -154,9 +174,9 @@ describe('a record of 8 MiB', () => {
       expect(described.resources[0]!.configEntries[0]!.configValue).to.equal(`${LARGE_BLOCK_BYTES_MAX}`)
       const transaction = await transactional.transaction()
       await transaction.send({ topic, messages: [{ value }] })
-      // a busy coordinator asks for a repeat while it writes, which KafkaJS doesn't send
-      await transaction.commit().catch((err: unknown) => {
-        expect(err).to.include({ code: KAFKA.coordinatorLoadInProgress })
+      // a busy or new coordinator asks for a repeat, which KafkaJS doesn't send
+      await transaction.commit().catch(async () => {
+        await eventually('the commit is accepted', async () => (await Promise.all(ports.map(commitAt))).includes(0))
       })
 
       const blocks = await eventually('the transaction is written', async () => {

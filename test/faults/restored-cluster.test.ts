@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events'
 import { copyFile, cp, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -216,7 +217,12 @@ describe('a cluster that is restored from a backup', () => {
     const { number } = cluster.file.checkpoint!
     const [seal] = await catalog.parts.first.seals(number - 1, number, SIGNAL)
     const check = (checkpoint: Checkpoint | undefined) => (): void => {
-      const options = { clusterFile: { ...cluster.file, checkpoint }, clock: systemClock, logger: partLogger }
+      const options = {
+        clusterFile: { ...cluster.file, checkpoint },
+        clock: systemClock,
+        logger: partLogger,
+        events: new EventEmitter()
+      }
       new CatalogActor(options as unknown as CatalogActorOptions).checkSeal(seal!.certificate, number - 1)
     }
 

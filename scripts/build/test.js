@@ -14,16 +14,22 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 /** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
 const SUITES = {
   '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases'],
-  // each of these takes a minute of CPU time or more
+  // each of these takes half a minute of CPU time or more
   '--long': [
     'simulation/node/mistakes.test.ts',
     'powercut/unsynced.test.ts',
     'end-to-end/disaster.test.ts',
     'end-to-end/learning-pages.test.ts',
     'end-to-end/other-languages.test.ts',
+    'end-to-end/outside-tools.test.ts',
+    'end-to-end/partitioned-stream.test.ts',
+    'faults/compaction.test.ts',
     'faults/feature-pairs.test.ts',
     'faults/large-cluster.test.ts',
     'faults/partition-growth.test.ts',
+    'faults/random-sequences.test.ts',
+    'faults/restoring-archives.test.ts',
+    'faults/restoring-clusters.test.ts',
     'faults/restoring-streams.test.ts'
   ],
   '--checkout': ['checkout']

@@ -1,4 +1,4 @@
-import { copyFile, mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, cp, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -11,7 +11,7 @@ import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
-import { failureOf } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
@@ -126,6 +126,24 @@ describe('a backup from the files of stopped nodes', () => {
       .to.deep.equal(['last', 'new'])
   })
 
+  it('says that blocks which the running cluster lacks may never have been acknowledged', async () => {
+    const old = await LocalCluster.start(1)
+    clusters.push(old)
+    await (await (await old.operator()).createStream('orders')).append('kept')
+    await stopAll(old)
+    await cp(old.data(0), join(root, 'older'), { recursive: true })
+    await old.startNode(0)
+    await (await (await old.operator()).openStream('orders')).append('dropped')
+    await stopAll(old)
+    await backupFromData(folder, [old.data(0)], { signal })
+    await rm(old.data(0), { recursive: true })
+    await rename(join(root, 'older'), old.data(0))
+    await old.startNode(0)
+
+    expect((await failureOf(backup(await old.operator(), folder))).message)
+      .to.include('The last run is from stopped nodes, so these blocks may never have been acknowledged.')
+  })
+
   it('names the streams that the nodes lack, combines several nodes, and is continued by a running cluster', async () => {
     const old = await LocalCluster.start(3)
     clusters.push(old)
@@ -134,6 +152,10 @@ describe('a backup from the files of stopped nodes', () => {
     const single = await client.createStream('single', { replication: 1 })
     await single.append('a record')
     const holder = old.indexOf((await single.info()).segments[0]!.shards[0]!.peerId)
+    // a description that is being written would be in the run, and the nodes might drop it when they start again
+    await eventually('the nodes have described themselves', async () => {
+      return (await client.cluster.nodes()).every(({ version }) => version != null)
+    })
     await client.close()
     await stopAll(old)
 

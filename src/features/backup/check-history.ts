@@ -57,11 +57,12 @@ export async function checkRecoveries (
   }
 }
 
-function otherHistory ({ end }: BackedUpStream): Error {
+function otherHistory (before: BackedUpStream): Error {
   return lostBlocks(
     'the catalog',
     `it lacks the backup's block at height ${
-      end - 1
-    }. Either its nodes have returned from older disks, or another cluster was restored from this backup and has continued it`
+      before.end - 1
+    }. Either its nodes have returned from older disks, or another cluster was restored from this backup and has continued it`,
+    before
   )
 }

@@ -126,7 +126,7 @@ export async function endCut (
   const { end, recoveries } = await endOfBlocks(stream, signal)
   const before = previous != null && isRecoveredSince(previous, { recoveries }) ? undefined : previous
   if (before != null && Math.max(end, from) < before.end) {
-    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`)
+    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`, before)
   }
   if (end <= from) {
     return { ...begun, recoveries, end: from }
@@ -171,7 +171,7 @@ async function completeCut (
   const seals = endsAt(before, end) ? undefined : await sealsBefore(stream, receipt, signal)
   const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
   if (before != null && before.end > from && !await continues(stream, before, all, signal)) {
-    throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`)
+    throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`, before)
   }
   const isLocked = before?.isLocked === true ||
     (seals != null && await stream.refresh(signal) && await endsWithLock(stream, receipt, signal))

@@ -1,8 +1,17 @@
 import { InvalidBackupError } from '../../base/errors.js'
+import type { BackedUpStream } from './manifest.js'
 
-/** Returns the error for a stream that no longer has what its backup contains, as after a return from older disks. */
-export function lostBlocks (stream: string, evidence: string): InvalidBackupError {
+/**
+ * Returns the error for a stream that no longer has what its backup contains, as after a return from older disks.
+ *
+ * @param before - the stream in the run whose last block is missing
+ */
+export function lostBlocks (stream: string, evidence: string, before?: BackedUpStream): InvalidBackupError {
+  const doubt = before?.unsigned == null
+    ? ''
+    : ' The last run is from stopped nodes, so these blocks may never have been acknowledged.'
+
   return new InvalidBackupError(
-    `the cluster has lost blocks of ${stream}: ${evidence}. This backup may have the only copy of them, so keep it, and back up to another directory from now on`
+    `the cluster has lost blocks of ${stream}: ${evidence}.${doubt} This backup may have the only copy of them, so keep it, and back up to another directory from now on`
   )
 }

@@ -32,6 +32,12 @@ describe("the system's clock", () => {
     expect(timers.length).to.equal(3)
   })
 
+  it('sets a timer without delay for a time that has passed', () => {
+    systemClock.after(-0.01, () => {})
+
+    expect(timers.map(({ ms }) => ms)).to.deep.equal([0])
+  })
+
   it("follows the machine's clock when that is set", () => {
     const { now } = Date
     const hourMs = 3_600_000

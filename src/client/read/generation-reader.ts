@@ -27,8 +27,6 @@ import type { ReaderContext } from './read-plan.js'
 /** The verified frames of a part, as the companion has them. */
 export interface GenerationPart extends Pick<VerifiedBatch, 'node' | 'confirmedBy'> {
   readonly frames: readonly Frame[]
-  /** the original height after its last survivor */
-  readonly to: Height
 }
 
 /** Its methods throw a `TrimmedError` of the companion once a later generation has replaced this one. */
@@ -93,7 +91,7 @@ export class GenerationReader {
           if (!bytesEqual(hash, part.hash)) {
             throw this.#broken(frame.height)
           }
-          yield { frames, to: part.lastHeight + 1, node, confirmedBy }
+          yield { frames, node, confirmedBy }
           ;[frames, bytes] = [[], 0]
           index++
         }

@@ -22,9 +22,7 @@ export interface ReaderContext extends Omit<ClientContext, 'calls'> {
 /** A read's position in one node's copy. */
 export interface NodePlace {
   readonly height: Height
-  readonly commitEnd: Height
   readonly segment: SegmentId
-  readonly number: number
   readonly node: string
   /** true if a recovery precedes the segment */
   readonly isRecovered: boolean

@@ -181,25 +181,14 @@ export class SealWalk {
     })
   }
 
-  /**
-   * Returns the newest segment that certified seals lead to from this one; undefined if there is no newer one.
-   *
-   * @param onProgress - called with the newest one so far, from which an aborted walk can continue
-   */
-  async newestAfter (
-    known: KnownSegment,
-    signal: AbortSignal,
-    onProgress?: (newest: DescribedSegment) => void
-  ): Promise<DescribedSegment | undefined> {
+  /** Returns the newest segment that certified seals lead to from this one; undefined if there is no newer one. */
+  async newestAfter (known: KnownSegment, signal: AbortSignal): Promise<DescribedSegment | undefined> {
     let newest: DescribedSegment | undefined
 
     while (true) {
       try {
         const page = await this.next(newest ?? known, signal)
         newest = page.findLast(({ next }) => next != null)?.next ?? newest
-        if (newest != null) {
-          onProgress?.(newest)
-        }
         if (page.at(-1)!.next == null) {
           return newest
         }

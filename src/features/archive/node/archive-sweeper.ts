@@ -36,8 +36,6 @@ const PAGE_SEALS = 256
 export interface Inspection {
   /** the objects of the sealed segments in the stream's chain, by their numbers */
   readonly own: ReadonlyMap<number, readonly SegmentObject[]>
-  /** the number of objects with another seal, which belong to a history that was cut off */
-  readonly foreign: number
   readonly others: readonly ListedObject[]
 }
 
@@ -235,7 +233,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const unknown = others.filter(({ key }) => !isTemporary(key) && !isEvidence(key)).length
     Object.assign(this.#sweptOf(stream), { uploaded: own.size, foreign, unknown })
 
-    return { own, foreign, others }
+    return { own, others }
   }
 
   /** Checks a stream's damaged segments again without the usual pause. */

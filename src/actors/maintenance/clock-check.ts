@@ -108,7 +108,8 @@ export class ClockCheck {
     const othersAheadMs = isWrong ? away[away.length >> 1]! : 0
     if (isWrong) {
       log.error(
-        "this node's clock is %d s from the clocks of the other nodes: correct it. Until then their time is used, and nothing is deleted here for its age",
+        "this node's clock is %d s from the clocks of the other nodes: correct it. " +
+          'Until then their time is used, and nothing is deleted here for its age',
         Math.round(-othersAheadMs / 1000)
       )
     }

@@ -19,3 +19,11 @@ export async function inParallel<T, R> (
     await queue.onIdle()
   }
 }
+
+/** Throws the error of the first result of `Promise.allSettled` that has one. */
+export function throwFirstFailure (results: ReadonlyArray<PromiseSettledResult<unknown>>): void {
+  const failed = results.find(result => result.status === 'rejected')
+  if (failed != null) {
+    throw failed.reason
+  }
+}

@@ -8,6 +8,7 @@
 import { AT, FLAG_ERASED, LENGTH_ERASED } from './frame-layout.js'
 import { BlockCursor, BlockKind, Frame } from './frame.js'
 import { headersOf } from './frames.js'
+import { firstIndex } from '../base/first-index.js'
 import type { Height } from './numbers.js'
 
 /** Heights `[from, to)`. */
@@ -142,15 +143,5 @@ function heightAt ({ height, sequence }: BlockCursor, isCompanion: boolean): Hei
 
 /** Returns the index of the first range that ends after a height. */
 function indexAt (ranges: readonly HeightRange[], height: Height): number {
-  let low = 0
-  for (let high = ranges.length; low < high;) {
-    const middle = (low + high) >> 1
-    if (ranges[middle]!.to <= height) {
-      low = middle + 1
-    } else {
-      high = middle
-    }
-  }
-
-  return low
+  return firstIndex(ranges.length, index => ranges[index]!.to > height)
 }

@@ -17,7 +17,7 @@ import {
   saltBytesOf
 } from './frame-layout.js'
 import { quickBytes } from './native.js'
-import { readUint64, writeUint64 } from './numbers.js'
+import { dataViewOf, readUint64, writeUint64 } from './numbers.js'
 import { hashOfKey, keyOfRecord } from './records.js'
 import { HASH_BYTES, sha256Into } from './sha256.js'
 import type { FrameChain } from './native.js'
@@ -44,9 +44,9 @@ export const HASHED = {
 export const HASHED_HEADER_BYTES = 112
 
 const scratch = quickBytes(new Uint8Array(HASHED_HEADER_BYTES))
-const scratchView = viewOf(scratch)
+const scratchView = dataViewOf(scratch)
 const hash = quickBytes(new Uint8Array(HASH_BYTES))
-const hashView = viewOf(hash)
+const hashView = dataViewOf(hash)
 
 /** what is hashed for a leaf of a tree, after a zero, and for a node, after a one */
 const leafInput = quickBytes(new Uint8Array(1 + HASH_BYTES))
@@ -96,7 +96,7 @@ function headerOf (bytes: Uint8Array): Header | undefined {
     return undefined
   }
 
-  const view = viewOf(bytes)
+  const view = dataViewOf(bytes)
   const length = view.getUint32(AT.length, true)
   const count = view.getUint32(AT.count, true)
   const flags = view.getUint8(AT.flags)
@@ -278,8 +278,4 @@ function hashRow (input: Uint8Array, messages: Uint8Array, hashes: Uint8Array): 
   }
 
   return true
-}
-
-function viewOf (bytes: Uint8Array): DataView {
-  return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }

@@ -1,12 +1,13 @@
 /** Runs a cluster of real processes on this machine, for trying it out, tests and benchmarks. */
 import { randomBytes } from 'node:crypto'
-import { access, mkdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { basename, join, resolve } from 'node:path'
 import { CLUSTER_FILE, initCluster, listenAddresses, nodeFolder, readClusterFile } from '../node/cluster-file.js'
 import { DirectoryLockedError, InvalidArgumentError, StorageError } from '../base/errors.js'
 import { isRunning, thisProcess } from '../base/process-mark.js'
+import { throwFirstFailure } from '../base/in-parallel.js'
 import { describeLockHolder, readLockHolder } from '../node/lock-holder.js'
-import { writeFresh } from '../storage/disk/fresh-file.js'
+import { exists, writeFresh } from '../storage/disk/fresh-file.js'
 import { interrupted } from './interrupted.js'
 import { portsFrom } from '../node/free-ports.js'
 import { NodeProcess } from './node-process.js'
@@ -189,10 +190,7 @@ class ProcessTestnet implements Testnet {
 
   async start (): Promise<void> {
     const results = await Promise.allSettled(this.#processes.map(async node => node.start()))
-    const failed = results.find(result => result.status === 'rejected')
-    if (failed != null) {
-      throw failed.reason
-    }
+    throwFirstFailure(results)
     await this.#write()
   }
 
@@ -411,17 +409,5 @@ export async function runTestnet (
     output.note('stopping')
     await stopConsole()
     await testnet.stop()
-  }
-}
-
-async function exists (file: string): Promise<boolean> {
-  try {
-    await access(file)
-    return true
-  } catch (err) {
-    if ((err as NodeJS.ErrnoException).code === 'ENOENT') {
-      return false
-    }
-    throw err
   }
 }

@@ -28,6 +28,7 @@ import {
 } from '../base/errors.js'
 import { lruCache } from '../base/lru-cache.js'
 import { shown } from '../base/options.js'
+import { throwFirstFailure } from '../base/in-parallel.js'
 import { ClusterAccess } from './admin/access.js'
 import { CatalogClient } from './admin/catalog-client.js'
 import { CoreCluster } from './admin/cluster.js'
@@ -55,6 +56,7 @@ import { Sessions } from './write/sessions.js'
 import { Partition } from './partition.js'
 import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import { CoreStream } from './core-stream.js'
+import { askAnyNode } from './ask-any-node.js'
 import { Partitions } from './partitions/partitions.js'
 import type { SegmentId, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
@@ -492,14 +494,11 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     signal: AbortSignal | undefined,
     page: (peer: PeerAddresses, page: ListPage, signal: AbortSignal) => Promise<readonly T[]>
   ): Promise<T[]> {
-    return this.#context.calls.run(
+    return askAnyNode(
+      this.#context,
+      what,
       signal,
-      async signal =>
-        this.#context.router.call(
-          { anyNodeTo: what },
-          async (peer, signal) => allPages(async after => page(peer, { after }, signal)),
-          { signal }
-        )
+      async (peer, signal) => allPages(async after => page(peer, { after }, signal))
     )
   }
 
@@ -659,10 +658,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
         ended,
         ...[...this.#context.calls.handles].map(async stream => stream.close({ signal }))
       ])
-      const failed = results.find(result => result.status === 'rejected')
-      if (failed != null) {
-        throw failed.reason
-      }
+      throwFirstFailure(results)
     } finally {
       stop()
       this.#context.calls.giveUp()

@@ -1,5 +1,6 @@
 import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
 import { abortSignal, listOf, Options, whole } from '../base/options.js'
+import { throwFirstFailure } from '../base/in-parallel.js'
 import { ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
 import { checkPlacedKeys } from '../protocols/find/service.js'
 import { eraseKey } from './admin/key-erasure.js'
@@ -619,10 +620,7 @@ export class CoreStream {
       ...this.parts.all.map(async partition => partition.close({ signal }))
     ])
     limit.release()
-    const failed = results.find(result => result.status === 'rejected')
-    if (failed != null) {
-      throw failed.reason
-    }
+    throwFirstFailure(results)
   }
 
   /** @internal */

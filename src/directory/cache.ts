@@ -5,6 +5,7 @@
  * once).
  */
 import { lruCache } from '../base/lru-cache.js'
+import { firstIndex } from '../base/first-index.js'
 import { Interner } from './interner.js'
 import { SegmentTable } from './segment-table.js'
 import { compareTails, readTailRecord } from './tail-record.js'
@@ -70,10 +71,6 @@ export class TailCache {
 
   get segmentCount (): number {
     return this.#table.size
-  }
-
-  streams (): StreamId[] {
-    return [...this.#entries.rkeys()]
   }
 
   /**
@@ -307,18 +304,7 @@ export class TailCache {
 
   /** Returns the index of the first row with this number or a higher one. */
   #place (rows: readonly number[], number: number): number {
-    let low = 0
-    let high = rows.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#table.numberOf(rows[middle] as number) < number) {
-        low = middle + 1
-      } else {
-        high = middle
-      }
-    }
-
-    return low
+    return firstIndex(rows.length, index => this.#table.numberOf(rows[index] as number) >= number)
   }
 }
 

@@ -103,7 +103,7 @@ describe('the cache of tails', () => {
     cache.tailOf(tails[0]?.stream ?? '')
     cache.learnTail(tails[2] as never, new Uint8Array(1), 1)
 
-    expect(cache.streams()).to.have.members([tails[0]?.stream, tails[2]?.stream])
+    expect(tails.map(({ stream }) => cache.tailOf(stream) != null)).to.deep.equal([true, false, true])
     expect(cache.streamOf(tails[1]?.segment ?? '')).to.equal(undefined)
     expect(cache.segmentCount).to.equal(2)
   })

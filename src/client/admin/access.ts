@@ -5,6 +5,7 @@ import { resolveSubject, userNameIn } from '../../access/users.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { futureTime } from '../validators.js'
 import { toArmoredText } from '../armored-text.js'
+import { askAnyNode } from '../ask-any-node.js'
 import { abortSignal, custom, group, listOf, oneOf, Options, whole } from '../../base/options.js'
 import type { GrantedRight } from '../../access/rules.js'
 import type { OptionTable } from '../../base/options.js'
@@ -229,16 +230,13 @@ export class ClusterAccess {
   async list (options: AccessListOptions = {}): Promise<AccessEntry[]> {
     const { signal, ...asked } = LIST.of(options)
 
-    const { calls, connector, router } = this.#context
+    const { connector } = this.#context
 
-    return await calls.run(
+    return await askAnyNode(
+      this.#context,
+      'list the permissions',
       signal,
-      async signal =>
-        await router.call(
-          { anyNodeTo: 'list the permissions' },
-          async (peer, signal) => [...await connector.askAccess(peer, asked, signal)],
-          { signal }
-        )
+      async (peer, signal) => [...await connector.askAccess(peer, asked, signal)]
     )
   }
 }

@@ -10,6 +10,7 @@ import {
 import { voteInCatalog } from '../routing/catalog-vote.js'
 import { dissentersOf } from '../routing/majority-votes.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
+import { askAnyNode } from '../ask-any-node.js'
 import type { CatalogChange, Checkpoint, DescribedSegment, Height, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
 import type { CatalogPlace } from '../options.js'
@@ -31,15 +32,12 @@ export class CatalogClient {
   }
 
   async clusterId (signal?: AbortSignal): Promise<StreamId> {
-    const { calls, connector, metadata, router } = this.#context
-    metadata.cluster ??= await calls.run(
+    const { connector, metadata } = this.#context
+    metadata.cluster ??= await askAnyNode(
+      this.#context,
+      'return the id of the cluster',
       signal,
-      async signal =>
-        await router.call(
-          { anyNodeTo: 'return the id of the cluster' },
-          async (peer, signal) => (await connector.status(peer, signal)).cluster,
-          { signal }
-        )
+      async (peer, signal) => (await connector.status(peer, signal)).cluster
     )
 
     return metadata.cluster

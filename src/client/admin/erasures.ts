@@ -25,6 +25,7 @@ import { encodeRuns } from '../../chain/run-codec.js'
 import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
+import { askAnyNode } from '../ask-any-node.js'
 import { NodeReports } from './node-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import type { OptionTable } from '../../base/options.js'
@@ -464,14 +465,14 @@ export class PartitionErasures {
   }
 
   async #page (after: Height, signal: AbortSignal | undefined): Promise<readonly Erasure[]> {
-    const { calls, connector, router, stream } = this.#context
+    const { connector, stream } = this.#context
 
-    return await calls.run(signal, async signal =>
-      await router.call(
-        { anyNodeTo: 'list the erasures' },
-        async (peer, signal) => await connector.listErasures(peer, { stream, after }, signal),
-        { signal }
-      ))
+    return await askAnyNode(
+      this.#context,
+      'list the erasures',
+      signal,
+      async (peer, signal) => await connector.listErasures(peer, { stream, after }, signal)
+    )
   }
 }
 

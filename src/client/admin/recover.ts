@@ -11,6 +11,7 @@ import {
   TrimmedError,
   UnknownSegmentError
 } from '../../base/errors.js'
+import { throwFirstFailure } from '../../base/in-parallel.js'
 import {
   decodeGenesis,
   nextCapacity,
@@ -433,10 +434,7 @@ export class Recoverer {
     const ends = await Promise.allSettled(members.map(async ({ peer }) => {
       await offerSegments(this.#context, peer, { stream, from, to, sources }, this.#progressMs, signal)
     }))
-    const failed = ends.find(end => end.status === 'rejected')
-    if (failed != null) {
-      throw failed.reason
-    }
+    throwFirstFailure(ends)
   }
 
   /**

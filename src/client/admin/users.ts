@@ -3,6 +3,7 @@ import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, saltOf, SCRAM, SCRAM_NUMBER
 import { InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, custom, Options, text, whole } from '../../base/options.js'
 import { fromText } from '../../chain/index.js'
+import { askAnyNode } from '../ask-any-node.js'
 import type { ScramNumber } from '../../access/users.js'
 import type { OptionTable } from '../../base/options.js'
 import type { UserPassword } from '../../chain/pb/catalog.pb.js'
@@ -91,16 +92,13 @@ export class ClusterUsers {
 
   /** Lists the users with a password or a quota, by name. @throws {NotAllowedError} except for observers and admins */
   async list (options: CallOptions = {}): Promise<readonly UserSummary[]> {
-    const { calls, connector, router } = this.#context
+    const { connector } = this.#context
 
-    return await calls.run(
+    return await askAnyNode(
+      this.#context,
+      'list the users',
       LIST!.of(options).signal,
-      async signal =>
-        await router.call(
-          { anyNodeTo: 'list the users' },
-          async (peer, signal) => await connector.listUsers(peer, signal),
-          { signal }
-        )
+      async (peer, signal) => await connector.listUsers(peer, signal)
     )
   }
 
@@ -109,7 +107,7 @@ export class ClusterUsers {
     password: string,
     signal: AbortSignal | undefined
   ): Promise<UserPassword> {
-    const { calls, connector, router, options: { clock } } = this.#context
+    const { connector, options: { clock } } = this.#context
     const { hash, bytes } = SCRAM[of.mechanism]
     const salt = Uint8Array.from(saltOf(clock.randomHex(SALT_RANDOM_BYTES)))
     // oxlint-disable-next-line no-restricted-globals -- it only hashes, also in browsers
@@ -123,14 +121,11 @@ export class ClusterUsers {
       8 * bytes
     )
     const salted = { ...of, salt, saltedPassword: new Uint8Array(bits) }
-    const encrypted = await calls.run(
+    const encrypted = await askAnyNode(
+      this.#context,
+      'encrypt the password',
       signal,
-      async signal =>
-        await router.call(
-          { anyNodeTo: 'encrypt the password' },
-          async (peer, signal) => await connector.encryptPassword(peer, salted, signal),
-          { signal }
-        )
+      async (peer, signal) => await connector.encryptPassword(peer, salted, signal)
     )
 
     return { ...of, encrypted }

@@ -5,6 +5,7 @@ import { dirname, join, resolve } from 'node:path'
 import { systemClock } from '../../../base/clock.js'
 import { ArchiveUnavailableError } from '../../../base/errors.js'
 import { renameFile, syncPath } from '../../../storage/disk/portable-files.js'
+import { isMissing } from '../../../storage/disk/disk.js'
 import { checkKey } from './object-store.js'
 import type { FileHandle } from 'node:fs/promises'
 import type { ByteRange, GetOptions, ListedObject, ObjectBody, ObjectStore, StoreOptions } from './object-store.js'
@@ -209,8 +210,4 @@ async function unlessMissing<T> (call: Promise<T>): Promise<T | undefined> {
     }
     throw err
   }
-}
-
-function isMissing (err: unknown): boolean {
-  return (err as NodeJS.ErrnoException).code === 'ENOENT'
 }

@@ -7,8 +7,9 @@ import { groupName } from './group-consumer.js'
 import { UPDATE_OPTIONS } from './group-options.js'
 import { DEAD_LETTERS_MAX } from '../../../chain/pb/options.pb.js'
 import { GROUP } from '../protocol/calls.js'
-import type { Height } from '../../../chain/index.js'
-import type { LookupAnswer } from '../../../protocols/directory/service.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { LookupAnswer, PeerAddresses } from '../../../protocols/directory/service.js'
+import type { DialerOf } from '../../../protocols/wire/calls.js'
 import type { ControlRequest, DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { ReaderContext } from '../../../client/read/read-plan.js'
@@ -36,12 +37,7 @@ export class PartitionGroup {
   async info (options: CallOptions = {}): Promise<GroupReport> {
     return await this.#atCoordinator(
       options,
-      async (context, signal) =>
-        await context.router.call(
-          { master: context.stream },
-          async (master, signal) => await context.connector.dialer(GROUP).groupInfo(master, context.stream, signal),
-          { signal }
-        )
+      async (dialer, master, stream, signal) => await dialer.groupInfo(master, stream, signal)
     )
   }
 
@@ -49,12 +45,7 @@ export class PartitionGroup {
   async members (options: CallOptions = {}): Promise<readonly GroupMember[]> {
     return await this.#atCoordinator(
       options,
-      async (context, signal) =>
-        await context.router.call(
-          { master: context.stream },
-          async (master, signal) => await context.connector.dialer(GROUP).groupMembers(master, context.stream, signal),
-          { signal }
-        )
+      async (dialer, master, stream, signal) => await dialer.groupMembers(master, stream, signal)
     )
   }
 
@@ -62,13 +53,7 @@ export class PartitionGroup {
   async deadLetters (options: CallOptions = {}): Promise<readonly DeadLetter[]> {
     return await this.#atCoordinator(
       options,
-      async (context, signal) =>
-        await context.router.call(
-          { master: context.stream },
-          async (master, signal) =>
-            await context.connector.dialer(GROUP).groupDeadLetters(master, context.stream, signal),
-          { signal }
-        )
+      async (dialer, master, stream, signal) => await dialer.groupDeadLetters(master, stream, signal)
     )
   }
 
@@ -141,22 +126,33 @@ export class PartitionGroup {
   }
 
   async #control (what: Control, options: CallOptions): Promise<void> {
-    await this.#atCoordinator(options, async (context, signal) => {
-      const request: ControlRequest = { stream: context.stream, ...what }
-      await context.router.call({ master: context.stream }, async (master, signal) => {
-        await context.connector.dialer(GROUP).controlGroup(master, request, signal)
-      }, { signal })
+    await this.#atCoordinator(options, async (dialer, master, stream, signal) => {
+      const request: ControlRequest = { stream, ...what }
+      await dialer.controlGroup(master, request, signal)
     })
   }
 
   async #atCoordinator<T> (
     options: CallOptions,
-    work: (context: ReaderContext, signal: AbortSignal) => Promise<T>
+    request: (
+      dialer: DialerOf<typeof GROUP>,
+      master: PeerAddresses,
+      stream: StreamId,
+      signal: AbortSignal
+    ) => Promise<T>
   ): Promise<T> {
     const { signal } = CALL_OPTIONS.group.of(options)
     const { calls } = this.#source.context
 
-    return await calls.run(signal, async signal => await work(await this.#contextOf(signal), signal))
+    return await calls.run(signal, async signal => {
+      const { connector, router, stream } = await this.#contextOf(signal)
+
+      return await router.call(
+        { master: stream },
+        async (master, signal) => await request(connector.dialer(GROUP), master, stream, signal),
+        { signal }
+      )
+    })
   }
 
   /**

@@ -1,5 +1,14 @@
 /** Encodes the blocks of a group's stream (`docs/reference/formats.md`). */
-import { concat, decodeToken, encodeToken, formatToken, hashToId, idToHash, parseToken } from '../../../chain/index.js'
+import {
+  concat,
+  decodeToken,
+  encodeToken,
+  formatToken,
+  hashToId,
+  idToHash,
+  parseToken,
+  toHex
+} from '../../../chain/index.js'
 import { InvalidArgumentError, invariant, UpgradeNeededError } from '../../../base/errors.js'
 import { NO_KEY } from './key-index.js'
 import { countOf } from '../../../chain/heights.js'
@@ -159,7 +168,7 @@ function commandFromPb (
     return { type: 'taken', runs: runsFromPb(taken.runs), keys: keysFromPb(taken.keys), to: placeFromPb(taken.to) }
   }
   if (leased != null) {
-    return { type: 'leased', session: hex(leased.session), runs: runsFromPb(leased.runs) }
+    return { type: 'leased', session: toHex(leased.session), runs: runsFromPb(leased.runs) }
   }
   if (acked != null) {
     return { type: 'acked', runs: runsFromPb(acked.runs) }
@@ -305,7 +314,7 @@ function snapshotFromPb (
   }: PbSnapshot
 ): GroupSnapshot {
   const settings = settingsFromPb(pbSettings)
-  const sessions = ['', ...pbSessions.map(hex)]
+  const sessions = ['', ...pbSessions.map(toHex)]
 
   return {
     settings,
@@ -402,7 +411,7 @@ function placeFromPb (place: PbPlace | undefined): SourcePosition {
 
   const { height, hash, horizon } = place
 
-  return { height, hash: hex(hash), ...horizon == null ? {} : { horizon } }
+  return { height, hash: toHex(hash), ...horizon == null ? {} : { horizon } }
 }
 
 function tokenToPb (token: string): Uint8Array {
@@ -450,8 +459,4 @@ function keysFromPb (bytes: Uint8Array): Int32Array {
     { length: Math.floor(bytes.length / KEY_BYTES) },
     (_, index) => view.getInt32(index * KEY_BYTES)
   )
-}
-
-function hex (bytes: Uint8Array): string {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).toString('hex')
 }

@@ -1,5 +1,6 @@
 /** The blocks of a group that are not done, as spans ordered by height. */
 import { invariant } from '../../../base/errors.js'
+import { firstIndex } from '../../../base/first-index.js'
 import type { Height } from '../../../chain/index.js'
 import type { Run } from '../../../chain/heights.js'
 import type { AlikeRun } from './types.js'
@@ -301,17 +302,7 @@ export class SpanList {
 
   /** Returns the number of the chunk that contains the height, or else the next one after it. */
   #chunkAt (height: Height): number {
-    let [low, high] = [0, this.#chunks.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.#chunks[middle]!.spans.at(-1)!.to <= height) {
-        low = middle + 1
-      } else {
-        high = middle
-      }
-    }
-
-    return low
+    return firstIndex(this.#chunks.length, index => this.#chunks[index]!.spans.at(-1)!.to > height)
   }
 }
 
@@ -340,17 +331,7 @@ export function partOf (span: Span, from: Height, to: Height): Span {
 
 /** Returns the index of the span that contains the height, or else of the next one after it. */
 function indexIn (spans: readonly Span[], height: Height): number {
-  let [low, high] = [0, spans.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (spans[middle]!.to <= height) {
-      low = middle + 1
-    } else {
-      high = middle
-    }
-  }
-
-  return low
+  return firstIndex(spans.length, index => spans[index]!.to > height)
 }
 
 /** Appends a span, merging it with the last one if they are alike. */

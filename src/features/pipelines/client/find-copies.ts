@@ -1,19 +1,20 @@
 import { COPIES } from '../protocol/calls.js'
+import { askAnyNode } from '../../../client/ask-any-node.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { StreamCopies } from '../protocol/copies.pb.js'
 
 /** Returns the pipelines and dead-letter streams that copy any of these partitions, or their copies. */
 export async function findCopies (partitions: Partitions, signal: AbortSignal | undefined): Promise<StreamCopies> {
-  const { calls, connector, router } = partitions.context
+  const { connector } = partitions.context
   const found = await partitions.eachCurrent(
     signal,
     async ({ id: stream }, signal) =>
-      await calls.run(signal, async signal =>
-        await router.call(
-          { anyNodeTo: 'find the copies' },
-          async (peer, signal) => await connector.dialer(COPIES).findCopies(peer, { stream }, signal),
-          { signal }
-        ))
+      await askAnyNode(
+        partitions.context,
+        'find the copies',
+        signal,
+        async (peer, signal) => await connector.dialer(COPIES).findCopies(peer, { stream }, signal)
+      )
   )
   const pipelines = found.flatMap(({ pipelines }) => pipelines)
 

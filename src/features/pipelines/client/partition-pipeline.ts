@@ -14,7 +14,7 @@ import {
   SequenceGapError,
   SequenceTakenError
 } from '../../../base/errors.js'
-import { inParallel } from '../../../base/in-parallel.js'
+import { inParallel, throwFirstFailure } from '../../../base/in-parallel.js'
 import { retry } from '../../../base/retry.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { heightBehind } from './checkpoint.js'
@@ -316,10 +316,7 @@ class Run {
     const results = await Promise.allSettled(
       [...this.#lanes.values()].map(async ({ writer }) => await writer.drained(0, signal))
     )
-    const failed = results.find(result => result.status === 'rejected')
-    if (failed != null) {
-      throw failed.reason
-    }
+    throwFirstFailure(results)
   }
 
   /** Maps and writes a block; returns a promise only if the caller has to wait. */

@@ -1,0 +1,15 @@
+/** Returns the first index for which `test` holds, or else `count`. It must hold for all later ones too. */
+export function firstIndex (count: number, test: (index: number) => boolean): number {
+  let low = 0
+  let high = count
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (test(middle)) {
+      high = middle
+    } else {
+      low = middle + 1
+    }
+  }
+
+  return low
+}

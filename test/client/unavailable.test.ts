@@ -43,8 +43,7 @@ describe('an unavailable cluster', () => {
     all.cluster.nodes.forEach(node => {
       node.kill()
     })
-    for (const call of [all.client.openStream('orders'), all.stream.info()]) {
-      const err = await rejection(call)
+    for (const err of await Promise.all([rejection(all.client.openStream('orders')), rejection(all.stream.info())])) {
       expect(err).to.be.instanceOf(StreamUnavailableError)
       isRefused(err, all.cluster.nodes)
     }

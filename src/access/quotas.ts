@@ -31,6 +31,9 @@ const CHANGE_BYTES = 1_024
  */
 export const FREE_CHANGES_AN_HOUR = 4_096
 
+/** how far the appends of one request may exceed a rate together: about as far as a single one can */
+const OVERDRAFT: Quota = { bytesPerSecond: 8 * 1024 * 1024, blocksPerSecond: 65_536 }
+
 /** The rights to which each kind of quota applies. */
 export const MEASURED: Record<Measure, { readonly words: string, readonly rights: readonly GrantedRight[] }> = {
   roomBytes: { words: 'room', rights: ['create'] },
@@ -102,12 +105,18 @@ export class Rates {
   /**
    * Returns why and how long the peer has to wait before it appends or reads more; undefined if it doesn't.
    *
-   * @param budget - names a separate budget of the same size
+   * @param options.budget - names a separate budget of the same size
+   * @param options.mayOverdraw - for a part of a request that has begun within the quota. The next one waits longer
    */
-  over (peer: string, right: RatedRight, stream: StreamId, budget = ''): QuotaError | undefined {
+  over (
+    peer: string,
+    right: RatedRight,
+    stream: StreamId,
+    { budget = '', mayOverdraw }: { readonly budget?: string, readonly mayOverdraw?: boolean } = {}
+  ): QuotaError | undefined {
     for (const { measure, rule, limiter } of this.#sharesOf(peer, right, stream)) {
       const backInMs = limiter.backInMs(budget + ruleKey(rule))
-      if (backInMs > 0) {
+      if (backInMs > (mayOverdraw === true ? 1000 * OVERDRAFT[measure]! / rule.quota![measure]! : 0)) {
         return overQuota(rule, measure, backInMs)
       }
     }

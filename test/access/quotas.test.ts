@@ -63,6 +63,16 @@ describe('a rate quota', () => {
     expect(access.rates.over('a', 'append', ORDERS)).to.include({ what: 'blocks a second', limit: 10 })
   })
 
+  it('lets a request that has begun overdraw it by 8 MiB or 65,536 blocks', () => {
+    const over = (): unknown => access.rates.over('a', 'append', ORDERS, { mayOverdraw: true })?.what
+    access.rates.count('a', 'append', ORDERS, { bytes: 1000 + 8 * 1024 * 1024, blocks: 10 + 65_536 })
+    expect(over()).to.equal(undefined)
+    access.rates.count('a', 'append', ORDERS, { bytes: 0, blocks: 1 })
+    expect(over()).to.equal('blocks a second')
+    access.rates.count('a', 'append', ORDERS, { bytes: 1, blocks: 0 })
+    expect(over()).to.equal('bytes a second')
+  })
+
   it("is that of the stream's creator if only the stream's own admins grant write access", () => {
     const lists = rules.lists.get(ORDERS)!
     rules.lists.set(ORDERS, { ...lists, writers: [...lists.writers, 'guest'], admins: ['friend'] })

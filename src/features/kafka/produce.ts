@@ -88,6 +88,11 @@ interface Writing {
   readonly deadline: RequestDeadline
   /** waits for recent grants and topics, once for all batches */
   readonly awaitCatalog: () => Promise<boolean>
+  /**
+   * returns true if the client was within its quotas when the first batch was written. A request waits for them as a
+   * whole, so that batch must not use them up for the others
+   */
+  readonly mayOverdraw: () => boolean
 }
 
 export class Produce {
@@ -176,10 +181,8 @@ export class Produce {
 
   // no await before all batches have taken their place in the connection's turns, so that records are written in the
   // order of the requests
-  async #produce (
-    { transactionalId, acks, timeoutMs, topicData }: RequestOf<'Produce'>,
-    session: Session
-  ): Promise<ResponseOf<'Produce'> | undefined> {
+  async #produce (request: RequestOf<'Produce'>, session: Session): Promise<ResponseOf<'Produce'> | undefined> {
+    const { transactionalId, acks, timeoutMs, topicData } = request
     const ack = ACKS.get(acks)
     const { admission, clock } = this.#runtime
     const { turns, lane } = this.#turns.get(session.signal) ??
@@ -193,7 +196,7 @@ export class Produce {
     const arrivedMs = clock.nowMs()
     let waitedMs = 0
     let granted: Promise<boolean> | undefined
-    const awaitAll = async (): Promise<boolean> =>
+    const awaitCatalog = async (): Promise<boolean> =>
       await (granted ??= awaitPartitions(
         this.#runtime,
         session.peer,
@@ -203,7 +206,9 @@ export class Produce {
         )
       ))
     const deadline = new RequestDeadline(clock)
-    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog: awaitAll }
+    let isWithinQuota: boolean | undefined
+    const mayOverdraw = (): boolean => isWithinQuota ??= this.delayMs(request, session) === 0
+    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
@@ -359,6 +364,7 @@ export class Produce {
             batchBytes: index === 0 ? batchBytes : undefined,
             // counted with the last frame, so that a quota refuses all of them or none
             used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
+            mayOverdraw: request.mayOverdraw(),
             ack,
             follows: Math.max(0, frame.sequence - 1),
             mayIntroduce: index === 0 && numbers.mayIntroduce,
@@ -410,7 +416,8 @@ export class Produce {
         producer,
         target: owner.stream,
         end: owner.commitEnd,
-        frames
+        frames,
+        mayOverdraw: request.mayOverdraw()
       }, session)
       this.#options.written.add(count)
       return offset

@@ -61,7 +61,7 @@ describe('Produce requests with compressed batches', () => {
         partitionCount: () => 1
       },
       segments: { firstKept: () => undefined, newest: () => undefined },
-      access: { may: () => true },
+      access: { may: () => true, rates: { isBounded: false } },
       shards: {
         tail: () => ({ role: 'master', descriptor: { ...descriptor, capacity: 64 * 1024 * 1024 } }),
         isLocked: () => false

@@ -263,13 +263,58 @@ describe('records of Kafka clients', () => {
 
   // these run last, because they close the cluster
   describe('with a quota', () => {
+    before(async () => {
+      await operator.access.revoke({ subject: '*', streams: '*' })
+    })
+
+    /** Begins a transaction for two partitions of a topic, and returns the producer of their first batches. */
+    async function begin (transactionalId: string, name: string): Promise<Parameters<typeof batchOf>[1]> {
+      const { producerId, producerEpoch } = await eventually('the producer has an id', async () => {
+        const response = await kafka.ask('InitProducerId', 1, { transactionalId, transactionTimeoutMs: 60_000 })
+        return response.errorCode === KAFKA.none && response
+      })
+      const topics = [{ name, partitions: [0, 1] }]
+      await eventually('the partitions are added', async () => {
+        const { results } = await kafka.ask('AddPartitionsToTxn', 1, {
+          transactionalId,
+          producerId,
+          producerEpoch,
+          topics
+        })
+        return results![0]!.results!.every(({ errorCode }) => errorCode === KAFKA.none)
+      })
+
+      return { id: producerId!, epoch: producerEpoch!, sequence: 0, isTransactional: true }
+    }
+
     it('are all written if their batch begins within a quota', async () => {
       const stream = await create('metered')
       const large = ['a', 'b', 'c'].map(letter => letter.repeat(7_000))
       const grant = { subject: ANONYMOUS, rights: ['append'], streams: 'metered' } as const
-      await operator.access.revoke({ subject: '*', streams: '*' })
       await operator.access.grant({ ...grant, quota: { bytesPerSecond: 7_000 } })
       expect([await produce('metered', large, 0), await valuesOf(stream)]).to.deep.equal([0, 'abc'])
     })
+
+    for (const id of [null, 'metering']) {
+      it(`are all written if their request begins within a quota${id == null ? '' : ', in a transaction'}`, async () => {
+        const name = id ?? 'spread'
+        await operator.createStream(name, { content: 'records', segmentBytes: 64 * 1024, partitions: 2 })
+        for (const index of [0, 1]) {
+          await (await operator.openPartition(`${name}/${index}`)).tail({ fresh: true }) // waits for its master
+        }
+        await operator.access.grant({
+          subject: ANONYMOUS,
+          rights: ['append'],
+          streams: name,
+          quota: { bytesPerSecond: 1 }
+        })
+        const producer = id == null ? undefined : await begin(id, name)
+        const partitionData = [0, 1].map(index => ({ index, records: [batchOf(['a'], producer)] }))
+        const request = { transactionalId: id, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData }] }
+        const { partitionResponses } = (await kafka.ask('Produce', 7, request)).responses![0]!
+
+        expect(partitionResponses!.map(({ errorCode }) => errorCode)).to.deep.equal([KAFKA.none, KAFKA.none])
+      })
+    }
   })
 })

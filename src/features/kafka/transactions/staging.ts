@@ -33,6 +33,8 @@ export interface TransactionalBatch {
   /** the committed end of the target */
   readonly end: Height
   readonly frames: readonly Frame[]
+  /** its request has begun within the client's quota */
+  readonly mayOverdraw?: boolean
 }
 
 interface Waiting extends PromiseWithResolvers<StageResult> {
@@ -56,14 +58,14 @@ export class Staging {
    * @throws {KafkaError} {@link QuotaError}
    */
   async stage (
-    { id, producer, target, end, frames }: TransactionalBatch,
+    { id, producer, target, end, frames, mayOverdraw }: TransactionalBatch,
     { peer, connection, version }: Session
   ): Promise<Height> {
     const { rates } = this.#runtime.access
     if (!Number.isSafeInteger(producer.id) || producer.epoch < 0 || producer.sequence < 0) {
       throw new KafkaError(KAFKA.invalidRecord, 'A transactional batch has an invalid producer, epoch or sequence')
     }
-    const over = rates.over(peer, 'append', target)
+    const over = rates.over(peer, 'append', target, { mayOverdraw })
     if (over != null) {
       throw over
     }

@@ -23,7 +23,7 @@ export class BatchTurns {
     this.#budget = budget
   }
 
-  /** Counts the work of a decompression, in bytes. */
+  /** Counts the work of a conversion, in bytes. */
   count (bytes: number): void {
     this.#bytes += bytes
   }

@@ -6,6 +6,7 @@ import {
   BlockCursor,
   Codec,
   concat,
+  FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
   FrameBuilder,
   LARGE_BLOCK_BYTES_MAX,
@@ -153,6 +154,11 @@ export function producerOf (bytes: Uint8Array): BatchProducer | undefined {
 
   // some clients send an epoch and a sequence without a producer
   return id < 0 ? undefined : { id, epoch: view.getInt16(51), sequence: view.getInt32(53) }
+}
+
+/** Returns true if a batch is sent as a single record that needs a large frame. It doesn't check the batch. */
+export function isLargeRecord (bytes: Uint8Array): boolean {
+  return bytes.length > FRAME_BYTES_MAX && new DataView(bytes.buffer, bytes.byteOffset).getInt32(57) === 1
 }
 
 export interface FramesOptions {

@@ -1,5 +1,12 @@
 /** Appends the record batches that clients produce. */
-import { checkRecordFrame, frameBytesMax, majority, recordRulesOf, splitFrame } from '../../chain/index.js'
+import {
+  checkRecordFrame,
+  FRAME_BYTES_MAX,
+  frameBytesMax,
+  majority,
+  recordRulesOf,
+  splitFrame
+} from '../../chain/index.js'
 import {
   BusyError,
   NotMasterError,
@@ -7,9 +14,9 @@ import {
   ProducerForgottenError,
   StreamLockedError
 } from '../../base/errors.js'
-import { Lane } from '../../protocols/wire/admission.js'
+import { Lane, LARGE_COUNTS_AS_BYTES } from '../../protocols/wire/admission.js'
 import { stagedFrameBytesMax } from '../transactions/rules/limits.js'
-import { parseBatch, producerOf, toFrames } from './batch.js'
+import { isLargeRecord, parseBatch, producerOf, toFrames } from './batch.js'
 import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from './compression.js'
 import { distinctPartitions } from './distinct.js'
@@ -220,7 +227,11 @@ export class Produce {
           }
           return await admission.run(
             lane,
-            { ...demand, bytes: bytes.length, stream: `${name}/${index}` },
+            {
+              ...demand,
+              bytes: isLargeRecord(bytes) ? LARGE_COUNTS_AS_BYTES : bytes.length,
+              stream: `${name}/${index}`
+            },
             async () => {
               waitedMs = clock.nowMs() - arrivedMs
               return await turns.run(session, async () => await this.#write(place, bytes, writing))
@@ -427,9 +438,11 @@ export class Produce {
     }
   }
 
-  /** Converts a batch, and counts the work of its decompression. */
+  /** Converts a batch, and counts the work of its decompression, or of copying a large one. */
   #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
     if (batch.codec === 0) {
+      // admission lets several large records begin in one turn
+      turns.count(batch.records.length > FRAME_BYTES_MAX ? batch.records.length : 0)
       return toFrames(batch, options)
     }
 

@@ -5,6 +5,7 @@
  */
 import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
+import { LARGE_COUNTS_AS_BYTES } from '../wire/admission.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
 import { demandLevel, withNeed } from '../../base/level.js'
@@ -22,8 +23,6 @@ const STREAMS_MAX = 8
 export const PEER_IN_FLIGHT_BYTES_MAX = 32 * 1024 * 1024
 /** what each request counts besides its frame: small ones wait for admission, before any check of permissions */
 const REQUEST_BYTES = 1024
-/** what a large frame counts as for admission: its sender is no longer one that asks for little */
-const LARGE_COUNTS_AS_BYTES = 128 * 1024
 /** how long a peer over that limit should wait before it retries, in ms */
 const BUSY_MS = 50
 /** maximum bytes of unsent acks, which is several thousand: only a client that doesn't read them reaches this */
@@ -135,7 +134,6 @@ class AppendServer {
       : this.#admission.run(
         this.#lane,
         {
-          // a large frame waits for a turn of its own, and must leave room for other requests meanwhile
           bytes: bytes > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
           stream: request.stream,
           timeoutMs: request.timeoutMs,

@@ -21,7 +21,7 @@ const ZSTD = 4
 
 /** Returns a batch of one record. @param pack - turns the record's encoding into what is sent */
 function batchOf (bytes: number, pack?: (records: Uint8Array) => Uint8Array, codec = GZIP): Buffer {
-  const builder = new FrameBuilder()
+  const builder = new FrameBuilder({ largeBytesMax: Infinity })
   builder.add(new Uint8Array(bytes))
   const plain = Buffer.from(toBatches(builder.finish(), 'bytes'))
   if (pack == null) {
@@ -42,7 +42,7 @@ function inSmallBlocks (records: Uint8Array): Uint8Array {
   return Uint8Array.of(0x28, 0xb5, 0x2f, 0xfd, 0, 10 << 3, ...blocks)
 }
 
-describe('Produce requests with compressed batches', () => {
+describe('Produce requests with compressed or large batches', () => {
   let charged: number
   /** the sizes of the frames that were appended, and `'turn'` wherever other work could run */
   let events: Array<number | 'turn'>
@@ -50,10 +50,13 @@ describe('Produce requests with compressed batches', () => {
   let refusal: Error | undefined
   let connection: AbortController
   let handlers: Produce['handlers']
+  let admission: Admission
 
   beforeEach(() => {
     ;[charged, events, pauses, refusal, connection] = [0, [], [], undefined, new AbortController()]
     const { descriptor } = new SignedStream().segments[0]!
+    const settings = { ...descriptor.settings, blockBytesMax: 4_000_000 }
+    admission = new Admission({ clock: systemClock, pressure: new Pressure(systemClock) })
     const runtime = {
       catalog: {
         byName: (name: string) => name === 'orders' ? { stream: 'id' } : undefined,
@@ -63,7 +66,7 @@ describe('Produce requests with compressed batches', () => {
       segments: { firstKept: () => undefined, newest: () => undefined },
       access: { may: () => true, rates: { isBounded: false } },
       shards: {
-        tail: () => ({ role: 'master', descriptor: { ...descriptor, capacity: 64 * 1024 * 1024 } }),
+        tail: () => ({ role: 'master', descriptor: { ...descriptor, settings, capacity: 64 * 1024 * 1024 } }),
         isLocked: () => false
       },
       services: {
@@ -74,7 +77,7 @@ describe('Produce requests with compressed batches', () => {
           }
         }
       },
-      admission: new Admission({ clock: systemClock, pressure: new Pressure(systemClock) }),
+      admission,
       clock: {
         ...systemClock,
         defer: (call: () => void) => {
@@ -118,6 +121,15 @@ describe('Produce requests with compressed batches', () => {
     expect(codes.flat()).to.deep.equal(Array(8).fill(0))
     expect(events).to.deep.equal([1000, 1000, 1000, 'turn', 1000, 1000, 1000, 'turn', 1000, 2])
     expect(charged).to.equal(0)
+  })
+
+  it("don't use up the room for requests with large records, whose conversions take turns", async () => {
+    const large = batchOf(3_000_000)
+    const codes = produce([large, large])
+
+    expect(admission.waiting).to.equal(0)
+    expect(await codes).to.deep.equal([0, 0])
+    expect(events).to.deep.equal([3000, 'turn', 3000])
   })
 
   it("cost their client's budget the limit of a batch for each that is invalid", async () => {

@@ -7,6 +7,7 @@ import { APIS } from './apis.js'
 import { decodeHeader, decodeRequest, encodeResponse } from './codec.js'
 import { KAFKA } from './errors.js'
 import { ApiVersionsApi } from './messages/api-versions.js'
+import { ProduceApi } from './messages/produce.js'
 import { BARE_HEADER, encodeBare } from './users/bare-messages.js'
 import { ReceivedBytes } from './received-bytes.js'
 import { Rounds } from './rounds.js'
@@ -23,6 +24,8 @@ import type { Handlers, Session } from './session.js'
 
 /** a port scan's first bytes look like the length of a gigabyte */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
+/** Clients put the batches for all partitions of a node into one request, and repeat it unchanged if it is refused. */
+export const PRODUCE_BYTES_MAX = 64 * 1024 * 1024
 /** limit for clients without any permission */
 export const STRANGER_BYTES_MAX = 64 * 1024
 /**
@@ -48,6 +51,8 @@ const LAST_RESPONSES_MS = 500
 
 /** each request begins with its length */
 const LENGTH_BYTES = 4
+/** and continues with the key of its API */
+const KEY_END = 6
 const HEADER_BYTES_MIN = 10
 /** these wait for their turn on an overloaded node. The others are cheap, or keep groups and transactions alive */
 const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
@@ -188,7 +193,7 @@ export class Connection {
       return
     }
     // nothing is read for a request whose memory isn't counted
-    const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + REQUEST_BYTES_MAX
+    const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + PRODUCE_BYTES_MAX
     if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
       socket.pause()
     } else {
@@ -203,7 +208,7 @@ export class Connection {
     }
     const length = this.#received.peek(LENGTH_BYTES).readInt32BE()
     const lengthMin = this.exchange === 'bare' ? 0 : HEADER_BYTES_MIN
-    if (length < lengthMin || length > (isStranger ? STRANGER_BYTES_MAX : REQUEST_BYTES_MAX)) {
+    if (length < lengthMin || length > (isStranger ? STRANGER_BYTES_MAX : this.#bytesMax())) {
       throw new ProtocolError(`A request has ${length} bytes`)
     }
     const size = LENGTH_BYTES + length
@@ -211,6 +216,15 @@ export class Connection {
     return this.#reserve(size) && this.#hasArrived(size) && !this.#isBusy(isStranger) && this.#hasTurn()
       ? size
       : undefined
+  }
+
+  /** Returns the limit for the next request: the highest one until the key of its API has arrived. */
+  #bytesMax (): number {
+    const key = this.#received.length < KEY_END
+      ? ProduceApi.key
+      : this.#received.peek(KEY_END).readInt16BE(LENGTH_BYTES)
+
+    return key === ProduceApi.key && this.exchange == null ? PRODUCE_BYTES_MAX : REQUEST_BYTES_MAX
   }
 
   /** Counts the memory of the next request, once. Returns false if the request has to wait for it. */

@@ -6,6 +6,7 @@ import { expect } from 'chai'
 import {
   Connection,
   IN_FLIGHT_BYTES_MAX,
+  PRODUCE_BYTES_MAX,
   REQUEST_BYTES_MAX,
   STRANGER_BYTES_MAX,
   versionsOf
@@ -34,6 +35,15 @@ function request (key: number, version: number, body = Buffer.alloc(0), correlat
   return Buffer.concat([head, body])
 }
 
+/** Returns the beginning of a request that claims to have this length. */
+function headOf (key: number, length: number): Buffer {
+  const head = request(key, 0)
+  head.writeInt32BE(length)
+
+  return head
+}
+
+const PRODUCE = 0
 const API_VERSIONS = 18
 const HEARTBEAT = 12
 const LIST_GROUPS = 16
@@ -105,6 +115,8 @@ describe("a Kafka client's connection", () => {
   for (const [what, bytes] of Object.entries({
     'a port scan': Buffer.from('GET / HTTP/1.1\r\n\r\n'),
     'a negative length': Buffer.from('ffffffff00120000', 'hex'),
+    'the header of a request that is too large': headOf(HEARTBEAT, REQUEST_BYTES_MAX + 1),
+    'the header of a Produce request that is too large': headOf(PRODUCE, PRODUCE_BYTES_MAX + 1),
     'an unknown request': request(999, 0),
     'a version that is not served': request(API_VERSIONS + 1, 0),
     'a request that is cut off': request(API_VERSIONS, 3)
@@ -128,6 +140,13 @@ describe("a Kafka client's connection", () => {
     large.writeInt32BE(STRANGER_BYTES_MAX + 1)
     client.write(large)
     await once(client, 'close')
+  })
+
+  it('accepts a Produce request with room for two records of 8 MiB', async () => {
+    handlers.Produce = () => ({})
+    client.on('error', () => {}).write(request(PRODUCE, 0, Buffer.alloc(17 * 1024 * 1024), 7))
+
+    expect(await Promise.race([responses(1), once(client, 'close')])).to.deep.equal([7])
   })
 
   it('returns the list of requests also for a version that is not known yet', async () => {

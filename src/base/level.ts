@@ -2,7 +2,7 @@
  * The cluster's level decides which features its nodes may use (`docs/operations/upgrades.md`). Decoders report the
  * features that they meet, and their callers compare those with the level.
  */
-import { ProtocolError, UpgradeNeededError } from './errors.js'
+import { BusyError, ProtocolError, UpgradeNeededError } from './errors.js'
 import { VERSION } from './version.js'
 
 /** the lowest level at which this build runs a node: the previous release's `LEVEL_MAX` */
@@ -75,6 +75,12 @@ export async function demandLevel (need: LevelNeed, cluster: ClusterLevel): Prom
     await cluster.recheck()
   }
   checkNeed(need, cluster.catalog.level)
+}
+
+/** Like `demandLevel`, for a call that later ones may overtake meanwhile. @throws {BusyError} if it can be repeated */
+export async function refuseAbove (need: LevelNeed, cluster: ClusterLevel): Promise<never> {
+  await demandLevel(need, cluster)
+  throw new BusyError("The cluster's level was just raised")
 }
 
 function checkNeed (need: LevelNeed | undefined, level: number): void {

@@ -131,6 +131,21 @@ describe('an upgrade', () => {
       expect((await orders.info()).segments).to.have.length(1)
     })
 
+    it("refuses an append above the level, also from the master's own client", async () => {
+      let count = 0
+      const [name, master] = await eventually('a newer node masters a stream', async () => {
+        const { name, master } = await (await operator.createStream(`tags-${count++}`)).info()
+        const node = [1, 2].map(index => cluster.node(index)).find(({ peerId }) => peerId === master?.peerId)
+        return node && [name, node] as const
+      })
+      const own = master.client()
+      clients.push(own)
+      for (const client of [await newerClient(1), own]) {
+        const writer = (await client.openStream(name)).writer({ name: 'tagged' })
+        await expectRefusal(writer.append('blue'), 'AppendRequest.isTagged needs level 2', REMEDY)
+      }
+    })
+
     it('refuses a command above the level', async () => {
       await expectRefusal(label(await newerClient(0)), 'field 1000 of Command', REMEDY)
       await expectRefusal(label(await newerClient(1)), 'Command.labeled needs level 2', REMEDY)

@@ -1,6 +1,7 @@
 /**
  * A build with the next level, as a later release could be: a copy of the sources with a few lines added. It has the
- * setting `tag`, a seal reason for a change of that setting, and a command that labels the cluster.
+ * setting `tag`, a seal reason for a change of that setting, a command that labels the cluster, and a field in the
+ * appends of the producer `tagged`.
  */
 import { execFile } from 'node:child_process'
 import { cp, readFile, symlink, writeFile } from 'node:fs/promises'
@@ -57,6 +58,17 @@ const CHANGES: ReadonlyArray<readonly [string, string | RegExp, string]> = [
     'src/client/admin/cluster.ts',
     'export class CoreCluster {',
     '$& async label (label) { await this.#catalog.command({ labeled: { level: 0, label } }) }'
+  ],
+
+  [
+    'src/protocols/append/append.proto',
+    'message AppendRequest {',
+    `$& bool isTagged = 100 [(omit_empty) = true, (level) = ${LEVEL}];`
+  ],
+  [
+    'src/protocols/append/codec.ts',
+    'PbRequest.encode({',
+    "$& isTagged: request.producerName === 'tagged' || undefined,"
   ],
 
   // an answer may have new fields at any level

@@ -8,7 +8,7 @@ import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.j
 import { LARGE_COUNTS_AS_BYTES } from '../wire/admission.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
-import { demandLevel, withNeed } from '../../base/level.js'
+import { refuseAbove, withNeed } from '../../base/level.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
@@ -127,10 +127,7 @@ class AppendServer {
         new BusyError(`Peer ${this.#peer} has more than ${PEER_IN_FLIGHT_BYTES_MAX} bytes in flight`, BUSY_MS)
       )
       : need != null && need.level > this.#cluster.catalog.level
-      // later appends have overtaken it by then
-      ? demandLevel(need, this.#cluster).then(() =>
-        Promise.reject(new BusyError("The cluster's level was just raised"))
-      )
+      ? refuseAbove(need, this.#cluster)
       : this.#admission.run(
         this.#lane,
         {

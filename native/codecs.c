@@ -9,15 +9,44 @@
 
 #define ZSTD_STATIC_LINKING_ONLY
 #include <stdlib.h>
+#include <string.h>
 #include <zstd.h>
 #include <zstd_errors.h>
 
 #define LEVEL 1
 #define WINDOW_BITS 21
 
+/* Each allocation of libzstd follows its size, which takes this much, so that the alignment stays that of `malloc`. */
+#define SIZE_BYTES 16
+
+/* A compiler would omit a direct call before `free`. */
+static void *(*const volatile overwrite)(void *, int, size_t) = memset;
+
+static void *allocate_sized(void *opaque, size_t size) {
+  (void) opaque;
+  uint8_t *const memory = malloc(SIZE_BYTES + size);
+
+  return memory == NULL ? NULL : (uint8_t *) memcpy(memory, &size, sizeof size) + SIZE_BYTES;
+}
+
+static void free_wiped(void *opaque, void *bytes) {
+  (void) opaque;
+  if (bytes != NULL) {
+    uint8_t *const memory = (uint8_t *) bytes - SIZE_BYTES;
+    size_t size;
+    memcpy(&size, memory, sizeof size);
+    overwrite(bytes, 0, size);
+    free(memory);
+  }
+}
+
+/* libzstd keeps the literals of its last blocks, which are parts of records. */
+static const ZSTD_customMem WIPED_MEMORY = { allocate_sized, free_wiped, NULL };
+
 void free_zstd_state(zstd_state *state) {
   ZSTD_freeCCtx(state->encoder);
   ZSTD_freeDCtx(state->decoder);
+  *state = (zstd_state) { NULL, NULL };
 }
 
 static int64_t failure_of(size_t error) {
@@ -26,7 +55,7 @@ static int64_t failure_of(size_t error) {
 
 int64_t encode_zstd(zstd_state *state, array in, array out) {
   if (state->encoder == NULL) {
-    if ((state->encoder = ZSTD_createCCtx()) == NULL) {
+    if ((state->encoder = ZSTD_createCCtx_advanced(WIPED_MEMORY)) == NULL) {
       return CODEC_TOO_LARGE;
     }
     ZSTD_CCtx_setParameter(state->encoder, ZSTD_c_compressionLevel, LEVEL);
@@ -41,7 +70,7 @@ int64_t encode_zstd(zstd_state *state, array in, array out) {
 int64_t decode_zstd(zstd_state *state, array in, array out) {
   size_t at = 0;
   size_t length = 0;
-  if (out.length == 0 || (state->decoder == NULL && (state->decoder = ZSTD_createDCtx()) == NULL)) {
+  if (out.length == 0 || (state->decoder == NULL && (state->decoder = ZSTD_createDCtx_advanced(WIPED_MEMORY)) == NULL)) {
     return CODEC_TOO_LARGE;
   }
 
@@ -112,6 +141,16 @@ static napi_value unlz4_call(napi_env env, napi_callback_info info) {
   return convert(env, info, UNLZ4);
 }
 
+/* wipe(): void */
+static napi_value wipe_call(napi_env env, napi_callback_info info) {
+  void *state;
+  if (napi_get_cb_info(env, info, NULL, NULL, NULL, &state) == napi_ok) {
+    free_zstd_state(state);
+  }
+
+  return NULL;
+}
+
 static void release(void *state) {
   free_zstd_state(state);
   free(state);
@@ -123,7 +162,8 @@ bool add_codecs(napi_env env, napi_value exports) {
     { "zstd", NULL, zstd_call, NULL, NULL, NULL, napi_enumerable, state },
     { "unzstd", NULL, unzstd_call, NULL, NULL, NULL, napi_enumerable, state },
     { "lz4", NULL, lz4_call, NULL, NULL, NULL, napi_enumerable, state },
-    { "unlz4", NULL, unlz4_call, NULL, NULL, NULL, napi_enumerable, state }
+    { "unlz4", NULL, unlz4_call, NULL, NULL, NULL, napi_enumerable, state },
+    { "wipe", NULL, wipe_call, NULL, NULL, NULL, napi_enumerable, state }
   };
 
   return state == NULL || (napi_add_env_cleanup_hook(env, release, state) == napi_ok &&

@@ -13,6 +13,7 @@ typedef struct {
   struct ZSTD_DCtx_s *decoder;
 } zstd_state;
 
+/* Overwrites and frees that memory. The state can be used again. */
 void free_zstd_state(zstd_state *state);
 /* Writes one frame of level 1, whose window covers 2 MiB. */
 int64_t encode_zstd(zstd_state *state, array in, array out);

@@ -511,12 +511,28 @@ static napi_value salt_call(napi_env env, napi_callback_info info) {
   return result;
 }
 
-static void release(void *data) {
-  workspace *const own = data;
+/* OpenSSL overwrites the cipher's key, which is the last seed. */
+static void free_contexts(workspace *own) {
   free_zstd_state(&own->zstd);
   if (own->cipher != NULL) {
     EVP_CIPHER_CTX_free(own->cipher);
   }
+}
+
+/* wipe(): void */
+static napi_value wipe_call(napi_env env, napi_callback_info info) {
+  void *own;
+  if (napi_get_cb_info(env, info, NULL, NULL, NULL, &own) == napi_ok) {
+    free_contexts(own);
+    ASAN_UNPOISON_MEMORY_REGION(own, sizeof(workspace));
+    memset(own, 0, sizeof(workspace));
+  }
+
+  return NULL;
+}
+
+static void release(void *own) {
+  free_contexts(own);
   free(own);
 }
 
@@ -530,7 +546,8 @@ bool add_packs(napi_env env, napi_value exports) {
   const napi_property_descriptor properties[] = {
     { "pack", NULL, pack_call, NULL, NULL, NULL, napi_enumerable, own },
     { "unpack", NULL, unpack_call, NULL, NULL, NULL, napi_enumerable, own },
-    { "salt", NULL, salt_call, NULL, NULL, NULL, napi_enumerable, own }
+    { "salt", NULL, salt_call, NULL, NULL, NULL, napi_enumerable, own },
+    { "wipe", NULL, wipe_call, NULL, NULL, NULL, napi_enumerable, own }
   };
 
   return own == NULL || (napi_add_env_cleanup_hook(env, release, own) == napi_ok &&

@@ -4,8 +4,8 @@
  * and none allocates the window that a frame announces.
  */
 import { Decompress } from 'fzstd'
-import { allocate, concat, nativeCodecs, platformZstd } from './native.js'
-import type { Decompressed } from './native.js'
+import { concat, nativeCodecs, nativePacks, platformZstd } from './native.js'
+import type { Decompressed, NativeCodecName } from './native.js'
 
 /** How a producer has compressed its records. The numbers are Kafka's. */
 export enum Codec {
@@ -29,6 +29,24 @@ const MOVED_PER_BYTE = 64
 
 /** receives the addon's output, whose length isn't known before */
 let scratch: Uint8Array = new Uint8Array(0)
+
+/** Returns memory for the output of one call of the addon. The next call reuses it. */
+export function scratchOf (bytes: number): Uint8Array {
+  if (scratch.length < bytes) {
+    scratch.fill(0)
+    scratch = new Uint8Array(bytes)
+  }
+
+  return scratch.subarray(0, bytes)
+}
+
+/** Overwrites the memory that codecs and packs reuse in this thread, which has records of their earlier calls. */
+export function wipeWorkingMemory (): void {
+  scratch.fill(0)
+  scratch = new Uint8Array(0)
+  nativeCodecs?.wipe()
+  nativePacks?.wipe()
+}
 
 /** Returns the bytes as one LZ4 frame; undefined without the addon. */
 export function compressLz4 (bytes: Uint8Array): Uint8Array | undefined {
@@ -108,11 +126,8 @@ export function decodeInJavaScript (frame: Uint8Array, bytesMax: number): Decomp
 }
 
 /** Calls a codec of the addon, which must exist. */
-export function natively (codec: keyof (typeof nativeCodecs & {}), bytes: Uint8Array, bytesMax: number): Decompressed {
-  if (scratch.length < bytesMax) {
-    scratch = allocate(bytesMax)
-  }
-  const length = nativeCodecs![codec](bytes, scratch.subarray(0, bytesMax))
+export function natively (codec: NativeCodecName, bytes: Uint8Array, bytesMax: number): Decompressed {
+  const length = nativeCodecs![codec](bytes, scratchOf(bytesMax))
 
   return length === -1 ? 'damaged' : length < 0 ? 'too large' : concat([scratch.subarray(0, length)])
 }

@@ -5,12 +5,12 @@
  */
 import { invariant } from '../base/errors.js'
 import { bytesEqual, concat } from './bytes.js'
-import { canPack, Codec, compressZstd, decompressZstd, isPortableZstd } from './codecs.js'
+import { canPack, Codec, compressZstd, decompressZstd, isPortableZstd, scratchOf } from './codecs.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_FRAME_BYTES_MAX } from './frame.js'
 import { frameLengthAt, parseFrame } from './frame-parser.js'
 import { headersOf } from './frames.js'
 import { BATCH_HEADER_BYTES, finishBatch } from './kafka-records.js'
-import { allocate, allocateShared, crc32c, nativePacks } from './native.js'
+import { allocateShared, crc32c, nativePacks } from './native.js'
 import { dataViewOf, writeUint64 } from './numbers.js'
 import { FORMS, invalidPack, Pack, PACK_AT, PACK_HEADER_BYTES, PACK_MAGIC, recordsBytesMax } from './pack-layout.js'
 import { ENTRY_AT, fieldsOf, HAS_TIMES, join, split } from './pure-pack.js'
@@ -29,9 +29,6 @@ export interface PackOptions {
   /** The records that a producer sent, decompressed and as they came. If the frames give the same, they are reused. */
   readonly sent?: { readonly plain: Uint8Array, readonly zstd: Uint8Array } | undefined
 }
-
-/** receives a pack from the addon */
-let scratch: Uint8Array | undefined
 
 /**
  * Packs valid, consecutive frames of at most 1 MiB, or a large frame, into new memory. Returns undefined if the pack
@@ -63,7 +60,7 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
   }
 
   if (content != null && native != null) {
-    scratch ??= allocate(recordsBytesMax(FRAME_BYTES_MAX))
+    const scratch = scratchOf(recordsBytesMax(FRAME_BYTES_MAX))
     const length = native.pack(frames, content === 'records', scratch, sent?.plain, sent?.zstd)
     if (length !== 0) {
       scratch[PACK_AT.codec] = codec

@@ -20,6 +20,8 @@ export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents
   'members:changed': readonly Member[]
   /** the node has had little to do for some seconds, so caches should give up their memory */
   'node:idle': undefined
+  /** erased data was destroyed, so caches and reused buffers must drop or overwrite all records that they have */
+  'erasure:wipe': undefined
   /** the catalog has removed this node */
   'node:removed': string
   /** a removed stream is permanently deleted, whether this node had any of its data or not */

@@ -23,6 +23,7 @@ describe('a node with data that must be destroyed', () => {
   let damaged: Set<string>
   let overwriteFailures: number
   let replaceMs: number
+  let wipes: number
   let lastDue: Map<string, number>
 
   beforeEach(() => {
@@ -35,6 +36,7 @@ describe('a node with data that must be destroyed', () => {
     damaged = new Set()
     overwriteFailures = 0
     replaceMs = 0
+    wipes = 0
     lastDue = new Map()
     record = {
       stream: 'stream',
@@ -65,6 +67,9 @@ describe('a node with data that must be destroyed', () => {
           }
         },
         wipeJournal: async () => isJournalWiped,
+        wipeCaches: () => {
+          wipes++
+        },
         fileBytes: () => 0,
         quarantined: async () => quarantined,
         removeQuarantined: async (name: string) => {
@@ -127,6 +132,20 @@ describe('a node with data that must be destroyed', () => {
     await look()
     expect((await eraser.state()).left).to.deep.equal([])
     expect(record.erasedTo).to.equal(DUE + 1)
+  })
+
+  it('wipes its memory once before it states that a segment or a copy of a feature is gone', async () => {
+    let copies = ['stream/object']
+    eraser.addCopies(async () => copies)
+    eraser.start()
+    await look()
+    await look()
+    expect([(await eraser.state()).left, wipes]).to.deep.equal([['stream/object'], 1])
+
+    copies = []
+    expect([(await eraser.state()).left, wipes]).to.deep.equal([[], 2])
+    await look()
+    expect(wipes).to.equal(2)
   })
 
   it('tries again to overwrite a file that readers had, and states nothing until then', async () => {

@@ -5,10 +5,13 @@ import { open, readdir, readFile, writeFile } from 'node:fs/promises'
 import { extname, join, relative } from 'node:path'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
-import { framesOf, hashOfKey, parsePack, seedOf, unpackFrames } from '../../src/chain/index.js'
+import { compressZstd } from '../../src/chain/codecs.js'
+import { Codec, framesOf, hashOfKey, parsePack, seedOf, unpackFrames } from '../../src/chain/index.js'
+import { decompressRecords } from '../../src/features/kafka/compression.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
+import { largeBuffersWith } from '../cluster/held-memory.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
@@ -19,6 +22,8 @@ const ARCHITECTURE = new URL('../../../docs/architecture.md', import.meta.url)
 const SEGMENT_BYTES = 64 * 1024
 const SMALL = { segmentBytes: SEGMENT_BYTES }
 const LAST = 'the last record'
+/** a read that is in progress may still use a buffer whose uninitialised part has freed bytes */
+const BUFFERS_TIMEOUT_MS = 20_000
 
 interface Copier {
   /** makes a copy of the marked records */
@@ -208,6 +213,15 @@ describe('erasing a record', () => {
     'copies that `restore --prefix` creates in the same cluster': {
       copy: async () => await catenary('restore backup --stream orders --prefix old/'),
       read: async () => await textOf('old/orders')
+    },
+    'reused buffers': {
+      // as for a large batch of a Kafka producer: the smaller ones that follow don't overwrite its end
+      copy: async () => {
+        const records = Buffer.alloc(4 * 1024 * 1024)
+        records.write(MARKER, records.length - MARKER.length)
+        decompressRecords(Codec.zstd, compressZstd(records)!)
+      },
+      read: async () => (await largeBuffersWith(MARKER)).map(bytes => `${MARKER} in ${bytes} bytes`).join()
     }
   }
 
@@ -256,7 +270,7 @@ describe('erasing a record', () => {
     expect(listed).to.deep.equal(Object.keys(COPIERS))
   })
 
-  it('removes it from everything that has copied it, from all files and from all logs', async () => {
+  it('removes it from everything that has copied it, from all files, logs and reused buffers', async () => {
     for (const [name, { copy, read }] of Object.entries(COPIERS)) {
       await copy?.()
       expect(await read(), `${name}, before`).to.contain(MARKER)
@@ -271,9 +285,12 @@ describe('erasing a record', () => {
         await catenary(`stream erasures ${name} --wait`)
       })
     )
+    // a backup and a search of files would fill the buffers again, because they run in the nodes' process here
+    const { 'reused buffers': buffers, ...others } = COPIERS
+    await eventually('no buffer has it', async () => await buffers!.read() === '', BUFFERS_TIMEOUT_MS)
     await catenary('backup backup')
 
-    for (const [name, { read }] of Object.entries(COPIERS)) {
+    for (const [name, { read }] of Object.entries(others)) {
       expect(await read(), `${name}, afterwards`).not.to.contain(MARKER)
     }
     expect(await filesWith(cluster.dir, MARKER)).to.deep.equal([])

@@ -109,6 +109,29 @@ describe('the tail cache', () => {
     expect(disk.bytes('a').subarray(0, 9000)).to.deep.equal(Buffer.concat([Buffer.alloc(5000, 1), tail.read(second)!]))
   })
 
+  it('overwrites its memory for an erasure, except for a write in progress', async () => {
+    const ring = disk.alignedMemory(SMALL.bytes)
+    const cache = new TailCache({ alignedMemory: () => ring }, SMALL)
+    const [before, slow, after] = [new SegmentTail(cache), new SegmentTail(cache), new SegmentTail(cache)]
+    const [file, range] = [await fileOf('slow'), { from: 0, to: 5000 }]
+    const writeDirect = file.writeDirect.bind(file)
+    file.writeDirect = async (pages, at) => {
+      await after.write(await fileOf('after'), [Buffer.alloc(5000, 3)], range)
+      cache.wipe()
+      return await writeDirect(pages, at)
+    }
+    await before.write(await fileOf('before'), [Buffer.alloc(5000, 1)], range)
+    await slow.write(file, [Buffer.alloc(5000, 2)], range)
+
+    expect(new Set(ring)).to.deep.equal(new Set([0, 2]))
+    expect([before, slow, after].map(tail => tail.read(range))).to.deep.equal([
+      undefined,
+      Buffer.alloc(5000, 2),
+      undefined
+    ])
+    expect(disk.bytes('slow').subarray(0, 5000)).to.deep.equal(Buffer.alloc(5000, 2))
+  })
+
   it("doesn't reuse memory that the disk is still reading", async () => {
     const cache = new TailCache(disk, SMALL)
     const [slow, fast] = [await fileOf('slow'), await fileOf('fast')]

@@ -29,6 +29,11 @@ const LZ4_MATCH_MIN = 4
 /** Is created on first use. Its WebAssembly memory stays as large as the largest block and its output. */
 let uncompressSnappy: ReturnType<typeof snappyUncompressor> | undefined
 
+/** Gives up the memory of the snappy decoder, which has the records of earlier batches. */
+export function releaseSnappy (): void {
+  uncompressSnappy = undefined
+}
+
 /**
  * Returns a batch's records uncompressed. @param codec - the lowest three bits of the batch's attributes
  *

@@ -122,7 +122,7 @@ export interface GatewayRuntime {
   findMaster(stream: StreamId, peer: string): Promise<PeerAddresses | undefined>
   /** functions that return the positions of groups, for the metrics */
   readonly positions: Set<() => Iterable<CommittedPosition>>
-  readonly events: Pick<Events<{ 'catalog:changed': unknown, 'erasure:due': unknown, 'node:idle': unknown }>, 'on'>
+  readonly events: Pick<Events<Record<'catalog:changed' | 'erasure:due' | 'erasure:wipe' | 'node:idle', unknown>>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock
   readonly meter: Meter

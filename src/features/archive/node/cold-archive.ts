@@ -41,7 +41,7 @@ export class ColdArchive implements ColdStorage {
         events.emit('archive:damaged', { stream, number, reason })
       }
     })
-    for (const event of ['erasure:due', 'stream:purged', 'node:idle'] as const) {
+    for (const event of ['erasure:due', 'erasure:wipe', 'stream:purged', 'node:idle'] as const) {
       events.on(event, () => {
         this.#cache.clear()
       })

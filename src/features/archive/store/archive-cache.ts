@@ -4,7 +4,7 @@ import { nextTurn } from '../../../base/clock.js'
 import { ArchiveDamagedError, ArchiveUnavailableError, BusyError, ClosedError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { RateLimiter } from '../../../base/rate-limiter.js'
-import { allocate, bytesEqual, concat, toHex } from '../../../chain/index.js'
+import { bytesEqual, concat, toHex } from '../../../chain/index.js'
 import { heightAmong } from '../../../storage/segments/token-table.js'
 import { ArchivedSegment, ObjectGoneError, REQUEST_BYTES_MAX, REQUEST_CHUNKS_MAX } from './archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix } from './layout.js'
@@ -75,7 +75,7 @@ export class ArchiveCache {
   /** when each object was last read in order */
   readonly #sequentialMs = new Map<string, number>()
   /** the memory of finished requests, for the next ones: touching new memory delays appends */
-  readonly #scratch: Uint8Array[] = []
+  #scratch: Uint8Array[] = []
   readonly #requests = new PQueue({ concurrency: REQUESTS_MAX })
   readonly #peers = new Map<string, PQueue>()
   readonly #limiter: RateLimiter | undefined
@@ -91,7 +91,7 @@ export class ArchiveCache {
   clear (): void {
     this.#objects.clear()
     this.#chunks.clear()
-    this.#scratch.length = 0
+    this.#scratch = []
   }
 
   /** Ends all loads. */
@@ -288,13 +288,15 @@ export class ArchiveCache {
       return verified.map(({ index, bytes, leaves }) => ({ index, bytes, leaves }))
     }
 
-    const scratch = this.#scratch.pop() ?? allocate(REQUEST_BYTES_MAX)
+    // after `clear`, the memory goes back to a list that is no longer used
+    const unused = this.#scratch
+    const scratch = unused.pop() ?? new Uint8Array(REQUEST_BYTES_MAX)
     const chunks: ProvenChunk[] = []
     for (const { index, bytes, leaves } of await archived.readChunks(from, from + count, { scratch, clock, signal })) {
       chunks.push({ index, bytes: concat([bytes]), leaves })
       await nextTurn(clock)
     }
-    this.#scratch.push(scratch)
+    unused.push(scratch)
 
     return chunks
   }

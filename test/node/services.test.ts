@@ -130,6 +130,7 @@ describe('a node without a shard of the segment that contains a repeated append'
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
     const ack = await service.append({
@@ -194,6 +195,7 @@ describe('the master of a stream of records', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
     const frame = unplacedFrame([encodeRecord({ headers: [], value: Buffer.from('one') }), Buffer.from('two')])
@@ -238,6 +240,7 @@ describe('the quota of a client that appends', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
     const told: unknown[] = []
@@ -272,6 +275,7 @@ describe('a node whose segment is damaged', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
     const frame = unplacedFrame([Buffer.from('once')])
@@ -416,6 +420,7 @@ describe('an append with erased data', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
     const frame = withErased(unplacedFrame([Buffer.from('gone'), Buffer.from('there')]), 0)

@@ -3,6 +3,7 @@
  * time far in the future gives at least that time to all later blocks.
  */
 import { majority } from '../../chain/index.js'
+import { SingleFlight } from '../../base/single-flight.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers, MaintenanceOptions } from '../ports.js'
@@ -38,6 +39,12 @@ export class ClockCheck {
   /** lead of the time that most nodes agree on over the monotonic clock; undefined before the first comparison */
   #agreedAheadMs: number | undefined
   #comparedAtMs = -Infinity
+  readonly #comparing = new SingleFlight(async () => {
+    await this.compare()
+    if (this.#agreedAheadMs == null) {
+      await this.compare({ mayDial: true }) // a new cluster's first master hasn't heard of all others yet
+    }
+  })
 
   constructor (options: ClockCheckOptions) {
     this.#options = options
@@ -72,6 +79,11 @@ export class ClockCheck {
     return this.#last.untilMs === -1
   }
 
+  /** Compares the clocks if most nodes have never agreed on the time. Returns undefined if they have. */
+  compareIfUnknown (): Promise<void> | undefined {
+    return this.#agreedAheadMs == null ? this.#comparing.run() : undefined
+  }
+
   /** Returns `isGood` after a new comparison, if the last one is too old. */
   async confirm (): Promise<boolean> {
     return this.isGood || (!this.isWrong && await this.compare())
@@ -80,8 +92,10 @@ export class ClockCheck {
   /**
    * Compares this node's clock with the others. Resolves with true if most of all nodes, including this one, have about
    * the same time.
+   *
+   * @param options.mayDial - also asks the nodes that aren't known to be up
    */
-  async compare (): Promise<boolean> {
+  async compare ({ mayDial = false } = {}): Promise<boolean> {
     const { self, peers, machineClock: clock, log } = this.#options
     const members = peers.members()
     const aheadMs = this.#aheadMs
@@ -90,7 +104,7 @@ export class ClockCheck {
       if (peerId === self) {
         return [0]
       }
-      if (!peers.isUp(peerId)) {
+      if (!mayDial && !peers.isUp(peerId)) {
         return [] // another dial would only add to the work of both nodes
       }
       try {

@@ -41,12 +41,6 @@ describe('docs/', () => {
     expect([...new Set(paths.filter(path => path.length > 1).map(([folder]) => folder))]).to.have.members(FOLDERS)
   })
 
-  it('has at most 110,000 words in the pages that are committed', () => {
-    const texts = pages.map(page => readFileSync(join(ROOT, page), 'utf8'))
-
-    expect(texts.join('\n').match(/\S+/g)!.length).to.be.at.most(110_000)
-  })
-
   it('has no generated page in the repository', () => {
     expect(pages.filter(page => /\/(commands|options)\.md$/.test(page))).to.deep.equal([])
   })

@@ -53,6 +53,22 @@ describe('a writer during a planned change', () => {
     expectShortPauses()
   })
 
+  it('loses no block with the ack none when its master stops while the other shards lag', async () => {
+    const stopping = master()
+    for (const { peerId } of cluster.machines.filter(machine => machine !== stopping)) {
+      cluster.network.cut(stopping.peerId, peerId)
+      cluster.timeline.plan(200, () => {
+        cluster.network.heal(stopping.peerId, peerId)
+      })
+    }
+    const { token } = await cluster.until(stream.append('last', { ack: 'none' }))
+    await cluster.until(stopping.life!.core!.stop())
+    stopping.die(true)
+    await cluster.pass(3_000)
+
+    expect((await cluster.until(stream.fetch(token))).text()).to.equal('last')
+  })
+
   it('shares its pause with no other stream of its master: they leave a drained node one at a time', async () => {
     const client = cluster.client(peerIdOf(101))
     for (let index = 0; index < 12; index++) {

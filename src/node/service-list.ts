@@ -1,11 +1,13 @@
 /** A node's services, started in order and stopped in reverse. */
 
-/** A part of a node with its own lifecycle. Both methods are optional. */
+/** A part of a node with its own lifecycle. All methods are optional. */
 export interface Service {
   /** for errors and logs */
   readonly name: string
   /** Starts the service. All earlier ones in the list are running. Its resources are allocated by the constructor. */
   start?(): void | Promise<void>
+  /** Finishes the work that the service has accepted. It is called before any service is stopped, and never fails. */
+  beforeStop?(): Promise<void>
   /**
    * Stops the service and releases its resources, even if it never started. All earlier ones in the list are still
    * running.
@@ -40,7 +42,13 @@ export class ServiceList {
 
   async #stop (): Promise<void> {
     const failures: Array<readonly [name: string, err: unknown]> = []
-    for (const service of [...this.#services].reverse()) {
+    const lastFirst = this.#services.toReversed()
+    for (const service of lastFirst) {
+      if (service.beforeStop != null) {
+        await service.beforeStop()
+      }
+    }
+    for (const service of lastFirst) {
       try {
         await service.stop?.()
       } catch (err) {

@@ -31,7 +31,7 @@ export class BatchTurns {
   /**
    * Calls `write` after the calls for earlier batches: immediately, unless the turn is used up.
    *
-   * @throws the signal's reason if the connection closes while its client waits for its budget
+   * @throws the signal's reason if the connection is dropped while its client waits for its budget
    */
   async run<T> (session: Session, write: () => Promise<T>): Promise<T> {
     if (this.#waiting.size + this.#waiting.pending === 0 && this.#bytes < TURN_BYTES) {

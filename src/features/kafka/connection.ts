@@ -1,6 +1,10 @@
-/** One client's connection: reads its requests, and sends the responses in their order. */
+/**
+ * One client's connection: reads its requests, and sends the responses in their order. A complete request is carried
+ * out even if the socket ends first, because a producer with `acks=0` closes it right after its last request.
+ */
 import { once } from 'node:events'
 import { onAbort, unlessAborted } from '../../base/abort.js'
+import { nextTurn } from '../../base/clock.js'
 import { ProtocolError } from '../../base/errors.js'
 import { Lane } from '../../protocols/wire/admission.js'
 import { APIS } from './apis.js'
@@ -88,7 +92,18 @@ export class Connection {
   readonly #host: string
   #endLogin = (): void => {}
   readonly #options: ConnectionOptions
+  /** aborts when no further request is carried out */
   readonly #end = new AbortController()
+  /** aborts when no further bytes will arrive */
+  readonly #leaving = new AbortController()
+  /** aborts when no further response can be sent */
+  readonly #closed = new AbortController()
+  /** the node is about to stop, so requests no longer wait for quotas and budgets */
+  #isStopping = false
+  /** is called whenever the connection has begun all complete requests, and reads on */
+  #onReading = (): void => {}
+  /** ends the current wait for a quota or a budget */
+  #endWait = (): void => {}
   #hasHadRequest = false
   #closesAfterResponse = false
   #afterResponse: (() => void) | undefined
@@ -110,6 +125,8 @@ export class Connection {
   #stopTimer: () => void
   /** settled when all responses so far were sent */
   #sent: Promise<void> = Promise.resolve()
+  /** settled when all Produce requests so far have ended */
+  #produced: Promise<void> = Promise.resolve()
 
   constructor (options: ConnectionOptions) {
     const { socket, clock, peer } = options
@@ -121,9 +138,17 @@ export class Connection {
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
       socket.destroy()
     })
-    onAbort(this.#end.signal, () => {
+    onAbort(this.#leaving.signal, () => {
       this.#interrupt()
     })
+    onAbort(this.#end.signal, () => {
+      this.#leaving.abort()
+      this.#stopIncomplete?.()
+      this.#releaseFirst?.()
+      this.#releaseFirst = undefined
+      this.#onReading()
+    })
+    socket.allowHalfOpen = true // a client that has closed only its half still gets its responses
     socket.setNoDelay(true)
     socket.on('data', chunk => {
       this.#received.add(chunk)
@@ -132,13 +157,21 @@ export class Connection {
     socket.on('error', err => {
       options.log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
     })
+    socket.on('end', () => {
+      this.#leaving.abort()
+      this.#receive()
+    })
     socket.on('close', () => {
       this.#stopTimer()
       this.#endLogin()
-      this.#end.abort()
-      this.#stopIncomplete?.()
-      this.#releaseFirst?.()
-      this.#releaseFirst = undefined
+      this.#closed.abort()
+      // a socket that was paused still has the bytes that it has read ahead
+      socket.removeAllListeners('data')
+      for (let chunk = socket.read() as Buffer | null; chunk != null; chunk = socket.read() as Buffer | null) {
+        this.#received.add(chunk)
+      }
+      this.#leaving.abort()
+      this.#receive()
     })
     socket.on('timeout', () => {
       socket.destroy()
@@ -151,7 +184,38 @@ export class Connection {
     return !this.#options.hasAnyRight(this.#peer)
   }
 
-  /** Ends all waits, sends the responses that are ready by then, and closes the connection. */
+  /** Calls `call` once the socket is closed, and no further request of the client is carried out. */
+  onEnd (call: () => void): void {
+    onAbort(this.#closed.signal, () => {
+      onAbort(this.#end.signal, call)
+    })
+  }
+
+  /**
+   * Resolves when the Produce requests that have arrived so far have ended, including those that are still in the
+   * system's buffer. From now on, no request waits for a quota or a budget.
+   */
+  async finishWrites (): Promise<void> {
+    const { clock } = this.#options
+    this.#isStopping = true
+    this.#endWait()
+    let receivedBytes = -1
+    while (receivedBytes !== this.#received.total && !this.#end.signal.aborted) {
+      receivedBytes = await new Promise<number>(resolve => {
+        this.#onReading = () => resolve(this.#received.total)
+        this.#receive()
+      })
+      // the socket is read between two turns
+      await nextTurn(clock)
+      await nextTurn(clock)
+    }
+    await this.#produced
+  }
+
+  /**
+   * Drops the requests that haven't begun, ends all waits, sends the responses that are ready by then, and closes the
+   * connection.
+   */
   async close (): Promise<void> {
     const { socket, clock } = this.#options
     this.#end.abort()
@@ -175,9 +239,11 @@ export class Connection {
     this.#peer = peer
     this.#options.onLogin?.(peer)
     this.#endLogin()
-    this.#endLogin = clock.after(lifetimeMs, () => {
-      socket.destroy()
-    })
+    if (!socket.destroyed) {
+      this.#endLogin = clock.after(lifetimeMs, () => {
+        socket.destroy()
+      })
+    }
   }
 
   /** Processes all requests that have arrived completely, and reads on if the connection can take more. */
@@ -189,15 +255,28 @@ export class Connection {
         this.#handle(size)
       }
     } catch (err) {
+      this.#received.clear() // nothing after an invalid request is carried out
       this.#fail(err as Error)
+    }
+    if (this.#leaving.signal.aborted) {
+      this.#endIfDone()
       return
     }
     // nothing is read for a request whose memory isn't counted
     const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + PRODUCE_BYTES_MAX
     if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
       socket.pause()
-    } else {
-      socket.resume()
+    } else if (!socket.destroyed) {
+      socket.resume() // a destroyed socket would discard the bytes that it has read ahead
+      this.#onReading()
+    }
+  }
+
+  /** Ends the connection of a client that has left, unless a request still runs or waits for its turn. */
+  #endIfDone (): void {
+    if (this.#inFlight === 0 && !this.#isWaiting && !this.#end.signal.aborted) {
+      this.#end.abort()
+      this.#options.socket.destroySoon()
     }
   }
 
@@ -286,14 +365,20 @@ export class Connection {
 
   /** Stops reading for this time, in ms. Returns false if it is 0. */
   #waits (ms: number): boolean {
-    if (ms > 0) {
-      this.#isWaiting = true
-      this.#options.clock.after(ms, () => {
-        this.#continue()
-      })
+    if (ms <= 0 || this.#isStopping) {
+      return false
+    }
+    this.#isWaiting = true
+    const disarm = this.#options.clock.after(ms, () => {
+      this.#endWait()
+    })
+    this.#endWait = () => {
+      disarm()
+      this.#endWait = () => {}
+      this.#continue()
     }
 
-    return ms > 0
+    return true
   }
 
   #continue (): void {
@@ -345,9 +430,15 @@ export class Connection {
       },
       connection: this,
       signal: this.#end.signal,
+      leaving: this.#leaving.signal,
       onInterruption: call => {
         this.#interrupt = call
       }
+    }
+    if (!this.#hasHadRequest) {
+      this.#hasHadRequest = true
+      this.#stopTimer()
+      socket.setTimeout(IDLE_MS)
     }
     const waitMs = delaysMs[api.name]?.(request, session) ?? 0
     if (this.#waits(waitMs)) {
@@ -359,11 +450,6 @@ export class Connection {
 
     this.#received.remove(size)
     this.#begun++
-    if (!this.#hasHadRequest) {
-      this.#hasHadRequest = true
-      this.#stopTimer()
-      socket.setTimeout(IDLE_MS)
-    }
     const run = async (): Promise<ResponseOf<Name> | undefined> => {
       const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
       if (api.name === 'Fetch') {
@@ -378,6 +464,7 @@ export class Connection {
     }
     if (api.name === 'Produce') {
       this.#send(api, header, this.#rounds.run(size, run), size)
+      this.#produced = this.#sent
     } else if (api.name === 'Heartbeat') {
       this.#send(api, header, run(), size)
     } else {
@@ -418,6 +505,7 @@ export class Connection {
         }
         this.#afterResponse = undefined
         if (this.#closesAfterResponse) {
+          this.#end.abort()
           this.#options.socket.destroySoon()
         }
       }
@@ -434,6 +522,9 @@ export class Connection {
   /** Resolves when the client has taken most of it. */
   async #write (parts: readonly Uint8Array[]): Promise<void> {
     const { socket, clock } = this.#options
+    if (!socket.writable) {
+      return
+    }
     socket.cork()
     const isTaken = parts.map(part => socket.write(part)).every(Boolean)
     socket.uncork()
@@ -444,16 +535,17 @@ export class Connection {
       socket.destroy()
     })
     try {
-      await once(socket, 'drain', { signal: this.#end.signal })
+      await once(socket, 'drain', { signal: this.#closed.signal })
     } finally {
       disarm()
     }
   }
 
   #fail (err: Error): void {
-    if (!this.#end.signal.aborted) {
-      this.#options.log('closing the connection of a Kafka client at %s: %e', this.#options.socket.remoteAddress, err)
-      this.#options.socket.destroy()
+    const { socket, log } = this.#options
+    if (!this.#end.signal.aborted && !socket.destroyed) {
+      log('closing the connection of a Kafka client at %s: %e', this.#host, err)
+      socket.destroy()
     }
   }
 }

@@ -214,7 +214,8 @@ export class Produce {
       ))
     const deadline = new RequestDeadline(clock)
     let isWithinQuota: boolean | undefined
-    const mayOverdraw = (): boolean => isWithinQuota ??= this.delayMs(request, session) === 0
+    // the connection has waited for the quota, and a client without responses would never repeat a refused batch
+    const mayOverdraw = (): boolean => isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
     const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
     const results = topicData.map(({ name, partitionData }) => ({
       name,

@@ -1,11 +1,14 @@
 /** The bytes that have arrived on a connection and weren't processed yet. They are copied only to join chunks. */
 export class ReceivedBytes {
   length = 0
+  /** all bytes that have arrived, including the processed ones */
+  total = 0
   #chunks: Buffer[] = []
 
   add (chunk: Buffer): void {
     this.#chunks.push(chunk)
     this.length += chunk.length
+    this.total += chunk.length
   }
 
   /** Returns at least the first `length` bytes in one piece, without removing them. */
@@ -15,6 +18,11 @@ export class ReceivedBytes {
     }
 
     return this.#chunks[0]!
+  }
+
+  clear (): void {
+    this.length = 0
+    this.#chunks = []
   }
 
   /** Removes the first bytes, which `peek` has returned. */

@@ -21,7 +21,7 @@ export async function askHandler<Name extends ApiName> (
   session: Session
 ): Promise<ResponseOf<Name>> {
   const api: Api = [...APIS.values()].find(api => api.name === name)!
-  const response = (await handlers[name]!(request as RequestOf<Name>, session))!
+  const response = (await handlers[name]!(request as RequestOf<Name>, { ...session, leaving: session.signal }))!
   encodeResponse(api, session.version, 0, response)
 
   return response

@@ -58,6 +58,8 @@ describe("a Kafka client's connection", () => {
   let delays: number[]
   let server: ReturnType<typeof createServer>
   let connections: Connection[]
+  /** the node's ends of the connections */
+  let sockets: Socket[]
   let client: Socket
 
   beforeEach(async () => {
@@ -67,8 +69,10 @@ describe("a Kafka client's connection", () => {
     hasAnyRight = true
     delays = []
     connections = []
+    sockets = []
     handlers = { ApiVersions: () => ({ apiKeys: versionsOf(handlers) }) }
     server = createServer(socket => {
+      sockets.push(socket)
       connections.push(new Connection({
         socket,
         listener: 0,
@@ -297,6 +301,78 @@ describe("a Kafka client's connection", () => {
 
     client.destroy()
     await eventually('it has ended', () => events.length === 2)
+  })
+
+  describe('that the client ends right after its requests', () => {
+    const COUNT = 200
+    const IDS = Array.from({ length: COUNT }, (_, id) => id)
+    let listed: number
+
+    beforeEach(() => {
+      listed = 0
+      handlers.ListGroups = () => {
+        listed++
+        return {}
+      }
+    })
+
+    const requests = (): Buffer => Buffer.concat(IDS.map(id => request(LIST_GROUPS, 0, undefined, id)))
+    const ended = async (): Promise<void> => {
+      await new Promise<void>(resolve => {
+        connections[0]!.onEnd(resolve)
+      })
+    }
+    /** Sends one request that waits for its quota, and then the others, which the paused socket keeps. */
+    async function sendWhileWaiting (): Promise<void> {
+      delays = [1_000]
+      client.write(request(LIST_GROUPS, 0))
+      await eventually('the request waits', () => delays.length === 0)
+      client.write(requests())
+      await eventually('the socket has read the others', () => sockets[0]!.readableLength === requests().length)
+    }
+
+    it('answers all complete ones if the client has closed only its half, and then closes', async () => {
+      const closed = once(client, 'close')
+      client.end(Buffer.concat([requests(), headOf(LIST_GROUPS, 100)]))
+
+      expect(await Promise.race([responses(COUNT), closed])).to.deep.equal(IDS)
+      await closed
+    })
+
+    it('carries them out after a reset, when the quota allows it', async () => {
+      await sendWhileWaiting()
+      sockets[0]!.destroy(new Error('ECONNRESET'))
+      await once(client.resume(), 'close')
+      expect(listed).to.equal(0)
+
+      await Promise.all([ended(), clock.advance(1_000)])
+      expect(listed).to.equal(1 + COUNT)
+    })
+
+    it("carries them out without waiting for the quota when the node is about to stop", async () => {
+      await sendWhileWaiting()
+      client.resume().end()
+
+      await connections[0]!.finishWrites()
+      await ended()
+      expect(listed).to.equal(1 + COUNT)
+    })
+
+    it('drops them if the node closes the connection, as after the deletion of its user', async () => {
+      await sendWhileWaiting()
+
+      await Promise.all([connections[0]!.close(), ended()])
+      await clock.advance(1_000)
+      expect(listed).to.equal(0)
+    })
+
+    it('carries out none that follows an invalid one', async () => {
+      client.on('error', () => {}).end(Buffer.concat([request(LIST_GROUPS, 0), request(999, 0), requests()]))
+      await once(client.resume(), 'close')
+
+      await ended()
+      expect(listed).to.equal(1)
+    })
   })
 
   it('stops its waits when the node stops', async () => {

@@ -72,6 +72,26 @@ export function recordsOf (
   return { records, next }
 }
 
+function apiOf (name: ApiName): Api {
+  return [...APIS.values()].find(api => api.name === name)!
+}
+
+function exchanged (api: Api): Api {
+  return { ...api, request: api.response, response: api.request }
+}
+
+/** Returns a request with its length. */
+export function encodeRequest (name: ApiName, version: number, request: object): Buffer {
+  const api = apiOf(name)
+  const body = Buffer.concat(encodeResponse(exchanged(api), version, 0, request).parts).subarray(8)
+  const bytes = Buffer.concat([Buffer.alloc(4), HEADER, body])
+  bytes.writeInt32BE(bytes.length - 4)
+  bytes.writeInt16BE(api.key, 4)
+  bytes.writeInt16BE(version, 6)
+
+  return bytes
+}
+
 /**
  * Encodes a request, and decodes its response.
  *
@@ -83,15 +103,10 @@ export async function exchange<Name extends ApiName> (
   request: object,
   send: (request: Buffer, api: Api) => Promise<Buffer>
 ): Promise<ResponseOf<Name>> {
-  const api: Api = [...APIS.values()].find(api => api.name === name)!
-  const exchanged = { ...api, request: api.response, response: api.request }
-  const body = Buffer.concat(encodeResponse(exchanged, version, 0, request).parts).subarray(8)
-  const bytes = Buffer.concat([Buffer.alloc(4), HEADER, body])
-  bytes.writeInt32BE(bytes.length - 4)
-  bytes.writeInt16BE(api.key, 4)
-  bytes.writeInt16BE(version, 6)
+  const api = apiOf(name)
+  const response = await send(encodeRequest(name, version, request), api)
 
-  return decodeRequest(exchanged, version, Buffer.concat([HEADER, await send(bytes, api)])) as ResponseOf<Name>
+  return decodeRequest(exchanged(api), version, Buffer.concat([HEADER, response])) as ResponseOf<Name>
 }
 
 export class RawClient {

@@ -152,7 +152,8 @@ export class RaceCluster extends CalmCluster implements Brokers {
       isClosed = true
     }
     const connection = { openedMs: process.nowMs(), closeAfterResponse: close, afterResponse: (_: () => void) => {} }
-    const session = { peer: OPERATOR, clientId: '', host: '', listener: 0, signal: new AbortController().signal }
+    const { signal } = new AbortController()
+    const session = { peer: OPERATOR, clientId: '', host: '', listener: 0, signal, leaving: signal }
     const send: Parameters<typeof exchange>[3] = async (bytes, api) =>
       await new Promise((resolve, reject) => {
         this.timeline.plan(isClosed || !process.alive ? 1 : REQUEST_TIMEOUT_MS, () => {

@@ -433,10 +433,8 @@ export class TransactionSimulation extends CalmCluster {
               afterResponse: () => {}
             }
             const { signal } = new AbortController()
-            connections.set(key, {
-              life,
-              session: { peer: OPERATOR, clientId: '', version: 4, connection, signal } as unknown as Session
-            })
+            const session = { peer: OPERATOR, clientId: '', version: 4, connection, signal, leaving: signal }
+            connections.set(key, { life, session: session as unknown as Session })
           }
           const { session } = connections.get(key)!
           const isLate = mayBeLate && this.#isTroubled && random(this.random) < 0.1

@@ -267,7 +267,7 @@ export class Groups {
     }
     try {
       const coordinator = await this.#coordinator(group, session)
-      const { request: _, ...answer } = await coordinator.request(group, event, session.peer, session.signal)
+      const { request: _, ...answer } = await coordinator.request(group, event, session.peer, session.leaving)
       if (EXPELLED.includes(answer.errorCode)) {
         await this.#confirm(group, coordinator)
       }
@@ -275,7 +275,7 @@ export class Groups {
         const synced = { member: event.member, assignment: answer.assignment ?? new Uint8Array(0) }
         const streamOf = (topic: string, index: number): StreamId | undefined =>
           partitionOf(this.#runtime.catalog, topic, index)?.stream
-        await coordinator.untilAssignable(group, synced, streamOf, session.signal).catch(() => {
+        await coordinator.untilAssignable(group, synced, streamOf, session.leaving).catch(() => {
           throw new NotMasterError(group)
         })
       }

@@ -53,6 +53,26 @@ describe('a group at its limits', () => {
     expect(state.paused).to.match(/^500 dead letters/)
   })
 
+  it('resumes as soon as it has room for a dead letter again, unless an admin has paused it', () => {
+    begin(DEAD_LETTERS_MAX + 5)
+    has({ type: 'credit', session: A, blocks: DEAD_LETTERS_MAX + 5 })
+    released('deadLettered', 0, DEAD_LETTERS_MAX + 5)
+    has({ type: 'skip', heights: [0] })
+    expect([state.pause, state.free]).to.deep.equal([undefined, 0])
+
+    released('deadLettered', DEAD_LETTERS_MAX, DEAD_LETTERS_MAX + 5)
+    has({ type: 'pause', reason: 'by an admin' })
+    has({ type: 'skip', heights: [1] })
+    expect([state.paused, state.free]).to.deep.equal(['by an admin', 4])
+  })
+
+  it('takes back the later blocks of a key if it has no room for the dead letter of an earlier block', () => {
+    begin(DEAD_LETTERS_MAX + 2, { order: 'key', keys: height => Math.min(height, DEAD_LETTERS_MAX) + 2 })
+    has({ type: 'credit', session: A, blocks: DEAD_LETTERS_MAX + 2 })
+    released('deadLettered', 0, DEAD_LETTERS_MAX + 1)
+    expect([state.deadLetters.size, state.blocks, state.free]).to.deep.equal([DEAD_LETTERS_MAX, 2, 2])
+  })
+
   it('does not count blocks that handlers reject as failures', () => {
     begin(20, { maxDeliveries: 3 })
     has({ type: 'credit', session: A, blocks: 20 })

@@ -63,6 +63,9 @@ class FakeGroupLog implements GroupLog {
   }
 }
 
+const eachWith = <T>(heights: readonly number[], block: T): Map<number, T> =>
+  new Map(heights.map(height => [height, block]))
+
 describe('the coordinator of a group', () => {
   const started: GroupCoordinator[] = []
   afterEach(() => {
@@ -81,7 +84,7 @@ describe('the coordinator of a group', () => {
     stream: STREAM,
     log,
     source: () => ({
-      failedBlock: async () => ({ token: TOKEN, reasonKey: REASON_KEY }),
+      failedBlocks: async heights => eachWith(heights, { token: TOKEN, reasonKey: REASON_KEY }),
       search: async ({ to }) => ({ runs: [], keys: new Int32Array(0), to }),
       async *follow ({ height }): AsyncGenerator<SourcePart> {
         for (let from = height; from < BLOCKS; from++) {
@@ -174,7 +177,7 @@ describe('the coordinator of a group', () => {
       ...options,
       source: id => ({
         ...options.source(id),
-        failedBlock: async () => ({ token: await token.promise, reasonKey: REASON_KEY })
+        failedBlocks: async heights => eachWith(heights, { token: await token.promise, reasonKey: REASON_KEY })
       })
     }, new AbortController().signal)
     started.push(coordinator)
@@ -296,7 +299,7 @@ describe('the coordinator of a group', () => {
       ...options,
       source: id => ({
         ...options.source(id),
-        failedBlock: async () => ({ token: await token.promise, reasonKey: REASON_KEY })
+        failedBlocks: async heights => eachWith(heights, { token: await token.promise, reasonKey: REASON_KEY })
       })
     }, new AbortController().signal)
     started.push(coordinator)

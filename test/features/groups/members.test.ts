@@ -26,6 +26,9 @@ const DEADLINE_MS = 300
 /** from the coordinator to a member */
 const WAY_MS = 1
 
+const eachWith = <T>(heights: readonly number[], block: T): Map<number, T> =>
+  new Map(heights.map(height => [height, block]))
+
 describe('members of a group', () => {
   const ends: Array<() => unknown> = []
   afterEach(async () => {
@@ -72,7 +75,7 @@ describe('members of a group', () => {
         }
       },
       source: () => ({
-        failedBlock: async () => ({ token: '', reasonKey: new Uint8Array(32) }),
+        failedBlocks: async heights => eachWith(heights, { token: '', reasonKey: new Uint8Array(32) }),
         search: async ({ to }) => ({ runs: [], keys: new Int32Array(0), to }),
         async *follow () {
           yield { blocks: [{ from: 0, to: blocks, isData: true, hash: HASH }], hasMore: false }

@@ -12,6 +12,7 @@ import { Machine } from './machine.js'
 import { MOVES, profileOf } from './profile.js'
 import { SimHost, SimNetwork } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
+import { ThreadWork } from './thread-work.js'
 import { TraceHash } from './trace-hash.js'
 import { Violation } from './violation.js'
 import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/index.js'
@@ -30,6 +31,8 @@ export interface CalmOptions {
   readonly kafka?: World['kafka']
   /** nodes replace the shards of another one after a second without progress, instead of minutes @default true */
   readonly moves?: boolean
+  /** time waits for the threads that hash frames of 64 KiB and more @default false */
+  readonly largeFrames?: boolean
 }
 
 export class CalmCluster implements World {
@@ -50,13 +53,16 @@ export class CalmCluster implements World {
   readonly cluster: ClusterFile
   readonly seed: number
   readonly #processes: SimProcess[] = []
+  readonly #threads: ThreadWork | undefined
   #failure: Error | undefined
   #isWriting = true
   /** when the append that waits for its acknowledgement was sent */
   #sentMs = Infinity
   #longestMs = 0
 
-  constructor (seed: number, nodes: number, { trace, catalogReplication, kafka, moves = true }: CalmOptions = {}) {
+  constructor (seed: number, nodes: number, options: CalmOptions = {}) {
+    const { trace, catalogReplication, kafka, moves = true, largeFrames = false } = options
+    this.#threads = largeFrames ? new ThreadWork() : undefined
     this.seed = seed
     this.kafka = kafka
     this.trace = trace && (line => {
@@ -197,6 +203,9 @@ export class CalmCluster implements World {
       await new Promise<void>(resolve => {
         process.nextTick(resolve)
       })
+      if (this.#threads?.isBusy === true) {
+        await this.#threads.finished()
+      }
       if (this.#failure != null) {
         throw this.#failure
       }
@@ -205,6 +214,7 @@ export class CalmCluster implements World {
 
   end (): void {
     this.#isWriting = false
+    this.#threads?.end()
     this.machines.forEach(machine => {
       machine.die(true)
     })

@@ -8,12 +8,10 @@
  * passed a sequence never accepts it again, and answers whether it has written the same data with it.
  */
 import { LARGE_BLOCK_BYTES_MAX, pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
-import { pause } from '../../../base/deadline.js'
+import { AnySignal } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
 import {
-  BlockNotFoundError,
   CompactedError,
-  ErasedError,
   InvalidArgumentError,
   LostBlocksError,
   ProducerForgottenError,
@@ -22,18 +20,20 @@ import {
   TrimmedError
 } from '../../../base/errors.js'
 import { runsOf } from '../../../chain/heights.js'
+import { splitAtGaps } from '../rules/nearby.js'
 import { producerNameInSeries } from '../../pipelines/client/derived.js'
 import { ErasureForwarder } from '../../pipelines/client/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/client/own-stream.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { DEADLINE_MS } from '../../../client/write/write-options.js'
 import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
-import { SequenceWriter } from '../../../client/write/sequence-writer.js'
+import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
 import type { Height, Sequence } from '../../../chain/index.js'
 import type { DeadLetter } from '../protocol/service.js'
 import type { ResolvedClientOptions } from '../../../client/options.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { AppendContext } from '../../../client/write/append-queue.js'
+import type { Producer } from '../../../client/write/sequence-writer.js'
 import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
 
 const LOOK_EVERY_MS = 2_000
@@ -42,6 +42,20 @@ const LOOK_EVERY_MS = 2_000
  * another block succeeds
  */
 const UNCERTAIN_MS = 30_000
+/** A batch of copies is written once it has so many bytes. */
+const BATCH_BYTES = 4 * 1024 * 1024
+
+interface LetterWithBlock {
+  readonly letter: DeadLetter
+  readonly block?: StreamBlock
+}
+
+/** A dead letter in the form in which it is written to the target. */
+interface LetterCopy {
+  readonly letter: DeadLetter
+  readonly sequence: Sequence
+  readonly data: Uint8Array
+}
 
 export interface DeadLettersOptions {
   readonly group: string
@@ -61,6 +75,8 @@ export class DeadLetters {
   readonly #name: string
   /** when this client first saw each uncertain dead letter, by height */
   #uncertainSince: ReadonlyMap<Height, number> = new Map()
+  /** aborts when the next round of copying should begin without a pause */
+  #woken = new AbortController()
 
   private constructor (options: DeadLettersOptions, target: Partition, name: string) {
     this.#options = options
@@ -113,10 +129,16 @@ export class DeadLetters {
     await Promise.all([this.#keepCopying(signal), erasures.run(signal)])
   }
 
+  /** Starts the next round of copying immediately. */
+  readonly wake = (): void => {
+    this.#woken.abort()
+  }
+
   /** Copies dead letters as they come. Those that can't be copied stay in the group, and are retried. */
   async #keepCopying (signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.context.options
     for (let hasWarned = false; !signal.aborted;) {
+      this.#woken = new AbortController()
       await this.copyAll(signal).catch((err: unknown) => {
         if (!hasWarned && !signal.aborted) {
           hasWarned = true
@@ -129,7 +151,9 @@ export class DeadLetters {
           )
         }
       })
-      await pause(clock, LOOK_EVERY_MS, signal).catch(() => {/* it ends */})
+      const either = new AnySignal(signal, this.#woken.signal)
+      await clock.delay(LOOK_EVERY_MS, either.signal)
+      either.release()
     }
   }
 
@@ -138,20 +162,21 @@ export class DeadLetters {
    * more.
    */
   async copyAll (signal: AbortSignal): Promise<void> {
-    const { list, settle } = this.#options
-    let failure: { readonly err: unknown } | undefined
+    const failures: unknown[] = []
     // in the order of their heights, one producer accepts all of them
-    for (const letter of this.#certain(await list(signal)).sort((a, b) => a.height - b.height)) {
-      signal.throwIfAborted()
-      try {
-        await this.#copy(letter, signal)
-        await settle([letter.height], signal)
-      } catch (err) {
-        failure ??= { err } // one that can't be copied doesn't hold up the others
+    let left = this.#certain(await this.#options.list(signal)).sort((a, b) => a.height - b.height)
+    for (let row = 0; left.length > 0; row++) {
+      const producerName = producerNameInSeries(pipelineProducerName(this.#name, this.#options.source.id), row)
+      const producer = { producerName, producer: pipelineProducerId(producerName), deadlineMs: DEADLINE_MS }
+      const refused: DeadLetter[] = []
+      // the blocks are read again for each producer, because their data may have been erased meanwhile
+      for await (const batch of this.#batchesOf(left, failures, signal)) {
+        refused.push(...await this.#copyBatch(producer, batch, failures, signal))
       }
+      left = refused
     }
-    if (failure != null) {
-      throw failure.err
+    if (failures.length > 0) {
+      throw failures[0]
     }
   }
 
@@ -167,35 +192,79 @@ export class DeadLetters {
     return letters.filter(({ height }) => nowMs - (since.get(height) ?? -Infinity) >= UNCERTAIN_MS)
   }
 
-  async #copy (letter: DeadLetter, signal: AbortSignal): Promise<void> {
-    const first = pipelineProducerName(this.#name, this.#options.source.id)
-    for (let row = 0;; row++) {
-      // read for each attempt: another member may have copied the letter after its data was erased
-      const data = await this.#dataOf(letter, signal)
+  /** Yields the copies of dead letters in batches. A letter that can't be read is left out, and adds a failure. */
+  async *#batchesOf (
+    letters: readonly DeadLetter[],
+    failures: unknown[],
+    signal: AbortSignal
+  ): AsyncGenerator<LetterCopy[], void, undefined> {
+    let batch: LetterCopy[] = []
+    let bytes = 0
+    for await (const { letter, block } of this.#withBlocks(letters, failures, signal)) {
       try {
-        await this.#append(producerNameInSeries(first, row), letter.height + 1, data, signal)
-        return
+        const data = await this.#dataOf(letter, block, signal)
+        batch.push({ letter, sequence: letter.height + 1, data })
+        bytes += data.length
       } catch (err) {
-        if (!(err instanceof SequenceTakenError)) {
-          throw err
-        }
+        failures.push(err)
       }
+      if (bytes >= BATCH_BYTES) {
+        yield batch
+        batch = []
+        bytes = 0
+      }
+    }
+    if (batch.length > 0) {
+      yield batch
     }
   }
 
   /**
-   * @throws {SequenceTakenError} if the producer has passed the sequence, and has written other data with it, or none
+   * Writes a batch as one producer, and removes its dead letters from the group. Returns the dead letters that belong
+   * to a later producer of the series.
    */
-  async #append (producerName: string, sequence: Sequence, data: Uint8Array, signal: AbortSignal): Promise<void> {
-    const producer = { producerName, producer: pipelineProducerId(producerName), deadlineMs: DEADLINE_MS }
-    for (let follows = 0;;) {
-      // the master compares the data if the producer has passed the sequence
-      const writer = new SequenceWriter(this.#target, producer, { follows, last: 0 })
+  async #copyBatch (
+    producer: Producer,
+    batch: readonly LetterCopy[],
+    failures: unknown[],
+    signal: AbortSignal
+  ): Promise<DeadLetter[]> {
+    const last = await lastSequenceOf(this.#target, producer, signal)
+    const ahead = batch.filter(({ sequence }) => sequence > last)
+    // another member may be writing too, or the target may reject one copy: then each copy is tried separately
+    const isWritten = await this.#write(producer, ahead, last, signal).then(() => true, () => false)
+    const written = isWritten ? ahead : []
+    const separate = isWritten ? batch.filter(({ sequence }) => sequence <= last) : batch
+    const refused: DeadLetter[] = []
+    for (const copy of separate) {
+      signal.throwIfAborted()
       try {
-        writer.write(data, sequence)
-        await writer.drained(0, signal)
-        return
+        if (await this.#writeOne(producer, copy, signal)) {
+          written.push(copy)
+        } else {
+          refused.push(copy.letter)
+        }
       } catch (err) {
+        failures.push(err) // a dead letter that can't be copied doesn't hold up the others
+      }
+    }
+    if (written.length > 0) {
+      await this.#options.settle(written.map(({ letter }) => letter.height), signal)
+    }
+
+    return refused
+  }
+
+  /** Returns false if the producer has passed the copy's sequence, and the target doesn't have this copy from it. */
+  async #writeOne (producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
+    for (let follows = 0;;) {
+      try {
+        await this.#write(producer, [copy], follows, signal)
+        return true
+      } catch (err) {
+        if (err instanceof SequenceTakenError || err instanceof TrimmedError) {
+          return false
+        }
         if (err instanceof SequenceGapError) {
           follows = err.expected - 1
         } else if (err instanceof ProducerForgottenError) {
@@ -203,24 +272,39 @@ export class DeadLetters {
         } else {
           throw err
         }
-      } finally {
-        writer.close()
       }
     }
   }
 
+  /** Appends copies after the sequence `follows`. The master compares those whose sequences the producer has passed. */
+  async #write (
+    producer: Producer,
+    copies: readonly LetterCopy[],
+    follows: Sequence,
+    signal: AbortSignal
+  ): Promise<void> {
+    const writer = new SequenceWriter(this.#target, producer, { follows, last: 0 })
+    try {
+      for (const { data, sequence } of copies) {
+        writer.write(data, sequence)
+      }
+      await writer.drained(0, signal)
+    } finally {
+      writer.close()
+    }
+  }
+
   /** Encodes a copy. The result depends only on the dead letter, so that a repeat is recognized. */
-  async #dataOf (letter: DeadLetter, signal: AbortSignal): Promise<Uint8Array> {
+  async #dataOf (letter: DeadLetter, block: StreamBlock | undefined, signal: AbortSignal): Promise<Uint8Array> {
     const { source, group } = this.#options
-    const block = await this.#blockOf(letter, signal)
     if (this.#target.settings.content !== 'records') {
       return block?.data ?? new Uint8Array()
     }
     const record = source.settings.content === 'records' ? block?.record() : undefined
-    const { height, token, deliveries, reason, timestamp } = letter
+    const { height, deliveries, reason, timestamp } = letter
     const origin = {
       stream: source.name,
-      token,
+      token: letter.token === '' ? block?.token ?? '' : letter.token,
       height,
       group,
       deliveries,
@@ -252,22 +336,42 @@ export class DeadLetters {
     return data
   }
 
-  /** Reads the original block; undefined if it no longer exists, and is then missing from the copy. */
-  async #blockOf ({ token }: DeadLetter, signal: AbortSignal): Promise<StreamBlock | undefined> {
-    if (token === '') {
-      return undefined
-    }
-    try {
-      return await this.#options.source.fetch(token, { signal })
-    } catch (err) {
-      if (
-        err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof BlockNotFoundError ||
-        err instanceof ErasedError || err instanceof CompactedError
-      ) {
-        return undefined
+  /**
+   * Yields dead letters with their blocks, which are found by height because the coordinator may have failed to read a
+   * token. A letter has no block if that no longer exists. Letters that can't be read now are left out.
+   */
+  async *#withBlocks (
+    letters: readonly DeadLetter[],
+    failures: unknown[],
+    signal: AbortSignal
+  ): AsyncGenerator<LetterWithBlock, void, undefined> {
+    for (const left of splitAtGaps(letters)) {
+      while (left.length > 0) {
+        try {
+          yield* this.#takeWithBlocks(left, signal)
+        } catch (err) {
+          signal.throwIfAborted()
+          if (!(err instanceof TrimmedError || err instanceof LostBlocksError || err instanceof CompactedError)) {
+            failures.push(err)
+            break
+          }
+          yield* left.splice(0, 1).map(letter => ({ letter }))
+        }
       }
-      throw err
     }
+  }
+
+  /** Reads the blocks of nearby dead letters with one request, and removes each letter that it yields from the list. */
+  async *#takeWithBlocks (left: DeadLetter[], signal: AbortSignal): AsyncGenerator<LetterWithBlock, void, undefined> {
+    for await (const batch of this.#options.source.decided(left[0]!.height, left.at(-1)!.height + 1, signal)) {
+      for (const block of batch.blocks()) {
+        while (left.length > 0 && left[0]!.height <= block.height) {
+          const letter = left.shift()!
+          yield letter.height === block.height && !block.isErased ? { letter, block } : { letter }
+        }
+      }
+    }
+    yield* left.splice(0).map(letter => ({ letter }))
   }
 }
 

@@ -6,6 +6,7 @@ import { DeadLetters } from './dead-letters.js'
 import { SESSION_TIMEOUT_MS } from './group-options.js'
 import { Member } from './member.js'
 import { GROUP } from '../protocol/calls.js'
+import { DEAD_LETTERS_FULL } from '../rules/reasons.js'
 import type { Height } from '../../../chain/index.js'
 import type { GroupPause } from '../rules/types.js'
 import type { GroupReport } from '../protocol/service.js'
@@ -148,6 +149,7 @@ export class GroupMembership implements Membership {
       isDoneFirst,
       isKeyTogether: repeatKeys && group.order !== 'any',
       onPause,
+      onDeadLettersFull: deadLetters?.wake,
       pool,
       read: (...range) => this.#source.decided(...range)
     }, signal)
@@ -210,11 +212,18 @@ export class GroupMembership implements Membership {
 
 export function warnOfPause (group: string, pause: GroupPause | undefined): void {
   if (pause != null) {
-    const next = pause.resumesItself
-      ? 'It tries a single block from time to time, and resumes once one succeeds'
-      : 'It hands out blocks again once an admin resumes it'
-    warn(`group ${group} is paused: ${pause.reason}. ${next}`, 'CATENARY_GROUP_PAUSED')
+    warn(`group ${group} is paused: ${pause.reason}. ${howItResumes(pause)}`, 'CATENARY_GROUP_PAUSED')
   }
+}
+
+function howItResumes ({ reason, resumesItself }: GroupPause): string {
+  if (reason === DEAD_LETTERS_FULL) {
+    return 'It resumes as soon as it has fewer. With the option deadLetters, its members move them to a stream'
+  }
+
+  return resumesItself
+    ? 'It tries a single block from time to time, and resumes once one succeeds'
+    : 'It hands out blocks again once an admin resumes it'
 }
 
 /**

@@ -4,6 +4,7 @@ import { pause } from '../../../base/deadline.js'
 import { ClosedError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { joined } from '../../../chain/heights.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
+import { DEAD_LETTERS_FULL } from '../rules/reasons.js'
 import { CoordinatorLink } from './coordinator-link.js'
 import { Credit } from './credit.js'
 import { ANEW_MS, TURN_MS } from './group-options.js'
@@ -73,6 +74,8 @@ export interface MemberOptions {
   readonly isKeyTogether?: boolean
   /** called when the group's pause begins or changes and, without an argument, when it ends */
   readonly onPause?: (pause?: GroupPause) => void
+  /** called instead of `onPause` when the group waits for room for dead letters, if this member copies them */
+  readonly onDeadLettersFull?: (() => void) | undefined
   readonly pool?: Pool | undefined
   /** aborts when the client is closed: no more requests are sent */
   readonly closed?: AbortSignal
@@ -362,11 +365,16 @@ export class Member implements Holder {
   }
 
   #pause (pause: GroupPause | undefined): void {
+    const isFull = pause?.reason === DEAD_LETTERS_FULL
+    if (isFull || pause?.resumesItself === true) {
+      this.#handBack() // otherwise the handler would be called in vain for the prefetched blocks
+    }
+    if (isFull && this.#options.onDeadLettersFull != null) {
+      this.#options.onDeadLettersFull()
+      return
+    }
     const before = this.#paused
     this.#paused = pause
-    if (pause?.resumesItself === true) {
-      this.#handBack() // only a single block is tried, so that the handler isn't called in vain for all others
-    }
     if (pause?.resumesItself !== before?.resumesItself) {
       this.#options.onPause?.(pause)
     }

@@ -1,5 +1,6 @@
 /** What the commands `group` and `consume` share. */
 import { durationOption, numberOption, positionOption } from '../../../cli/arguments.js'
+import { DEAD_LETTERS_FULL } from '../rules/reasons.js'
 import type { From, GroupOptions, GroupReport } from '../../../api/surface.js'
 import type { Syntax } from '../../../cli/syntax.js'
 
@@ -57,6 +58,9 @@ export function whyPaused (
   group: string,
   { paused, resumesItself }: Pick<GroupReport, 'paused' | 'resumesItself'>
 ): string[] {
+  if (paused === DEAD_LETTERS_FULL) {
+    return [`group ${group} is paused (${paused}). It resumes as soon as it has fewer dead letters`]
+  }
   const next = resumesItself
     ? 'It tries single blocks, and resumes once one succeeds'
     : `Resume it with: catenary group resume ${stream} ${group}`

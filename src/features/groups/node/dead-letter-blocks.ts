@@ -1,6 +1,7 @@
 /** Adds to dead letters what only their blocks can provide: their tokens, and the keys of their reasons. */
 import { BusyError, TrimmedError } from '../../../base/errors.js'
 import { fromHex, hashToId } from '../../../chain/index.js'
+import { splitAtGaps } from '../rules/nearby.js'
 import { decryptReason, encryptReason, REASON_NONCE_BYTES, reasonKeyOf } from './reason-cipher.js'
 import type { Frame, Height, SegmentId } from '../../../chain/index.js'
 import type { GroupState } from '../rules/group-state.js'
@@ -41,7 +42,7 @@ export class DeadLetterBlocks {
     }
     const { clock, logger, stream } = this.#options
     const { deadLetters } = this.#state
-    const signal = clock.timeout(READ_TIMEOUT_MS)
+    const blocks = this.#read(commands.filter(command => command.type === 'deadLettered'))
     const timestamp = clock.nowMicros()
 
     return await Promise.all(commands.map(async command => {
@@ -49,7 +50,7 @@ export class DeadLetterBlocks {
         return command
       }
       const { height, reason = '' } = command
-      const block = await this.#read(height, signal).catch((err: unknown) => {
+      const block = await blocks.get(height)?.catch((err: unknown) => {
         logger(
           'group %s: could not read block %d, which becomes a dead letter without a token: %e',
           stream,
@@ -76,10 +77,10 @@ export class DeadLetterBlocks {
     if (letters.length === 0) {
       return []
     }
-    const signal = this.#options.clock.timeout(READ_TIMEOUT_MS)
+    const blocks = this.#read(letters.filter(({ encryptedReason }) => encryptedReason != null))
 
     return await Promise.all(letters.map(async ({ height, encryptedReason }) => {
-      const block = encryptedReason && await this.#read(height, signal)
+      const block = encryptedReason && await blocks.get(height)
       return (block && decryptReason(encryptedReason, block.reasonKey)) ?? REASON_GONE
     }))
   }
@@ -90,40 +91,47 @@ export class DeadLetterBlocks {
     this.#cachedUntilMs = this.#options.clock.nowMs() + CACHED_MS
   }
 
-  async #read (height: Height, signal: AbortSignal): Promise<FailedSourceBlock | undefined> {
-    const { source, clock } = this.#options
+  /** Starts to read those blocks that aren't cached. Returns the result for each height. */
+  #read (letters: ReadonlyArray<{ readonly height: Height }>): Map<Height, Promise<FailedSourceBlock | undefined>> {
+    const { source, clock, stream } = this.#options
     if (clock.nowMs() >= this.#cachedUntilMs) {
       this.forget()
     }
     const cache = this.#cache
-    const reading = cache.get(height) ?? source(this.#state.settings.source).failedBlock(height, signal)
-    cache.set(height, reading)
-    try {
-      return await reading
-    } catch (err) {
-      cache.delete(height)
-      throw signal.aborted ? new BusyError(`Reading the dead letters of group ${this.#options.stream} takes long`) : err
+    const signal = clock.timeout(READ_TIMEOUT_MS)
+    const missing = letters.filter(({ height }) => !cache.has(height)).sort((a, b) => a.height - b.height)
+    for (const nearby of splitAtGaps(missing)) {
+      const heights = [...new Set(nearby.map(({ height }) => height))]
+      const reading = source(this.#state.settings.source).failedBlocks(heights, signal).catch((err: unknown) => {
+        heights.forEach(height => cache.delete(height))
+        throw signal.aborted ? new BusyError(`Reading the dead letters of group ${stream} takes long`) : err
+      })
+      for (const height of heights) {
+        cache.set(height, reading.then(blocks => blocks.get(height)))
+      }
     }
+
+    return new Map(cache)
   }
 }
 
-/** Reads what a dead letter needs of its block. Returns undefined if the block was erased, compacted or trimmed. */
-export async function failedBlockOf (
+/** Reads what dead letters need of their blocks. Leaves out the blocks that were erased, compacted or trimmed. */
+export async function failedBlocksOf (
   source: StreamOfFrames,
-  height: Height,
+  heights: readonly Height[],
   signal: AbortSignal
-): Promise<FailedSourceBlock | undefined> {
+): Promise<Map<Height, FailedSourceBlock>> {
+  const blocks = new Map<Height, FailedSourceBlock>()
+  const wanted = new Set(heights)
+  const range = { from: Math.min(...heights), until: Math.max(...heights) + 1 }
   try {
-    for await (const { segment, frames } of source.batches({
-      from: height,
-      until: height + 1,
-      horizon: Number.MAX_SAFE_INTEGER,
-      signal
-    })) {
-      const frame = frames.find(frame => frame.height <= height && height < frame.end)
-      for (const cursor = frame?.cursor(); cursor?.next() === true;) {
-        if (cursor.height === height && !cursor.isErased) {
-          return { token: `${segment}.${hashToId(frame!.hashOf(cursor.index))}`, reasonKey: reasonKeyOf(cursor) }
+    for await (const { segment, frames } of source.batches({ ...range, horizon: Number.MAX_SAFE_INTEGER, signal })) {
+      for (const frame of frames) {
+        for (const cursor = frame.cursor(); cursor.next();) {
+          if (wanted.has(cursor.height) && !cursor.isErased) {
+            const token = `${segment}.${hashToId(frame.hashOf(cursor.index))}`
+            blocks.set(cursor.height, { token, reasonKey: reasonKeyOf(cursor) })
+          }
         }
       }
     }
@@ -131,7 +139,11 @@ export async function failedBlockOf (
     if (!(err instanceof TrimmedError)) {
       throw err
     }
+    const kept = heights.filter(height => height >= err.height && height > range.from)
+    if (kept.length > 0) {
+      return await failedBlocksOf(source, kept, signal)
+    }
   }
 
-  return undefined
+  return blocks
 }

@@ -1,5 +1,5 @@
 /** A group's source stream, as its coordinator's node reads it. */
-import { failedBlockOf } from './dead-letter-blocks.js'
+import { failedBlocksOf } from './dead-letter-blocks.js'
 import { hashBelow, UNKNOWN_HASH } from '../client/source-position.js'
 import {
   BlockKind,
@@ -44,10 +44,11 @@ export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSourc
   const { client, catalog, meter, logger } = node
 
   return {
-    failedBlock: async (height, signal) => {
-      const block = await failedBlockOf(await client.openPartition(id, { signal }), height, signal)
-      // the node that sent it may not know of the erasure yet
-      return isIn(catalog.dueErasures(id) ?? [], height) ? undefined : block
+    failedBlocks: async (heights, signal) => {
+      const blocks = await failedBlocksOf(await client.openPartition(id, { signal }), heights, signal)
+      // the node that sent them may not know of an erasure yet
+      const erased = catalog.dueErasures(id) ?? []
+      return new Map([...blocks].filter(([height]) => !isIn(erased, height)))
     },
     search: async (range, keys, signal) => {
       const stream = await client.openPartition(id, { signal })

@@ -54,8 +54,8 @@ export interface GroupSource {
   follow(from: SourcePosition, order: 'any' | 'key' | 'strict', signal: AbortSignal): AsyncIterable<SourcePart>
   /** Searches a range for blocks with these keys, from its beginning; may stop early after finding many. */
   search(range: Run, keys: ReadonlySet<number>, signal: AbortSignal): Promise<FoundBlocks>
-  /** Reads a data block. Returns undefined if it was erased or trimmed. */
-  failedBlock(height: Height, signal: AbortSignal): Promise<FailedSourceBlock | undefined>
+  /** Reads nearby data blocks, given their ascending heights. Leaves out those that were erased or trimmed. */
+  failedBlocks(heights: readonly Height[], signal: AbortSignal): Promise<ReadonlyMap<Height, FailedSourceBlock>>
 }
 
 export interface SourceFeedOptions {

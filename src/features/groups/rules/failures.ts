@@ -5,6 +5,7 @@
 import { FAILED_IN_ROW_MAX } from './group-state.js'
 import { joined, runsOf } from '../../../chain/heights.js'
 import { NO_KEY } from './key-index.js'
+import { DEAD_LETTERS_FULL } from './reasons.js'
 import { partOf } from './span-list.js'
 import { blocksWhere, groupedBy, put } from './work.js'
 import { DEAD_LETTERS_MAX, DEAD_LETTER_REASON_LENGTH_MAX } from '../../../chain/pb/options.pb.js'
@@ -155,7 +156,7 @@ function giveUp (work: Work, spans: readonly Span[], reason: string): Span[] {
     for (let height = span.from; height < span.to; height++) {
       const isLastOfRow = span.failures < maxDeliveries && failedInRow.size >= FAILED_IN_ROW_MAX - 1 &&
         !failedInRow.has(height)
-      if (isLastOfRow || hasNoPlaceFor(work, 1)) {
+      if (isLastOfRow || pauseIfFull(work)) {
         return [partOf(span, height, span.to), ...spans.slice(index + 1)]
       }
       moveToDeadLetters(work, height, span.failures, reason, true)
@@ -169,7 +170,7 @@ function giveUp (work: Work, spans: readonly Span[], reason: string): Span[] {
 export function moveAllToDeadLetters (work: Work, spans: readonly Span[], reason: string): Span[] {
   for (const [index, span] of spans.entries()) {
     for (let height = span.from; height < span.to; height++) {
-      if (hasNoPlaceFor(work, 1)) {
+      if (pauseIfFull(work)) {
         return [partOf(span, height, span.to), ...spans.slice(index + 1)]
       }
       moveToDeadLetters(work, height, span.failures, reason, false)
@@ -192,18 +193,27 @@ function moveToDeadLetters (work: Work, height: Height, failures: number, reason
   })
 }
 
-/** True if there is no capacity for so many more dead letters. The group then pauses. */
-function hasNoPlaceFor (work: Work, count: number): boolean {
+/** Pauses the group and returns true if it has no room for another dead letter. */
+function pauseIfFull (work: Work): boolean {
   const { deadLetters, paused } = work.state
-  if (deadLetters.size + count <= DEAD_LETTERS_MAX) {
+  if (deadLetters.size < DEAD_LETTERS_MAX) {
     return false
   }
   if (paused === '') {
-    put(work, {
-      type: 'paused',
-      reason: `${deadLetters.size} dead letters, and the limit is ${DEAD_LETTERS_MAX}: retry or skip them`
-    })
+    put(work, { type: 'paused', reason: DEAD_LETTERS_FULL })
   }
 
   return true
+}
+
+/** Ends the pause of a group that has room for dead letters again. A suspension continues. */
+export function resumeIfRoom (work: Work): void {
+  const { deadLetters, paused, suspension, failureReason } = work.state
+  if (paused !== DEAD_LETTERS_FULL || deadLetters.size >= DEAD_LETTERS_MAX) {
+    return
+  }
+  put(work, { type: 'resumed' })
+  if (suspension != null) {
+    put(work, { type: 'suspended', reason: failureReason, delayMs: suspension.delayMs })
+  }
 }

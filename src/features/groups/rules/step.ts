@@ -4,12 +4,22 @@
  * committed, the state is discarded.
  */
 import { invariant } from '../../../base/errors.js'
-import { fail, giveBack, giveBackAsTheyAre, isProbe, moveAllToDeadLetters, restore, suspendLonger } from './failures.js'
+import {
+  fail,
+  giveBack,
+  giveBackAsTheyAre,
+  isProbe,
+  moveAllToDeadLetters,
+  restore,
+  resumeIfRoom,
+  suspendLonger
+} from './failures.js'
 import { SPANS_MAX } from './group-state.js'
 import { NO_KEY } from './key-index.js'
 import { handOut, isFull, leaseOf } from './hand-out.js'
 import { countOf, joined, runsOf, without } from '../../../chain/heights.js'
-import { GROUP_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
+import { DEAD_LETTERS_FULL } from './reasons.js'
+import { DEAD_LETTERS_MAX, GROUP_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { blocksWhere, groupedBy, heldBy, put } from './work.js'
 import type { Height } from '../../../chain/index.js'
 import type { GroupState } from './group-state.js'
@@ -110,6 +120,7 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
       put(work, { type: 'resumed' })
       break
   }
+  resumeIfRoom(work)
   handOut(work)
   notifyEnded(work)
   notifyPaused(work)
@@ -418,7 +429,9 @@ function settle (work: Work, { id, session, leases }: Extract<GroupEvent, { type
   }
 
   const released = leases.filter(({ how }) => how !== 'done')
-  const failing = released.filter(({ how }) => how === 'returned' || how === 'failed')
+  // a rejected block comes back too if the group has no room for its dead letter
+  const mayOverflow = state.deadLetters.size + countOf(released.flatMap(({ runs }) => runs)) > DEAD_LETTERS_MAX
+  const failing = released.filter(({ how }) => how === 'deadLettered' ? mayOverflow : how !== 'trimmed')
   const later = laterOfTheirKeys(work, session, heldOfLeases(state, session, failing))
   giveBackAsTheyAre(work, later, 0)
   // a member may list each block separately: those that agree in everything form one command
@@ -569,7 +582,9 @@ function notifyEnded ({ state, answers }: Work): void {
 function notifyPaused ({ state, answers }: Work): void {
   const { pause } = state
   for (const [id, session] of state.sessions) {
-    if (session.isAttached && session.toldPause?.resumesItself !== pause?.resumesItself) {
+    const isSame = session.toldPause?.resumesItself === pause?.resumesItself &&
+      (session.toldPause?.reason === DEAD_LETTERS_FULL) === (pause?.reason === DEAD_LETTERS_FULL)
+    if (session.isAttached && !isSame) {
       session.toldPause = pause
       answers.push({ type: 'paused', session: id, pause })
     }

@@ -1,0 +1,6 @@
+/** The reasons that have a meaning for both a coordinator and its members. They are stored and sent as they are. */
+import { DEAD_LETTERS_MAX } from '../../../chain/pb/options.pb.js'
+
+/** The reason of a pause that ends automatically when the group has room for another dead letter. */
+export const DEAD_LETTERS_FULL =
+  `${DEAD_LETTERS_MAX} dead letters, and the limit is ${DEAD_LETTERS_MAX}: retry or skip them`

@@ -102,8 +102,9 @@ describe('a consumer group', () => {
       break
     }
     for await (const delivery of group.deliveries({ concurrency: 3 })) {
-      // left with what it has
+      // it leaves with the blocks that it has prefetched
       expect(delivery.deliveries).to.be.oneOf([1, 2])
+      await delivery.release()
       break
     }
     const tries = new Map<string, number>()

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { DEAD_LETTERS_MAX } from '../../../src/chain/pb/options.pb.js'
 import { CalmCluster } from './calm-cluster.js'
-import type { Group, Stream, StreamBlock } from '../../../src/api/surface.js'
+import type { Delivery, Group, Stream, StreamBlock } from '../../../src/api/surface.js'
 
 const textOf = (bytes: Uint8Array | null | undefined): string => Buffer.from(bytes ?? []).toString()
 
@@ -67,4 +67,80 @@ describe('jobs that fail', () => {
     expect([...handled].sort()).to.deep.equal(jobs.filter(job => job.startsWith('good')).sort())
     expect(pauses).to.deep.equal([])
   })
+
+  type Work = (delivery: Delivery) => Promise<void>
+  /** Consumers that end at the first error. */
+  const consumers: Record<string, (group: Group, work: Work, signal: AbortSignal) => Promise<void>> = {
+    'a loop over deliveries()': async (group, work, signal) => {
+      for await (const delivery of group.deliveries({ signal })) {
+        await work(delivery)
+      }
+    },
+    'a loop over fetch()': async (group, work, signal) => {
+      try {
+        while (true) {
+          for (const delivery of await group.fetch(10, { signal })) {
+            await work(delivery)
+          }
+        }
+      } finally {
+        await group.close()
+      }
+    },
+    'consume() whose onError throws': async (group, work, signal) => {
+      await group.consume(work, { signal, onError: rethrow })
+    },
+    'consumeBatch() whose onError throws': async (group, work, signal) => {
+      await group.consumeBatch(async batch => {
+        for (const delivery of batch) {
+          await work(delivery)
+        }
+      }, { signal, onError: rethrow })
+    }
+  }
+
+  for (const [name, consume] of Object.entries(consumers)) {
+    for (const partitions of [1, 3]) {
+      it(`count in ${name} on ${partitions} partitions, and other jobs aren't blamed`, async () => {
+        const jobs = ['1', '2', 'bad', '4', '5', '6', '7', '8']
+        const stream = await streamOf(jobs, partitions)
+        const group = stream.group('workers', { from: 'start', maxDeliveries: 3 })
+        await cluster.until(group.create())
+        const stop = new AbortController()
+        const counts = new Map<string, number>()
+        const work: Work = async delivery => {
+          counts.set(jobOf(delivery.block), delivery.deliveries)
+          if (jobOf(delivery.block) === 'bad') {
+            throw new Error('the job is bad')
+          }
+          await delivery.ack()
+        }
+        const supervise = async (): Promise<void> => {
+          while (!stop.signal.aborted) {
+            await consume(group, work, stop.signal).catch(async () => await cluster.sleep(200))
+          }
+        }
+        const supervising = supervise()
+        await untilDone(group, 1).finally(() => stop.abort())
+        await cluster.until(supervising)
+
+        expect(Object.fromEntries(counts)).to.deep.equal(
+          Object.fromEntries(jobs.map(job => [job, job === 'bad' ? 3 : 1]))
+        )
+      })
+    }
+  }
+
+  it("don't include a delivery that is interrupted by its loop's signal", async () => {
+    const group = (await streamOf(['1'])).group('workers', { from: 'start', maxDeliveries: 1 })
+    const stop = new AbortController()
+    await cluster.until(group.deliveries({ signal: stop.signal }).next())
+    stop.abort()
+
+    expect((await cluster.until(group.next()))?.deliveries).to.equal(1)
+  })
 })
+
+function rethrow (err: unknown): never {
+  throw err
+}

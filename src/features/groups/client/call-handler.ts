@@ -19,8 +19,11 @@ export async function settleAfter (
   try {
     await atHandler(taken, work)
   } catch (err) {
-    onError(err, taken)
-    await fail(taken, err)
+    try {
+      onError(err, taken)
+    } finally {
+      await fail(taken, err)
+    }
     return
   }
   settleDone(taken, onError)

@@ -53,8 +53,8 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Yields the blocks that the group delivers to this member. Settle each of them: unsettled blocks go to other members
-   * when the iteration ends.
+   * Yields the blocks that the group delivers to this member. Settle each of them. If the loop throws or breaks, an
+   * unsettled delivery counts as failed, unless the signal has aborted or the client was closed.
    *
    * @throws {GroupDiffersError} if the group exists and guarantees less order than the option `order`
    */
@@ -184,8 +184,8 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Ends the member behind `next` and `fetch`: it gets no more blocks, and returns those that aren't settled in time to
-   * the group.
+   * Ends the member behind `next` and `fetch`: it gets no more blocks. Fetched blocks that aren't settled in time are
+   * delivered again in halves, and a single one counts as failed: call `release()` to avoid that.
    */
   async close (options?: CloseGroupOptions): Promise<void> {
     const { drainMs } = CLOSE_OPTIONS.of(options)
@@ -211,9 +211,13 @@ export abstract class GroupConsumer {
       signal: undefined
     } as const
     // paused between calls: the member stays joined until the group or the client is closed
-    const members = this.#context.calls.iterate(undefined, signal => iterateAsMember(this.#membership, how, signal))
+    const members = this.#context.calls.iterate(
+      undefined,
+      signal => iterateAsMember(this.#membership, how, signal, () => false)
+    )
     let joined: Supply | undefined
     const end = async (): Promise<void> => {
+      joined?.abandon()
       void joined?.leave() // notifies calls that wait for blocks
       await members.return()
     }
@@ -231,7 +235,8 @@ export abstract class GroupConsumer {
   }
 
   async *#deliver (how: MemberPlan, signal: AbortSignal): AsyncGenerator<Delivery, void, undefined> {
-    for await (const member of iterateAsMember(this.#membership, how, signal)) {
+    const isStopped = (): boolean => how.signal?.aborted === true || this.#context.calls.closing.aborted
+    for await (const member of iterateAsMember(this.#membership, how, signal, isStopped)) {
       while (true) {
         const delivery = member.next() ?? (await member.take(1))[0]
         if (delivery == null) {

@@ -27,7 +27,7 @@ export type MemberPlan = Omit<ReturnType<typeof CONSUME_OPTIONS.of>, 'onError'> 
 }
 
 /** A member as its consumer sees it: that of one stream, or those of several partitions. */
-export type Supply = Pick<Member, 'take' | 'next' | 'demand' | 'leave' | 'hasEnded' | 'isSuspended'>
+export type Supply = Pick<Member, 'take' | 'next' | 'demand' | 'abandon' | 'leave' | 'hasEnded' | 'isSuspended'>
 
 /** Lets a client join a group and leave it. */
 export interface Membership {
@@ -243,6 +243,11 @@ export async function runAsMember (
       member = await membership.join(how, signal)
       try {
         await work(member)
+      } catch (err) {
+        if (!signal.aborted) {
+          member.abandon()
+        }
+        throw err
       } finally {
         await membership.leave(member)
       }
@@ -262,16 +267,24 @@ export async function runAsMember (
   }
 }
 
-/** Yields a member, which leaves when the caller asks for the next value. */
+/**
+ * Yields a member, which leaves when the caller asks for the next value.
+ *
+ * @param isStopped - returns true if the consumer was interrupted, so that its unsettled blocks haven't failed
+ */
 export async function* iterateAsMember (
   membership: Membership,
   how: MemberPlan,
-  signal: AbortSignal
+  signal: AbortSignal,
+  isStopped: () => boolean
 ): AsyncGenerator<Supply, void, undefined> {
   const member = await membership.join(how, signal)
   try {
     yield member
   } finally {
+    if (!isStopped()) {
+      member.abandon()
+    }
     await membership.leave(member)
   }
 }

@@ -159,6 +159,13 @@ export class MemberPool implements Supply {
     }
   }
 
+  abandon (): void {
+    const busy = [...this.#seats.values()].flatMap(({ member }) => member?.isBusy === true ? [member] : [])
+    for (const member of busy) {
+      member.abandon(busy.length === 1)
+    }
+  }
+
   async leave (): Promise<void> {
     this.#left ??= this.#leave()
     await this.#left

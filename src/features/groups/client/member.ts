@@ -4,7 +4,7 @@ import { pause } from '../../../base/deadline.js'
 import { ClosedError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { joined } from '../../../chain/heights.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
-import { DEAD_LETTERS_FULL } from '../rules/reasons.js'
+import { ABANDONED, DEAD_LETTERS_FULL } from '../rules/reasons.js'
 import { CoordinatorLink } from './coordinator-link.js'
 import { Credit } from './credit.js'
 import { ANEW_MS, TURN_MS } from './group-options.js'
@@ -32,6 +32,8 @@ const WAITING_BYTES_MAX = 32 * 1024 * 1024
 const LEAVE_MS = 5_000
 /** pause after a read of the source has failed at its deadline, in ms */
 const READ_AGAIN_MS = 1_000
+/** longest delay that separates the abandoned blocks of different partitions, in ms */
+const SEPARATE_MS = 1_000
 /** a member returns blocks beyond this multiple of its credit, for others that may be free */
 const SPARE = 2
 
@@ -176,7 +178,7 @@ export class Member implements Holder {
 
   /** true while a caller has blocks that it hasn't settled */
   get isBusy (): boolean {
-    return this.#leased.unsettled().some(({ sinceMs }) => sinceMs !== -1)
+    return this.#delivered().length > 0
   }
 
   /** resolves when it has left */
@@ -320,6 +322,27 @@ export class Member implements Holder {
     await unlessAborted(this.settle(taken, 'failed', { reason }), this.#ending.signal).catch(
       () => {/* another member handles them again */}
     )
+  }
+
+  /**
+   * Reports that the consumer won't settle the blocks that it has received. Prefetched blocks aren't affected.
+   *
+   * @param isAlone - false if the consumer abandons blocks of other partitions too
+   */
+  abandon (isAlone = true): void {
+    const delivered = this.#delivered().sort((a, b) => a.block.height - b.block.height)
+    if (delivered.length === 1 && !isAlone) {
+      // the coordinator would blame a single block. After a random delay, it is probably delivered without the others
+      const delayMs = Math.floor(this.#options.context.options.clock.random() * SEPARATE_MS)
+      void this.settle(delivered, 'returned', { delayMs })
+    } else {
+      void this.settle(delivered, 'failed', { reason: ABANDONED })
+    }
+  }
+
+  /** Returns the blocks that a caller has received and not settled. */
+  #delivered (): Delivery[] {
+    return this.#leased.unsettled().filter(({ sinceMs }) => sinceMs !== -1)
   }
 
   /** Accepts no more blocks and returns the unsettled ones. Resolves once the group has confirmed that. */
@@ -526,15 +549,18 @@ export class Member implements Holder {
       return
     }
     const look = (): void => {
-      const handedOut = this.#leased.unsettled().filter(({ sinceMs }) => sinceMs !== -1)
+      const handedOut = this.#delivered()
       // one reading of the clock, so that each block is either revoked or watched further
       const nowMs = clock.nowMs()
       const isLate = ({ sinceMs }: Delivery): boolean => nowMs - sinceMs >= maxHandleMs
       const late = handedOut.filter(isLate)
       if (late.length > 0) {
         const reason = `it wasn't settled within maxHandleMs, ${maxHandleMs} ms, and working() wasn't called`
+        // a caller that has fetched several blocks may have stopped at any of them
+        const isAbandoned = late.length > 1 && late.every(({ isAtHandler }) => !isAtHandler)
+        const options = { reason: isAbandoned ? ABANDONED : reason }
         // the handler may still finish, which counts unless another member has the block by then
-        this.#settlements.settle(partsOf(late), 'failed', { options: { reason }, deliveries: late }).catch(
+        this.#settlements.settle(partsOf(late), 'failed', { options, deliveries: late }).catch(
           () => {/* another member has it already */}
         )
         late.forEach(delivery => {

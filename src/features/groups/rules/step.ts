@@ -18,7 +18,7 @@ import { SPANS_MAX } from './group-state.js'
 import { NO_KEY } from './key-index.js'
 import { handOut, isFull, leaseOf } from './hand-out.js'
 import { countOf, joined, runsOf, without } from '../../../chain/heights.js'
-import { DEAD_LETTERS_FULL } from './reasons.js'
+import { ABANDONED, DEAD_LETTERS_FULL } from './reasons.js'
 import { DEAD_LETTERS_MAX, GROUP_TARGETS_MAX } from '../../../chain/pb/options.pb.js'
 import { blocksWhere, groupedBy, heldBy, put } from './work.js'
 import type { Height } from '../../../chain/index.js'
@@ -293,28 +293,35 @@ function expire (work: Work): void {
   }
 }
 
-/**
- * Ends a session. A member that crashed may have died because of a block that it held: if it held several, it is
- * unknown which one.
- */
 function end (work: Work, id: string, how: 'left' | 'crashed'): void {
-  const { state, broken } = work
+  const { state } = work
   const held = heldBy(state, id)
   state.sessions.delete(id)
   state.hasStrays = true
   state.testers.delete(id)
+  if (how === 'left') {
+    giveBackAsTheyAre(work, held, 0)
+  } else {
+    suspect(work, held, DIED)
+  }
+}
+
+/**
+ * Takes back the blocks with which a consumer has ended. A single block has failed. Among several blocks it is unknown
+ * which one was the cause, so they are delivered again in halves.
+ */
+function suspect (work: Work, held: readonly Span[], reason: string): void {
+  const { state, broken } = work
   const count = countOf(held)
   if (count === 0) {
     return
   }
-  if (how === 'left') {
-    giveBackAsTheyAre(work, held, 0)
-  } else if (count === 1 || broken === 'innocent') {
-    fail(work, held, { most: broken === 'innocent' ? 0 : 1, reason: DIED })
+  if (count === 1 || broken === 'innocent') {
+    fail(work, held, { most: broken === 'innocent' ? 0 : 1, reason })
   } else {
     giveBack(work, held, { failed: false, delayMs: 0, most: Math.ceil(count / 2) })
     if (isProbe(state, held)) {
-      suspendLonger(work, DIED)
+      suspendLonger(work, reason)
     }
   }
 }
@@ -493,6 +500,8 @@ function release (work: Work, { how, delayMs, reason }: SettledLease, held: read
     giveBackAsTheyAre(work, held, delayMs ?? 0)
   } else if (how === 'deadLettered') {
     giveBackAsTheyAre(work, moveAllToDeadLetters(work, held, reason), 0)
+  } else if (reason === ABANDONED) {
+    suspect(work, held, reason)
   } else {
     // it was tried, and its member is alive to report that
     fail(work, held, { delayMs, most: 0, reason })

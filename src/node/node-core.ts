@@ -70,6 +70,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
       await runtime.stopShards()
     }
   }),
+  ({ evictedProducers }) => evictedProducers,
   // no other node connects before this one speaks all protocols
   runtime => ({
     name: 'protocols',

@@ -23,6 +23,7 @@ import { clientOf } from './local-connector.js'
 import { networkPeers } from './node-peers.js'
 import { createGate, createHub } from './protocols.js'
 import { NodeAdminService } from './services/admin-service.js'
+import { EvictedProducers } from './services/evicted-producers.js'
 import { NodeAppendService } from './services/append-service.js'
 import { NodeDirectoryService } from './services/directory-service.js'
 import { findMaster } from './services/find-master.js'
@@ -96,6 +97,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly creator: StreamCreator
   readonly guard: Guard
   readonly readService: NodeReadService
+  readonly evictedProducers: EvictedProducers
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
   readonly stopCheck: StopCheck
@@ -147,6 +149,7 @@ export class NodeRuntime extends ShardRuntime {
     this.creator = new StreamCreator(this)
     this.guard = guardOf(this)
     this.readService = new NodeReadService(this)
+    this.evictedProducers = new EvictedProducers(this)
     this.services = {
       append: tracedAppends(this.tracer, new NodeAppendService(this)),
       read: this.readService,

@@ -15,7 +15,8 @@ import type { LogTable } from './log-table.js'
  */
 const COORDINATORS_MAX = 64
 
-interface Last {
+/** A producer's last block. */
+export interface LastBlock {
   readonly sequence: Sequence
   readonly height: Height
 }
@@ -24,9 +25,9 @@ export class ProducersTable {
   readonly #base: readonly ProducerEntry[]
   readonly #limit: number
   /** The least recently active producer is evicted first. */
-  readonly #last: LRUCache<string, Last>
+  readonly #last: LRUCache<string, LastBlock>
   /** undefined until a coordinator has written */
-  #coordinators: LRUCache<string, Last> | undefined
+  #coordinators: LRUCache<string, LastBlock> | undefined
   /** number of the log's rows that are in the table */
   #rows = 0
 
@@ -42,8 +43,37 @@ export class ProducersTable {
     return this.#last.size + (this.#coordinators?.size ?? 0)
   }
 
-  get (id: string): Last | undefined {
+  get (id: string): LastBlock | undefined {
     return this.#last.peek(id) ?? this.#coordinators?.peek(id)
+  }
+
+  /** the producers that the previous segment has handed over, in the order of their heights */
+  get handedOver (): readonly ProducerEntry[] {
+    return this.#base
+  }
+
+  /** Like `get`, but also finds a producer that was evicted in this segment. */
+  find (id: string, log: LogTable): LastBlock | undefined {
+    const last = this.get(id)
+    if (last != null) {
+      return last
+    }
+    const row = log.rowOfSequence(id, Infinity)
+
+    return row === -1 ? this.#base.find(entry => entry.id === id) : lastBlockOfRow(log, row)
+  }
+
+  /** Returns an entry for each frame below a height, after those that were handed over, whether evicted or not. */
+  below (height: Height, log: LogTable): ProducerEntry[] {
+    const entries = this.#base.filter(entry => entry.height < height)
+    for (let row = 0; row < log.rows && log.boundary(row + 1) <= height; row++) {
+      const id = log.producer(row)
+      if (id != null) {
+        entries.push({ id, ...lastBlockOfRow(log, row) })
+      }
+    }
+
+    return entries
   }
 
   /** Returns true if a producer whose last block is at this height or above may have been evicted. */
@@ -56,7 +86,7 @@ export class ProducersTable {
     for (; this.#rows < log.rows; this.#rows++) {
       const id = log.producer(this.#rows)
       if (id != null) {
-        this.#set(id, { sequence: log.lastSequence(this.#rows), height: log.boundary(this.#rows + 1) - 1 })
+        this.#set(id, lastBlockOfRow(log, this.#rows))
       }
     }
   }
@@ -97,13 +127,22 @@ export class ProducersTable {
     }
   }
 
-  #set (id: string, last: Last): void {
+  #set (id: string, last: LastBlock): void {
     const producers = isCoordinatorProducer(id) ? this.#coordinators ??= lruCache(COORDINATORS_MAX) : this.#last
     producers.set(id, last)
     if (this.#coordinators != null && this.size > this.#limit) {
       ;(this.#last.size > 0 ? this.#last : this.#coordinators).pop()
     }
   }
+}
+
+/** Returns the height from which on a table lacks no producer. Its entries are in the order of their heights. */
+export function completeFrom (entries: readonly ProducerEntry[]): Height {
+  return entries.find(({ id }) => !isCoordinatorProducer(id))?.height ?? 0
+}
+
+function lastBlockOfRow (log: LogTable, row: number): LastBlock {
+  return { sequence: log.lastSequence(row), height: log.boundary(row + 1) - 1 }
 }
 
 function byHeight (a: ProducerEntry, b: ProducerEntry): number {

@@ -29,6 +29,7 @@ import type { ProducersTable } from './producers-table.js'
 import type { ShardState } from './shard-state.js'
 import type { SealRequest, SuccessorPlan } from './types.js'
 
+export const PRODUCERS_PER_BLOCK = 512
 /** most bytes of one encoded producer: id, sequence, height and their tags */
 const PRODUCER_ENTRY_BYTES = 40
 /** bytes of a producers' frame besides its entries: header, length, part numbers, padding */

@@ -130,6 +130,7 @@ describe('a node without a shard of the segment that contains a repeated append'
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      evictedProducers: { recall: () => ({}) },
       clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
@@ -195,6 +196,7 @@ describe('the master of a stream of records', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      evictedProducers: { recall: () => ({}) },
       clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
@@ -240,6 +242,7 @@ describe('the quota of a client that appends', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      evictedProducers: { recall: () => ({}) },
       clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
@@ -275,6 +278,7 @@ describe('a node whose segment is damaged', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      evictedProducers: { recall: () => ({}) },
       clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })
@@ -420,6 +424,7 @@ describe('an append with erased data', () => {
       clock: systemClock,
       addressesOf: () => [],
       pressure: { isOverloaded: false },
+      evictedProducers: { recall: () => ({}) },
       clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined
     })

@@ -4,7 +4,7 @@
  * verified from the genesis. Seals of trimmed segments are kept, so that old proofs remain valid: a node has them
  * before it deletes anything.
  */
-import { firstSegment, namedBySeal, verifySeal } from '../../chain/index.js'
+import { firstSegment, namedBySeal, parseFrame, verifySeal } from '../../chain/index.js'
 import { StreamUnavailableError } from '../../base/errors.js'
 import { withTimeout } from '../../base/deadline.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
@@ -16,6 +16,7 @@ import type {
   CertifiedSeal,
   Checkpoint,
   DescribedSegment,
+  Frame,
   Height,
   SegmentEntry,
   SegmentId,
@@ -260,6 +261,32 @@ export class SealHistory {
         ;[found, low] = [segment, middle + 1]
       } else {
         high = middle
+      }
+    }
+
+    return found
+  }
+
+  /** Returns the seal of the trimmed segment with this height, and its number; undefined if seals are missing here. */
+  async trimmedSealOf (
+    stream: StreamId,
+    height: Height
+  ): Promise<{ readonly number: number, readonly frame: Frame } | undefined> {
+    let found
+    let low = 0
+    let high = this.#options.segments.firstKept(stream)?.number ?? 0
+    while (low < high) {
+      const number = Math.floor((low + high) / 2)
+      const [seal] = await this.list(stream, number, 1)
+      if (seal == null) {
+        return undefined
+      }
+      const frame = parseFrame(seal.frameBytes)
+      if (frame.height >= height) {
+        found = { number, frame }
+        high = number
+      } else {
+        low = number + 1
       }
     }
 

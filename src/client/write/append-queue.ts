@@ -9,7 +9,8 @@
  *
  * A master remembers a limited number of producers. When it has forgotten this one, the queue introduces it again with
  * its next block, under the same name and sequence, if that block can't have been written before. It first
- * checks that no recovery has cut off its acknowledged blocks, which would look the same.
+ * checks that no recovery has cut off its acknowledged blocks, which would look the same. For a block that may have been
+ * written before, the master searches the stream instead.
  */
 import { BlockCursor, Frame, FrameBuilder, packFrames, recoveryThatLost, splitFrame } from '../../chain/index.js'
 import {
@@ -64,6 +65,11 @@ export interface AppendQueueOptions {
    * @default never: the error ends the queue
    */
   readonly resumes?: 'always' | 'afterNewBlock'
+  /**
+   * With `afterNewBlock`: the caller knows of no acknowledged block under this name. So the name counts as new if only a
+   * trimmed part of the stream can have its blocks @default false
+   */
+  readonly mayBeNew?: boolean
   /**
    * The first frame follows whichever block of the producer the master has last: a writer of several partitions doesn't
    * know which of its earlier sequences each one has @default false
@@ -396,7 +402,7 @@ export class AppendQueue {
       stream,
       frame: own,
       follows,
-      mayBeFrom: entry.mayBeFrom,
+      mayBeFrom: this.#mayRepeatEarlierRun(entry) ? 0 : entry.mayBeFrom,
       ack,
       ackTimeoutMs,
       timeoutMs: Math.min(DELAY_MS_MAX, Math.max(1, Math.ceil(entry.deadlineAt - this.#options.clock.nowMs()))),
@@ -609,10 +615,18 @@ export class AppendQueue {
    * Handles a master that has forgotten the producer. Returns true if the frame's first block can't have been written
    * before.
    */
-  #mayIntroduce ({ mayBeWritten }: Entry): boolean {
-    const { resumes } = this.#options
+  #mayIntroduce ({ mayBeWritten, mayBeFrom, introduces }: Entry): boolean {
+    const { resumes, mayBeNew } = this.#options
+    if (mayBeNew === true && this.#last == null) {
+      return mayBeFrom == null && !introduces
+    }
 
     return !mayBeWritten && (resumes === 'always' || (resumes === 'afterNewBlock' && this.#hasNewBlock))
+  }
+
+  /** Returns true if an earlier run under this name may have written the frame, anywhere in the stream. */
+  #mayRepeatEarlierRun ({ introduces }: Entry): boolean {
+    return this.#options.resumes === 'afterNewBlock' && !this.#hasNewBlock && !introduces
   }
 
   #onTrouble (link: Link, err: unknown): void {

@@ -36,6 +36,8 @@ export interface Producer {
   readonly producer: Uint8Array
   /** the writer fails after this time without an acknowledgement, in ms @default 60_000 */
   readonly deadlineMs?: number
+  /** lets the master search the stream for the producer if its table has evicted it @default false */
+  readonly isSearched?: boolean
 }
 
 /** Sequences ascend, and may have gaps. A failure is final. */
@@ -231,15 +233,16 @@ export async function appendFrame (
 
 function queueOf (
   { context }: WrittenPartition,
-  { producerName, deadlineMs = DEADLINE_MS }: Omit<Producer, 'producer'>,
+  { producerName, deadlineMs = DEADLINE_MS, isSearched }: Omit<Producer, 'producer'>,
   onSettled: () => void
 ): AppendQueue {
   const { clock, backoff } = context.options
+  const resumes = isSearched === true ? 'afterNewBlock' : undefined
 
   return new AppendQueue(
     context,
     producerName,
-    { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff },
+    { deadlineMs, answerTimeoutMs: ANSWER_TIMEOUT_MS, clock, backoff, resumes },
     onSettled
   )
 }

@@ -14,6 +14,7 @@ import {
   ProducerForgottenError,
   StreamLockedError
 } from '../../base/errors.js'
+import { SearchingError } from '../../node/services/evicted-producers.js'
 import { Lane, LARGE_COUNTS_AS_BYTES } from '../../protocols/wire/admission.js'
 import { stagedFrameBytesMax } from '../transactions/rules/limits.js'
 import { isLargeRecord, parseBatch, producerOf, toFrames } from './batch.js'
@@ -46,6 +47,8 @@ import type { TransactionalProducers } from './transactions/transactional-produc
 const PRODUCER_ID_BYTES = 6
 /** least time for a write that waits for no other replica, in ms: a request's timeout only covers that wait */
 const OWN_WRITE_MS = 30_000
+/** how long the refusal of a batch waits while the node looks for its producer's earlier batches, in ms */
+const SEARCH_WAIT_MS = 2_000
 /** limit for requests without one, in ms */
 const TIMEOUT_MS_MAX = 600_000
 /** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
@@ -69,6 +72,7 @@ const RETRIED: readonly number[] = [
 
 type Runtime =
   Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'admission' | 'shards' | 'segments' | 'clock'> &
+  Pick<GatewayRuntime, 'evictedProducers'> &
   {
     readonly services: Pick<GatewayRuntime['services'], 'append'>
   }
@@ -118,7 +122,7 @@ export class Produce {
   constructor (runtime: Runtime, options: ProduceOptions) {
     this.#runtime = runtime
     this.#options = options
-    this.#producers = new Producers(runtime.clock)
+    this.#producers = new Producers(runtime.clock, runtime.evictedProducers)
   }
 
   /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
@@ -301,6 +305,10 @@ export class Produce {
       return { index: place.partition, baseOffset, logAppendTimeMs, logStartOffset: startOf(this.#runtime, stream) }
     } catch (err) {
       this.#refused(place, records, produceCode(err))
+      if (err instanceof SearchingError) {
+        // the client's next attempt then gets a definite answer
+        await request.deadline.within(SEARCH_WAIT_MS, err.ended).catch(() => {})
+      }
       throw err
     }
   }
@@ -331,7 +339,7 @@ export class Produce {
     const batch = parseBatch(records, request.session.version)
     const numbers: Numbers = batch.producer == null || batch.isTransactional
       ? { name: '', sequence: 0 }
-      : this.#producers.numbersOf(batch.producer, owner, place)
+      : this.#producers.numbersOf(batch.producer, batch.baseTime, owner, place)
     const bytesMax = frameBytesMax(owner.descriptor)
     const frames = this.#toFrames(batch, request, {
       content: settings.content ?? 'bytes',
@@ -379,6 +387,8 @@ export class Produce {
             mayOverdraw: request.mayOverdraw(),
             ack,
             follows: Math.max(0, frame.sequence - 1),
+            mayBeFrom: owner.end,
+            recalled: numbers.recalled,
             mayIntroduce: index === 0 && numbers.mayIntroduce,
             producerName: numbers.name,
             ackTimeoutMs: timeoutMs

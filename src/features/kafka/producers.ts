@@ -3,17 +3,21 @@
  * sequences, with one producer of Catenary for each id and epoch. What is kept here only saves lookups, and describes
  * the producers that have written since this node became the leader.
  *
+ * A partition knows a producer for a day after its last batch, as in Kafka, even if the master's table has evicted it.
  * A producer that a partition doesn't know may begin with a sequence above 0, for example because its topic was created
  * again. But the batch may also have overtaken others, which wait at a former leader. Clients repeat their batches in
  * order, so such a batch is refused once, and its repeat *resumes* the producer. That gets another name in Catenary,
  * which shows for as long as the producer is known that the sequences below its last one may never have been written.
  */
 import { lruCache } from '../../base/lru-cache.js'
+import { BusyError } from '../../base/errors.js'
 import { producerIdOf } from '../../chain/index.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Clock } from '../../base/clock.js'
 import type { Sequence, StreamId } from '../../chain/index.js'
+import type { EvictedProducers } from '../../node/services/evicted-producers.js'
+import type { LastBlock } from '../../replication/index.js'
 import type { BatchProducer } from './batch.js'
 
 /** of all partitions together */
@@ -22,6 +26,10 @@ const PRODUCERS_MAX = 65_536
 const SEQUENCES = 2 ** 31
 /** how long a client may take to repeat a batch that was refused, in ms */
 const RETRY_MS_MAX = 30_000
+/** how long a partition knows a producer after its last batch, in ms: Kafka's `producer.id.expiration.ms` */
+export const PRODUCER_KNOWN_MS = 24 * 3_600_000
+/** how long a batch is refused that may repeat one that can't be found, in ms: clients give up a batch by then */
+export const UNCERTAIN_MS = 5 * 60_000
 
 /** A producer's last batch in a partition. */
 export interface LastBatch {
@@ -40,6 +48,8 @@ export interface Numbers {
   readonly producer?: Uint8Array
   /** 0 if the records aren't numbered */
   readonly sequence: Sequence
+  /** the producer's last block in the partition */
+  readonly recalled?: LastBlock | undefined
   /** if the partition doesn't know the producer, it may continue with this sequence */
   readonly mayIntroduce?: boolean
   /** the producer's first batch in this partition had a sequence above 0 */
@@ -71,18 +81,24 @@ interface Identity {
 
 export class Producers {
   readonly #clock: Clock
+  readonly #evicted: Pick<EvictedProducers, 'recall'>
   readonly #last = lruCache<string, LastBatch>(PRODUCERS_MAX)
   /** the lowest sequence that was refused, and that the client will send again */
   readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_MAX)
   /** the producer of the last batch: all batches of a request have the same one */
   #latest: Producer | undefined
 
-  constructor (clock: Clock) {
+  constructor (clock: Clock, evicted: Pick<EvictedProducers, 'recall'>) {
+    this.#evicted = evicted
     this.#clock = clock
   }
 
-  /** @throws {KafkaError} if the partition has a later epoch of the producer, or the batch has no sequence */
-  numbersOf (batch: BatchProducer, owner: Pick<SegmentOwner, 'stream' | 'lastSequenceOf'>, place: Place): Numbers {
+  /**
+   * @param timeMs - the time of the batch's first record
+   * @throws {KafkaError} if the partition has a later epoch of the producer, or the batch has no sequence
+   * @throws {BusyError} while it is unknown whether the batch is a repeat
+   */
+  numbersOf (batch: BatchProducer, timeMs: number, owner: SegmentOwner, place: Place): Numbers {
     const { id, epoch, sequence } = batch
     if (sequence < 0 || epoch < 0) {
       throw new KafkaError(KAFKA.invalidRecord, `A batch of producer ${id} has no sequence or no epoch`)
@@ -106,14 +122,46 @@ export class Producers {
       )
     }
     const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
+    const inTable = [resumed, whole].find(isKnown)
+    const found = this.#recall(inTable == null ? [resumed, whole] : [inTable], owner, sequence === 0 ? timeMs : 0)
+    const recalled = found?.last
     const isNewEpoch = epoch > known
-    const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && !hasEpoch(epoch)
-    const isResumed = mayIntroduce || isKnown(resumed)
+    const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && found == null
+    const isResumed = mayIntroduce || found?.identity === resumed
     const { name, producer } = isResumed ? resumed : whole
     // the sequences that have passed since Kafka's last started at 0 again
-    const rounds = Math.max(0, Math.round((owner.lastSequenceOf(producer) - sequence) / SEQUENCES))
+    const rounds = Math.max(0, Math.round(((recalled?.sequence ?? 0) - sequence) / SEQUENCES))
+    const first = sequence + 1 + rounds * SEQUENCES
 
-    return { name, producer, sequence: sequence + 1 + rounds * SEQUENCES, mayIntroduce, isResumed, isNewEpoch }
+    return { name, producer, sequence: first, recalled, mayIntroduce, isResumed, isNewEpoch }
+  }
+
+  /**
+   * Returns the first of these identities that has written to the partition, with its last block.
+   *
+   * @param bornMs - the producer can't have written before this time
+   * @throws {BusyError} if it may have written recently, to a part of the partition that can't be searched
+   */
+  #recall (
+    identities: readonly Identity[],
+    owner: SegmentOwner,
+    bornMs: number
+  ): { readonly identity: Identity, readonly last: LastBlock } | undefined {
+    const nowMicros = this.#clock.nowMicros()
+    const since = nowMicros - 1000 * PRODUCER_KNOWN_MS
+    let uncertainUntil = -Infinity
+    for (const identity of identities) {
+      const { last, unknownUntil } = this.#evicted.recall(owner, identity.producer, { since })
+      if (last != null) {
+        return { identity, last }
+      }
+      uncertainUntil = unknownUntil ?? uncertainUntil
+    }
+    if (uncertainUntil >= Math.max(nowMicros - 1000 * UNCERTAIN_MS, 1000 * bornMs)) {
+      throw new BusyError('The partition was trimmed a moment ago, so it is unknown whether it had this batch')
+    }
+
+    return undefined
   }
 
   /** Notes a batch that the partition has accepted. */

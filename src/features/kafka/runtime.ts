@@ -2,6 +2,7 @@
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
+import type { EvictedProducers } from '../../node/services/evicted-producers.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { Clock } from '../../base/clock.js'
@@ -69,6 +70,7 @@ export interface GatewayRuntime {
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
   readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
   readonly sealHistory: Pick<SealHistory, 'find'>
+  readonly evictedProducers: Pick<EvictedProducers, 'recall'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache'>
   /** the node's own client */

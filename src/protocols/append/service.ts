@@ -10,6 +10,7 @@ import type {
   StreamId,
   Timestamp
 } from '../../chain/index.js'
+import type { LastBlock } from '../../replication/index.js'
 import type { Ack } from '../../replication/types.js'
 import type { KeyCondition } from './append.pb.js'
 
@@ -42,6 +43,8 @@ export interface AppendRequest {
   readonly follows: Sequence
   /** an earlier attempt may have written the frame, at this height or above */
   readonly mayBeFrom?: Height
+  /** the producer's last block below `mayBeFrom`, in case the master's table has evicted it; only in this process */
+  readonly recalled?: LastBlock | undefined
   /** the producer's name: its id is SHA-256(peer id, name) cut to 16 bytes */
   readonly producerName: string
   /** expected hash of the stream's last data block, `empty` if it has none: otherwise the append fails */

@@ -1,0 +1,270 @@
+/**
+ * Finds the last block of a producer that the master's table has evicted. Without that, a master couldn't tell the
+ * repeat of such a producer's frame from the first frame of a new producer.
+ *
+ * A table evicts its producers in the order of their last blocks. So it has every producer that has written since its
+ * oldest entry, and the earlier producers form a chain of ranges of heights. A node notes a range whenever one of its
+ * shards is sealed. After a restart, it reads the ranges from the stream, in which each segment ends with its table.
+ */
+import { LRUCache } from 'lru-cache'
+import PQueue from 'p-queue'
+import { BusyError, StreamUnavailableError } from '../../base/errors.js'
+import {
+  BlockKind,
+  decodeProducers,
+  decodeSealFrame,
+  parseFrame,
+  PRODUCER_BYTES,
+  PRODUCERS_MAX,
+  toHex
+} from '../../chain/index.js'
+import { completeFrom, PRODUCERS_PER_BLOCK, producersLimit } from '../../replication/index.js'
+import { localFrames } from '../local-frames.js'
+import type { SealHistory } from '../../actors/sealed/seal-history.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { Events } from '../../base/events.js'
+import type { Logger } from '../../base/log.js'
+import type { Frame, Height, ProducerEntry, StreamId, Timestamp } from '../../chain/index.js'
+import type { LastBlock } from '../../replication/index.js'
+import type { LocalReaders } from '../local-frames.js'
+
+/** A search ends once it has passed this many evicted producers. */
+export const RECALLED_MAX = 262_144
+/** bytes of the ranges that a node keeps, for two million producers. It reads further ranges again when it needs them */
+const CACHE_BYTES_MAX = 64 * 1024 * 1024
+/** what a range takes in the cache besides its producers */
+const RANGE_BYTES = 512
+/** ranges that are read concurrently */
+const READS_MAX = 2
+/** how long a producer should wait before it asks again, in ms */
+const BUSY_MS = 100
+
+export interface EvictedProducersOptions extends LocalReaders {
+  readonly segments: Pick<SegmentList, 'firstKept' | 'around' | 'capacityMin'>
+  readonly sealHistory: Pick<SealHistory, 'find' | 'list' | 'trimmedSealOf'>
+  readonly events: Pick<Events<{ 'segment:sealed': SegmentOwner }>, 'on'>
+  readonly log: Logger
+}
+
+/** The part of a stream in which a producer may have written. */
+export type Reach = { readonly from: Height } | { readonly since: Timestamp }
+
+/** With neither field, the producer has no block within the reach. */
+export interface Recalled {
+  readonly last?: LastBlock
+  /** The producer may have written before this time. That part of the stream is trimmed, or beyond `RECALLED_MAX`. */
+  readonly unknownUntil?: Timestamp
+}
+
+/** The producers whose last block is at `from` or above, and below the height that is the range's key. */
+interface ProducerRange {
+  readonly from: Height
+  /** the ids, one after the other */
+  readonly ids: Buffer
+  /** the sequence and the height of each */
+  readonly numbers: Float64Array
+  /** set if the range is trimmed: none of its blocks is later than this */
+  readonly unknownUntil?: Timestamp
+}
+
+/** A node has to read its stream before it can answer a producer. */
+export class SearchingError extends BusyError {
+  /** @param ended - resolves when asking again is worthwhile */
+  constructor (stream: StreamId, readonly ended: Promise<void>) {
+    super(`The master of ${stream} is still looking for the earlier blocks of this producer`, BUSY_MS)
+  }
+}
+
+export class EvictedProducers {
+  readonly #options: EvictedProducersOptions
+  /** by the stream and the height at which each ends */
+  readonly #ranges = new LRUCache<string, ProducerRange>({
+    maxSize: CACHE_BYTES_MAX,
+    sizeCalculation: ({ ids, numbers }) => RANGE_BYTES + ids.length + numbers.byteLength
+  })
+  /** the streams that are being read */
+  readonly #searches = new Map<StreamId, Promise<void>>()
+  readonly #reads = new PQueue({ concurrency: READS_MAX })
+  readonly #stopping = new AbortController()
+  readonly name = 'evicted producers'
+
+  constructor (options: EvictedProducersOptions) {
+    this.#options = options
+    options.events.on('segment:sealed', owner => {
+      this.#noteSealed(owner)
+    })
+  }
+
+  stop (): void {
+    this.#stopping.abort()
+  }
+
+  /**
+   * Returns the last block of a producer, as of the end of the owner's log.
+   *
+   * @throws {SearchingError} if ranges have to be read first
+   */
+  recall (owner: SegmentOwner, producer: Uint8Array, reach: Reach): Recalled {
+    const last = owner.lastBlockOf(producer)
+    if (last != null) {
+      return { last }
+    }
+    const { stream } = owner
+    const start = this.#completeFrom(stream, owner.handedOver)
+    const found = this.#walk(stream, start, producer, reach)
+    if (typeof found !== 'number') {
+      return found
+    }
+    const search = this.#searches.get(stream) ?? this.#search(stream, start, producer, reach).finally(() => {
+      this.#searches.delete(stream)
+    })
+    this.#searches.set(stream, search)
+
+    throw new SearchingError(stream, search)
+  }
+
+  /** Looks through the ranges below a height, the newest first. Returns the key of the first one that isn't here. */
+  #walk (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Recalled | Height {
+    let count = 0
+    let to = start
+    while (this.#isWithin(reach, stream, to)) {
+      if (count >= RECALLED_MAX) {
+        return { unknownUntil: this.#timeBelow(stream, to) }
+      }
+      const range = this.#ranges.get(`${stream} ${to}`)
+      if (range == null) {
+        return to
+      }
+      if (range.unknownUntil != null) {
+        return { unknownUntil: range.unknownUntil }
+      }
+      const last = lastBlockIn(range, producer)
+      if (last != null) {
+        return { last }
+      }
+      count += range.ids.length / PRODUCER_BYTES
+      to = range.from
+    }
+
+    return {}
+  }
+
+  /** Returns true if some block below this height is within the reach. */
+  #isWithin (reach: Reach, stream: StreamId, to: Height): boolean {
+    return 'from' in reach ? to > reach.from : to > 0 && this.#timeBelow(stream, to) >= reach.since
+  }
+
+  /** Returns a time that no block below this height exceeds. */
+  #timeBelow (stream: StreamId, to: Height): Timestamp {
+    const [, next] = this.#options.segments.around(stream, ({ baseHeight }) => baseHeight < to)
+
+    return next?.baseTimestamp ?? Infinity
+  }
+
+  /** Returns the height from which on a table has all producers; 0 if the table is too small to have evicted any. */
+  #completeFrom (stream: StreamId, table: readonly ProducerEntry[]): Height {
+    const limitMin = producersLimit(this.#options.segments.capacityMin(stream), PRODUCERS_PER_BLOCK)
+
+    return table.length < limitMin ? 0 : completeFrom(table)
+  }
+
+  #noteSealed (owner: SegmentOwner): void {
+    const from = this.#completeFrom(owner.stream, owner.handedOver)
+    const to = this.#completeFrom(owner.stream, owner.producers())
+    if (to > from) {
+      this.#ranges.set(`${owner.stream} ${to}`, rangeOf(from, owner.producersBelow(to)))
+    }
+  }
+
+  /** Reads the ranges that a walk lacks. It ends early if the cache has dropped a range that was read for it. */
+  async #search (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Promise<void> {
+    const { log } = this.#options
+    try {
+      let lowest = Infinity
+      let missing = this.#walk(stream, start, producer, reach)
+      while (typeof missing === 'number' && missing < lowest) {
+        const to = missing
+        const range = await this.#reads.add(async () => await this.#read(stream, to))
+        this.#ranges.set(`${stream} ${to}`, range)
+        lowest = to
+        missing = this.#walk(stream, start, producer, reach)
+      }
+    } catch (err) {
+      if (!this.#stopping.signal.aborted) {
+        log('could not read the earlier producers of %s, so its new producers have to wait: %e', stream, err)
+      }
+    }
+  }
+
+  /** Reads the range that ends at a height: the table at the end of that segment, and the frames that it lacks. */
+  async #read (stream: StreamId, to: Height): Promise<ProducerRange> {
+    const { segments, sealHistory } = this.#options
+    if (to <= (segments.firstKept(stream)?.height ?? 0)) {
+      const seal = await sealHistory.trimmedSealOf(stream, to - 1)
+      return { ...rangeOf(0, []), unknownUntil: seal?.frame.timestamp ?? this.#timeBelow(stream, to) }
+    }
+    const segment = await sealHistory.find(stream, { height: to - 1 })
+    const [seal] = segment == null ? [] : await sealHistory.list(stream, segment.number, 1)
+    if (segment == null || seal == null) {
+      throw new StreamUnavailableError(stream)
+    }
+    const { baseHeight } = segment
+    const table = await this.#tableBefore(stream, baseHeight, parseFrame(seal.frameBytes))
+    const tableFrom = this.#completeFrom(stream, table)
+    const entries: ProducerEntry[] = []
+    for await (const frame of this.#frames(stream, baseHeight, Math.min(tableFrom, to))) {
+      if (frame.kind === BlockKind.data && frame.sequence !== 0) {
+        entries.push({ id: toHex(frame.producer), sequence: frame.lastSequence, height: frame.end - 1 })
+      }
+    }
+
+    return rangeOf(Math.min(tableFrom, baseHeight), [...entries, ...table.filter(({ height }) => height < to)])
+  }
+
+  /** Returns the producers that a segment has handed over with this seal. */
+  async #tableBefore (stream: StreamId, baseHeight: Height, seal: Frame): Promise<ProducerEntry[]> {
+    const table: ProducerEntry[] = []
+    if (decodeSealFrame(seal).producersHash == null) {
+      return table
+    }
+    const from = Math.max(baseHeight, seal.height - PRODUCERS_MAX / PRODUCERS_PER_BLOCK)
+    for await (const frame of this.#frames(stream, from, seal.height)) {
+      if (frame.kind === BlockKind.producers) {
+        table.push(...decodeProducers(frame.data().next().value!).producers)
+      }
+    }
+
+    return table
+  }
+
+  /** @throws {BusyError} if a compaction has removed the frames meanwhile */
+  async *#frames (stream: StreamId, from: Height, until: Height): AsyncGenerator<Frame, void, undefined> {
+    for await (const part of localFrames(this.#options, stream, { from, until, signal: this.#stopping.signal })) {
+      if (part.survivors != null) {
+        throw new BusyError(`${stream} was compacted while its producers were read`)
+      }
+      yield* part.frames
+    }
+  }
+}
+
+/** @param entries - of two entries of one producer, the later one counts */
+function rangeOf (from: Height, entries: readonly ProducerEntry[]): ProducerRange {
+  const latest = [...new Map(entries.map(entry => [entry.id, entry])).values()]
+  const ids = Buffer.alloc(latest.length * PRODUCER_BYTES)
+  ids.write(latest.map(({ id }) => id).join(''), 'hex')
+
+  return { from, ids, numbers: Float64Array.from(latest.flatMap(({ sequence, height }) => [sequence, height])) }
+}
+
+function lastBlockIn ({ ids, numbers }: ProducerRange, producer: Uint8Array): LastBlock | undefined {
+  for (let at = ids.indexOf(producer); at !== -1; at = ids.indexOf(producer, at + 1)) {
+    if (at % PRODUCER_BYTES === 0) {
+      const index = 2 * at / PRODUCER_BYTES
+      return { sequence: numbers[index]!, height: numbers[index + 1]! }
+    }
+  }
+
+  return undefined
+}

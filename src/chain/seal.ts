@@ -1,5 +1,6 @@
 /** The seal: the data of a segment's last block. */
 import { InvalidDescriptorError } from '../base/errors.js'
+import { bytesEqual } from './bytes.js'
 import { decoded } from './decoding.js'
 import { decodeDescriptor } from './descriptor.js'
 import { isPeerId } from './ids.js'
@@ -45,7 +46,7 @@ export interface Seal {
   readonly votes?: readonly Signature[]
   /** an admin's signed request for the change */
   readonly request?: Uint8Array
-  /** if the seal trims its own segment: only control blocks are at this height or above */
+  /** only control blocks are at this height or above; set if the seal trims its segment, or follows several of them */
   readonly dataEnd?: Height
 }
 
@@ -57,6 +58,14 @@ export function encodeSeal (seal: Omit<Seal, 'successor'>): Uint8Array {
 /** Decodes the only block of a seal's frame. @throws {InvalidDescriptorError} */
 export function decodeSealFrame (frame: Frame): Seal {
   return decodeSeal([...frame.data()][0]!)
+}
+
+/** Returns a height from which on the segment with this seal has only control blocks. */
+export function dataEndOfSeal (frame: Frame): Height {
+  const { dataEnd, producersHash, recovery } = decodeSealFrame(frame)
+  const followsProducers = producersHash != null && bytesEqual(producersHash, frame.prevHash)
+
+  return recovery?.cut ?? dataEnd ?? frame.height - Number(followsProducers)
 }
 
 /** @throws {InvalidDescriptorError} {@link UpgradeNeededError} if it has an unknown field or reason */

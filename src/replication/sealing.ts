@@ -104,13 +104,15 @@ export function draftSeal (state: ShardState, { reason, successor: plan, request
     isRequested: request != null
   }))
   const successor = decodeDescriptor(successorBytes)
+  // once the segment is trimmed, its seal alone must show where its data has ended
+  const isDataEndStated = successor.firstKept?.id === OWN_ID || successor.baseHeight - endOfData > 2
 
   return {
     reason,
     successor,
     successorBytes,
     request,
-    dataEnd: successor.firstKept?.id === OWN_ID ? endOfData : undefined
+    dataEnd: isDataEndStated ? endOfData : undefined
   }
 }
 

@@ -81,7 +81,10 @@ export class RecordReads extends StreamReads {
         if (isAtStart) {
           at = Math.max(at as Height, start.height)
         } else if (typeof at === 'number' && at < start.height) {
-          throw err instanceof TrimmedError && err.stream === start.stream && generation == null ? err : start
+          if (generation == null || !await this.hadAll(at, start.height, signal)) {
+            throw err instanceof TrimmedError && err.stream === start.stream && generation == null ? err : start
+          }
+          at = start.height
         } else if (generation == null && typeof at !== 'number') {
           throw err
         } else if (typeof at !== 'number') {

@@ -1,5 +1,5 @@
 /** Reads of one stream: frames from any position, the end, and single blocks. */
-import { BlockKind, bytesEqual, decodeSeal, parseFrame, rangeBelow } from '../../chain/index.js'
+import { BlockKind, dataEndOfSeal, parseFrame, rangeBelow } from '../../chain/index.js'
 import { pause } from '../../base/deadline.js'
 import { LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
 import { VerifiedBatch } from './block.js'
@@ -234,7 +234,7 @@ export class StreamReads {
     } catch (err) {
       if (
         !(err instanceof TrimmedError) || height != null || typeof start !== 'number' ||
-        !await this.#hadAll(start, err, signal)
+        !await this.hadAll(start, err.height, signal)
       ) {
         throw await this.#completed(err, signal)
       }
@@ -243,29 +243,27 @@ export class StreamReads {
   }
 
   /**
-   * Returns true if the trimmed blocks from this height on only ended a segment, so that a reader at this position has
-   * lost no data.
+   * Returns true if the trimmed blocks in `[from, to)` only ended segments, so that a reader at `from` has lost no data.
    */
-  async #hadAll (height: Height, kept: TrimmedError, signal: AbortSignal): Promise<boolean> {
-    const { proven, router } = this.#context
-    const seal = await router.repeat(signal, async signal => {
-      const newest = await proven.newest(this.#context, signal)
-      const { segment: { descriptor: { number } }, end } = await proven.containing(
-        this.#context,
-        kept.height - 1,
-        newest,
-        signal
-      )
-      if (end !== kept.height) {
-        throw this.#context.metadata.unavailable(this.#context.stream)
+  protected async hadAll (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
+    const { proven, router, metadata, stream } = this.#context
+    for (let at = from; at < to;) {
+      const { seal, end } = await router.repeat(signal, async signal => {
+        const newest = await proven.newest(this.#context, signal)
+        const { segment: { descriptor: { number } }, end } = await proven.containing(this.#context, at, newest, signal)
+        if (end === Infinity) {
+          throw metadata.unavailable(stream)
+        }
+        const [seal] = await proven.listSeals(this.#context, number, number + 1, signal)
+        return { seal: seal!, end }
+      })
+      if (at < dataEndOfSeal(parseFrame(seal.frameBytes))) {
+        return false
       }
-      return (await proven.listSeals(this.#context, number, number + 1, signal))[0]!
-    })
-    const frame = parseFrame(seal.frameBytes)
-    const { producersHash, recovery } = decodeSeal(frame.data().next().value!)
+      at = end
+    }
 
-    return height >= (recovery?.cut ?? Infinity) ||
-      height >= frame.height - (producersHash != null && bytesEqual(producersHash, frame.prevHash) ? 1 : 0)
+    return true
   }
 
   /**

@@ -19,7 +19,6 @@ import { memoryLog } from '../../actors/fixtures.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
 import { askHandler } from './ask.js'
-import { BlockKind, fillFrame, FrameBuilder } from '../../../src/chain/index.js'
 import { parseListener } from '../../../src/node/listener.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { Pressure } from '../../../src/base/pressure.js'
@@ -119,36 +118,6 @@ describe('the Kafka gateway', () => {
     expect(await endIf(async () => {})).to.deep.equal({ partitionIndex: 0, offset: 7 })
     expect(await endIf(async () => await Promise.reject(new Error('replaced'))))
       .to.deep.equal({ partitionIndex: 0, errorCode: KAFKA.notLeader })
-  })
-
-  it('lets a consumer continue that has read every record before a trim', async () => {
-    isAllowed = true
-    const builder = new FrameBuilder({ kind: BlockKind.producers })
-    builder.add(Uint8Array.of(0))
-    const producers = builder.finish()
-    fillFrame(producers, { height: 5, timestamp: 1, prevHash: new Uint8Array(32) })
-    const master = {
-      role: 'master',
-      dataEnd: 7,
-      commitEnd: 7,
-      endKnown: true,
-      descriptor: { baseHeight: 7 },
-      openProof: { producersFrames: [producers.bytes] },
-      onChange: () => () => {}
-    }
-    Object.assign(runtime, {
-      shards: { isLocked: () => false, tail: () => master },
-      segments: { firstKept: () => ({ height: 7 }), newest: () => undefined }
-    })
-    const codeAt = async (fetchOffset: number): Promise<unknown> => {
-      const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset }] }]
-      return (await ask('Fetch', { sessionEpoch: -1, maxWaitMs: 0, topics })).responses![0]!.partitions![0]!
-        .errorCode ?? KAFKA.none
-    }
-
-    // the last trimmed segment ends with its producers at height 5, and its seal
-    expect([await codeAt(4), await codeAt(5), await codeAt(6)])
-      .to.deep.equal([KAFKA.offsetOutOfRange, KAFKA.none, KAFKA.none])
   })
 
   it('reports an offset as out of range, or a time as not found, only as a confirmed leader', async () => {

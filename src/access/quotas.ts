@@ -7,7 +7,7 @@
 import { RateLimiter } from '../base/rate-limiter.js'
 import { lruCache } from '../base/lru-cache.js'
 import { QuotaError } from '../base/errors.js'
-import { ALL, ruleKey, rulesFor, grantedNameOf } from './rules.js'
+import { ALL, governingStreamOf, ruleKey, rulesFor, grantedNameOf } from './rules.js'
 import { isUserId, USERS } from './users.js'
 import type { Clock } from '../base/clock.js'
 import type { Quota, StreamId, Timestamp } from '../chain/index.js'
@@ -85,6 +85,8 @@ export class Rates {
   readonly #limiters = new Map<string, RateLimiter>()
   /** by peer, payer, right and stream, until the rules change */
   readonly #shares = lruCache<string, readonly Share[]>(SHARES_KNOWN_MAX)
+  /** the stream whose quota applies to the reads of each stream, until the rules change */
+  readonly #governing = lruCache<StreamId, StreamId>(SHARES_KNOWN_MAX)
   #isBounded = false
 
   constructor (options: RatesOptions) {
@@ -94,6 +96,7 @@ export class Rates {
   /** Call this when the rules have changed. */
   changed (): void {
     this.#shares.clear()
+    this.#governing.clear()
     const { rules, userQuotas } = this.#options.rules()
     this.#isBounded = (userQuotas?.size ?? 0) > 0 ||
       [...rules.values()].some(({ quota }) => quota?.bytesPerSecond != null || quota?.blocksPerSecond != null)
@@ -155,9 +158,14 @@ export class Rates {
     this.count(peer, right, stream, { bytes: -bytes, blocks: -blocks })
   }
 
-  #sharesOf (peer: string, right: RatedRight, stream: StreamId): readonly Share[] {
+  #sharesOf (peer: string, right: RatedRight, used: StreamId): readonly Share[] {
+    if (!this.#isBounded) {
+      return []
+    }
     const rules = this.#options.rules()
-    const name = this.#isBounded ? grantedNameOf(rules, stream) : undefined
+    // the survivors of a compacted stream are read from its companion. Nodes read these for their own work, too
+    const stream = right === 'read' && rules.nodes?.has(peer) !== true ? this.#governingOf(used) : used
+    const name = grantedNameOf(rules, stream)
     if (name == null) {
       return []
     }
@@ -172,6 +180,13 @@ export class Rates {
     this.#shares.set(key, shares)
 
     return shares
+  }
+
+  #governingOf (stream: StreamId): StreamId {
+    const governing = this.#governing.get(stream) ?? governingStreamOf(this.#options.rules(), stream)
+    this.#governing.set(stream, governing)
+
+    return governing
   }
 
   #findShares (payer: string, right: RatedRight, name: string): Share[] {

@@ -3,7 +3,9 @@
  * (`cluster/state/access.ts`).
  */
 import {
+  governingName,
   isStreamName,
+  kindOf,
   pipelineStreamName,
   splitPartitionName,
   targetOfPipelineStream,
@@ -206,6 +208,17 @@ export function grantedPipelineName ({ lists }: Pick<Rules, 'lists'>, name: stri
 /** Returns the lists that apply to a stream, which for a partition are those of the whole stream. */
 export function listsFor ({ lists }: Pick<Rules, 'lists'>, stream: StreamId): StreamLists | undefined {
   return lists.get(lists.get(stream)?.partitionOf ?? stream)
+}
+
+/** Returns the stream whose permissions apply: for a companion or a group's stream, that is the one it belongs to. */
+export function governingStreamOf ({ lists }: Pick<Rules, 'lists'>, stream: StreamId): StreamId {
+  const own = lists.get(stream)?.name
+  if (own == null || kindOf(own).permissions !== 'parent') {
+    return stream
+  }
+  const parent = governingName(own)
+
+  return [...lists].find(([, { name, isGone }]) => name === parent && isGone == null)?.[0] ?? stream
 }
 
 /** Returns the name that grants have to cover for a stream; undefined if it is unknown. */

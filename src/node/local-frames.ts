@@ -23,7 +23,7 @@ export interface LocalFramesOptions {
   /** @default the read follows the stream until it is locked */
   readonly until?: Height
   /** the peer whose permissions and read quota apply @default the node reads for itself */
-  readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count'> }
+  readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count' | 'over'> }
   /** yield what this node has as `stored`, without an object for each frame @default false */
   readonly asStored?: boolean
   /** as for `NodeReadService.read` */
@@ -90,6 +90,11 @@ export async function* localFrames (
     }
     if (at > before || isAtTail) {
       continue
+    }
+    // the other nodes only see this node, so they can't apply the reader's quota
+    const over = reader?.rates.over(reader.peer, 'read', stream)
+    if (over != null) {
+      throw over
     }
     const handle = await client.openPartition(stream, { signal })
     for await (const batch of handle.batches({ from: at, until, follow, horizon: ANY_HORIZON, signal })) {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { NotAllowedError } from '../../src/base/errors.js'
+import { NotAllowedError, QuotaError } from '../../src/base/errors.js'
 import { concat } from '../../src/chain/index.js'
 import { localFrames } from '../../src/node/local-frames.js'
 import { SignedStream } from '../chain/signed-stream.js'
@@ -15,7 +15,8 @@ describe('the frames that a node reads locally', () => {
   }
   const [a, b, c, d] = signed.frames as [Frame, Frame, Frame, Frame]
   let charged: unknown[]
-  const reader = { peer: 'reader', rates: { count: (...used: unknown[]) => void charged.push(used) } }
+  const rates = { count: (...used: unknown[]) => void charged.push(used), over: () => undefined }
+  const reader = { peer: 'reader', rates }
 
   /** Returns the heights that are read if the disk returns these pieces once, and then fails. */
   async function heights (pieces: Frame[][], failure: Error, options?: Partial<LocalFramesOptions>): Promise<number[]> {
@@ -52,6 +53,13 @@ describe('the frames that a node reads locally', () => {
   it("charges the reader's quota for the frames from other nodes", async () => {
     expect(await heights([[a, b, c]], new Error('missing'), { reader })).to.deep.equal([0, 1, 2, 3])
     expect(charged).to.deep.equal([['reader', 'read', signed.stream, { bytes: d.length, blocks: 1 }]])
+  })
+
+  it('reads nothing from other nodes for a reader that is over its quota', async () => {
+    const over = new QuotaError('bytes a second', 1, 'reader', 'orders')
+    const limited = { ...reader, rates: { ...rates, over: () => over } }
+
+    expect(await failureOf(heights([], new Error('missing'), { reader: limited }))).to.equal(over)
   })
 
   it("never uses the node's own permissions for a reader that it has refused", async () => {

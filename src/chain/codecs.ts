@@ -26,6 +26,10 @@ const WINDOW_BITS_MIN = 10
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024
 /** `fzstd` moves its window with each block. Moving this many bytes takes as long as decoding one. */
 const MOVED_PER_BYTE = 64
+/** the work for its window that new data may cause `fzstd`, as the number of bytes that take as long to decode */
+const NEW_WORK_MAX = 8 * 1024 * 1024
+/** the same for stored data. Catenary 0.2.0 has kept frames with a block for each of 16,384 records */
+export const STORED_WORK_MAX = 1024 * 1024 * 1024
 
 /** receives the addon's output, whose length isn't known before */
 let scratch: Uint8Array = new Uint8Array(0)
@@ -58,20 +62,26 @@ export function compressZstd (bytes: Uint8Array): Uint8Array | undefined {
   return nativeCodecs == null ? platformZstd?.compress(bytes) : compressNatively('zstd', bytes)
 }
 
-/** Decodes any number of zstd frames, to at most `bytesMax` bytes. */
-export function decompressZstd (bytes: Uint8Array, bytesMax: number): Decompressed {
-  return nativeCodecs == null ? decompressWithoutAddon(bytes, bytesMax) : natively('unzstd', bytes, bytesMax)
+/** Decodes any number of zstd frames, to at most `bytesMax` bytes. `workMax` only limits `fzstd`. */
+export function decompressZstd (bytes: Uint8Array, bytesMax: number, workMax?: number): Decompressed {
+  return nativeCodecs == null
+    ? decompressWithoutAddon(bytes, bytesMax, undefined, workMax)
+    : natively('unzstd', bytes, bytesMax)
 }
 
 /** Like `decompressZstd`, with the platform's decoder or else with `fzstd`. */
 export function decompressWithoutAddon (
   bytes: Uint8Array,
   bytesMax: number,
-  decode = platformZstd?.decompress ?? decodeInJavaScript
+  decode = platformZstd?.decompress ?? decodeInJavaScript,
+  workMax = NEW_WORK_MAX
 ): Decompressed {
   const frames = zstdFramesOf(bytes, bytesMax)
-  if (frames == null || workOf(frames) > Math.max(bytesMax, WINDOW_BYTES_MAX)) {
-    return frames == null ? 'damaged' : 'too large'
+  if (frames == null) {
+    return 'damaged'
+  }
+  if (decode === decodeInJavaScript && workOf(frames) > Math.max(bytesMax, workMax)) {
+    return 'too large'
   }
   const parts: Uint8Array[] = []
   let left = bytesMax
@@ -105,6 +115,11 @@ export function isPortableZstd (bytes: Uint8Array, bytesMax: number, framesMax =
   return frame != null && (bytes[4]! & 3) === 0 && frame.window <= WINDOW_BYTES_MAX &&
     frame.window >= (frame.size ?? bytesMax) &&
     (frame.to === bytes.length || (framesMax > 1 && isPortableZstd(bytes.subarray(frame.to), bytesMax, framesMax - 1)))
+}
+
+/** Returns false if zstd data has so many blocks that `fzstd` would be slow with it. Nodes store no such data. */
+export function isQuickZstd (bytes: Uint8Array, bytesMax: number): boolean {
+  return workOf(zstdFramesOf(bytes, bytesMax) ?? []) <= NEW_WORK_MAX
 }
 
 /** Decodes one frame with `fzstd`. */

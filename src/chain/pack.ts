@@ -5,7 +5,16 @@
  */
 import { invariant } from '../base/errors.js'
 import { bytesEqual, concat } from './bytes.js'
-import { canPack, Codec, compressZstd, decompressZstd, isPortableZstd, scratchOf } from './codecs.js'
+import {
+  canPack,
+  Codec,
+  compressZstd,
+  decompressZstd,
+  isPortableZstd,
+  isQuickZstd,
+  scratchOf,
+  STORED_WORK_MAX
+} from './codecs.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LARGE_FRAME_BYTES_MAX } from './frame.js'
 import { frameLengthAt, parseFrame } from './frame-parser.js'
 import { headersOf } from './frames.js'
@@ -45,7 +54,7 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
   if (!canPack) {
     return undefined
   }
-  const sent = options.sent && isPortableZstd(options.sent.zstd, recordsBytesMax(frames.length)) ? options.sent : null
+  const sent = options.sent && mayKeep(options.sent.zstd, recordsBytesMax(frames.length)) ? options.sent : null
   const assemble = (form: Content | undefined, isCompressed: boolean, side: Uint8Array, batch?: Uint8Array) => {
     const bytes = concat([new Uint8Array(PACK_HEADER_BYTES), side, batch ?? new Uint8Array(0)])
     const view = dataViewOf(bytes)
@@ -236,6 +245,19 @@ export function batchOfPack (pack: Pack, content: Content): Uint8Array | undefin
   return pack.content === content ? sectionsOf(pack.bytes).batch : undefined
 }
 
+/** Returns false if readers without a native zstd would be slow with a pack. It decompresses nothing. */
+export function isQuickPack ({ bytes, framesBytes }: Pack): boolean {
+  const { side, batch } = sectionsOf(bytes)
+  const isSideQuick = bytes[PACK_AT.isSideCompressed] === 0 || isQuickZstd(side, framesBytes)
+
+  return isSideQuick && isQuickZstd(batch.subarray(BATCH_HEADER_BYTES), recordsBytesMax(framesBytes))
+}
+
+/** Returns true if every reader decodes a producer's own zstd data, and does so quickly. */
+function mayKeep (zstd: Uint8Array, bytesMax: number): boolean {
+  return isPortableZstd(zstd, bytesMax) && isQuickZstd(zstd, bytesMax)
+}
+
 function sectionsOf (pack: Uint8Array): { side: Uint8Array, batch: Uint8Array } {
   const batchAt = PACK_HEADER_BYTES + dataViewOf(pack).getUint32(PACK_AT.sideBytes, true)
 
@@ -252,7 +274,7 @@ function rangeOf (bytes: Uint8Array): { height: Height, end: Height, isMerged: b
 }
 
 function decompressed (zstd: Uint8Array, bytesMax: number): Uint8Array {
-  const result = decompressZstd(zstd, bytesMax)
+  const result = decompressZstd(zstd, bytesMax, STORED_WORK_MAX)
   if (typeof result === 'string') {
     const what = result === 'damaged' ? 'damaged zstd data' : `a part of more than the ${bytesMax} bytes that it allows`
     throw invalidPack(`has ${what}`, PACK_HEADER_BYTES)

@@ -1,7 +1,7 @@
 import { createCipheriv } from 'node:crypto'
 import { expect } from 'chai'
 import { InvalidFrameError } from '../../src/base/errors.js'
-import { compressZstd } from '../../src/chain/codecs.js'
+import { compressZstd, decodeInJavaScript, decompressWithoutAddon, STORED_WORK_MAX } from '../../src/chain/codecs.js'
 import {
   batchOfPack,
   BlockCursor,
@@ -24,11 +24,13 @@ import {
   withoutData
 } from '../../src/chain/index.js'
 import { nativePacks } from '../../src/chain/native.js'
-import { PACK_AT } from '../../src/chain/pack-layout.js'
+import { PACK_AT, recordsBytesMax } from '../../src/chain/pack-layout.js'
 import { saltsOf } from '../../src/chain/salts.js'
 import { encryptBlocks as encryptInBrowsers } from '../../src/chain/web-native.js'
 import { convertEach, recodeBatch } from '../../src/features/kafka/batch.js'
+import { decodeAppendRequest, encodeAppendRequest } from '../../src/protocols/append/codec.js'
 import { lacks } from '../needs.js'
+import { someId } from '../protocols/world.js'
 import { producer, unplacedFrame } from './examples.js'
 import { eventsOf, forged, partsOfPack, placed, TIME_MS, unplaced, withChecksum } from './packs.js'
 import type { Content, Frame } from '../../src/chain/index.js'
@@ -44,6 +46,19 @@ function saltsIn (frame: Frame): string[] {
   }
 
   return salts
+}
+
+/** Returns a zstd frame with a window of 2 MiB that stores the bytes in this many blocks. */
+function flushed (bytes: Uint8Array, blocks: number): Buffer {
+  const parts = Array.from({ length: blocks }, (_, index) => {
+    const from = Math.floor(bytes.length * index / blocks)
+    const to = Math.floor(bytes.length * (index + 1) / blocks)
+    const header = Buffer.alloc(3)
+    header.writeUIntLE(8 * (to - from) + Number(to === bytes.length), 0, 3)
+    return [header, bytes.subarray(from, to)]
+  })
+
+  return Buffer.concat([fromHex('28b52ffd0058'), ...parts.flat()])
 }
 
 /** Returns a zstd frame without a size that stores the bytes, as Java's producer writes for a few. */
@@ -167,6 +182,37 @@ describe('a pack', () => {
     for (const zstd of [streamed(plain, 25), streamed(plain, 10), halves]) {
       expect(isTaken({ plain, zstd })).to.deep.equal([false, false])
     }
+  })
+
+  describe('of a producer that has flushed its encoder after each record', () => {
+    const { bytes } = unplaced(timed(2_000))
+    const own = packFrames(bytes, { content: 'records' })!
+    const plain = partsOfPack(own).records
+    const zstd = flushed(plain, 4_000)
+
+    it('gets other zstd data, which browsers decode quickly', () => {
+      for (const withAddon of twins) {
+        const pack = packFrames(bytes, { content: 'records', sent: { plain, zstd } }, withAddon)
+        expect(toHex(pack!.bytes)).to.equal(toHex(own.bytes))
+      }
+    })
+
+    it('is decoded by browsers if it is stored already', () => {
+      const bytesMax = recordsBytesMax(bytes.length)
+
+      expect(decompressWithoutAddon(zstd, bytesMax, decodeInJavaScript)).to.equal('too large')
+      expect(toHex(decompressWithoutAddon(zstd, bytesMax, decodeInJavaScript, STORED_WORK_MAX) as Uint8Array))
+        .to.equal(toHex(plain))
+    })
+
+    it('is refused in an append', () => {
+      const frame = parseFrame(bytes)
+      frame.pack = new Pack(forged(partsOfPack(own), zstd))
+      const request = { stream: someId(1), frame, ack: 'quorum', follows: 0, producerName: '', ackTimeoutMs: 1 } as const
+      const decoded = decodeAppendRequest(Buffer.concat(encodeAppendRequest(1, request)))
+
+      expect(() => decoded.request.frame).to.throw(InvalidFrameError, 'too many zstd blocks')
+    })
   })
 
   it('is placed as if its frame had been packed afterwards', () => {

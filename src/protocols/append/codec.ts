@@ -5,6 +5,7 @@
 import {
   FRAME_BYTES_MAX,
   isPack,
+  isQuickPack,
   LARGE_FRAME_BYTES_MAX,
   parseFrame,
   parsePack,
@@ -17,7 +18,7 @@ import { bytesField } from '../wire/channel.js'
 import { encodeError } from '../wire/errors.js'
 import { AppendAnswer as PbAnswer, AppendRequest as PbRequest } from './append.pb.js'
 import { STORED_SALTS_BYTES_MAX } from './service.js'
-import type { Frame } from '../../chain/index.js'
+import type { Frame, Pack } from '../../chain/index.js'
 import type { AppendAck, AppendPlace, AppendRequest } from './service.js'
 
 export const APPEND_PROTOCOL = '/catenary/append/1'
@@ -106,15 +107,18 @@ export function decodeAppendRequest (
     return { id: pb.id, request }
   }
   Object.defineProperties(request, {
-    frame: { get: () => frame ??= onlyFrameOf(pack.bytes) },
+    frame: { get: () => frame ??= onlyFrameOf(pack) },
     unpackedBytes: { value: pack.framesBytes }
   })
 
   return { id: pb.id, request, unpackedBytes: pack.framesBytes }
 }
 
-function onlyFrameOf (pack: Uint8Array): Frame {
-  const frames = receivedFrames(pack, FRAME_BYTES_MAX)
+function onlyFrameOf (pack: Pack): Frame {
+  if (!isQuickPack(pack)) {
+    throw new InvalidFrameError('the pack of an append has too many zstd blocks: compress it without flushing', 0)
+  }
+  const frames = receivedFrames(pack.bytes, FRAME_BYTES_MAX)
   if (frames.length !== 1) {
     throw new InvalidFrameError(`the pack of an append has ${frames.length} frames, not one`, 0)
   }

@@ -23,6 +23,7 @@ const MEMBER = {
   protocols: [{ name: 'range', metadata: Buffer.from('topics') }],
   assignment: Buffer.from('all')
 }
+const DAY_MS = 86_400_000
 
 describe('groups of Kafka clients', () => {
   const session = { peer: 'p', clientId: 'c', host: 'h', version: 8, signal: new AbortController().signal } as Session
@@ -203,25 +204,60 @@ describe('groups of Kafka clients', () => {
     expect([await errorOf('greedy', '0'), await errorOf('modest', 'new')]).to.deep.equal([KAFKA.none, KAFKA.none])
   })
 
-  it('keep their offsets for seven days after their last member has left, however old the commit is', async () => {
+  describe('that are idle', () => {
+    const member = { groupId: 'team', memberId: 'a' }
     const offset = async (): Promise<unknown> =>
       (await ask('OffsetFetch', { groups: [{ groupId: 'team', topics: [{ name: 'orders', partitionIndexes: [0] }] }] }))
         .groups![0]!.topics![0]!.partitions![0]!.committedOffset
-    const member = { groupId: 'team', memberId: 'a' }
-    const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: -2 }] }]
-    await ask('OffsetCommit', { ...member, generationIdOrMemberEpoch: 1, topics })
-    const passed = async (days: number): Promise<unknown> => {
-      aheadMs += days * 86_400_000
-      for (let times = 0; times < 4; times++) {
-        await clock.advance(20_000)
-        await ask('Heartbeat', { ...member, generationId: 1 })
-      }
+
+    async function commitAndLeave (): Promise<void> {
+      const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: 5 }] }]
+      await ask('OffsetCommit', { ...member, generationIdOrMemberEpoch: 1, topics })
+      await ask('LeaveGroup', { groupId: 'team', members: [member] })
+    }
+
+    /** Lets both clocks run without calling the timers in between, and returns the offset after the next cleaning. */
+    async function passed (days: number): Promise<unknown> {
+      const nowMs = clock.nowMs.bind(clock)
+      clock.nowMs = () => nowMs() + days * DAY_MS
+      aheadMs += days * DAY_MS
+      await offset()
+      await clock.advance(80_000)
+
       return await offset()
     }
 
-    expect(await passed(8)).to.equal(-2)
-    await ask('LeaveGroup', { groupId: 'team', members: [member] })
-    restart()
-    expect([await offset(), await passed(6), await passed(1)]).to.deep.equal([-2, -2, -1])
+    it('keep their offsets for seven days after their last member has left, however old the commit is', async () => {
+      const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, committedOffset: -2 }] }]
+      await ask('OffsetCommit', { ...member, generationIdOrMemberEpoch: 1, topics })
+      aheadMs += 8 * DAY_MS
+      await ask('LeaveGroup', { groupId: 'team', members: [member] })
+      restart()
+
+      expect([await offset(), await passed(6), await passed(1)]).to.deep.equal([-2, -2, -1])
+    })
+
+    it('keep their offsets if the wall clock is set forward', async () => {
+      await commitAndLeave()
+      aheadMs += 30 * DAY_MS
+
+      expect([await passed(6), await passed(1)]).to.deep.equal([5, -1])
+    })
+
+    it('keep the offsets that they have committed while the wall clock was behind', async () => {
+      aheadMs -= 30 * DAY_MS
+      await commitAndLeave()
+      aheadMs += 30 * DAY_MS
+
+      expect([await passed(6), await passed(1)]).to.deep.equal([5, -1])
+    })
+
+    it('keep their offsets for a day after a long outage, as after the restore of an old backup', async () => {
+      await commitAndLeave()
+      aheadMs += 30 * DAY_MS
+      restart()
+
+      expect([await passed(0.9), await passed(0.1)]).to.deep.equal([5, -1])
+    })
   })
 })

@@ -19,6 +19,7 @@ import type { ProducerRequest } from '../../transactions/rules/transaction-state
 import type { Session } from '../session.js'
 import type { Answer, ClassicGroup, GroupEvent, Member, Sender } from './classic.js'
 import type { Change, KeyedLog } from '../../../cluster/keyed-log.js'
+import type { OffsetClock } from './offset-clock.js'
 import type { Offset } from './offset-codec.js'
 import type { Inquire } from './pending-offsets.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
@@ -29,8 +30,6 @@ const GROUP_COST_BYTES = 1024
 const ENTRY_COST_BYTES = 64
 /** most bytes of a group's members with their assignments, which must fit into a block */
 export const GROUP_BYTES_MAX = 896 * 1024
-/** how long an offset is kept after its commit, and after the group's last member has left, in ms */
-const OFFSETS_KEPT_MS = 7 * 24 * 60 * 60_000
 const CLEAN_EVERY_MS = 60_000
 
 /** An event without the number of its request, which the coordinator assigns. */
@@ -61,6 +60,7 @@ export class Coordinator {
   readonly #connections: ConnectionRule
   readonly #log: KeyedLog
   readonly #clock: Clock
+  readonly #offsetClock: OffsetClock
   readonly #topicOf: (stream: StreamId) => string | undefined
   readonly #charges = new KeyCharges()
   readonly #groups = new Map<string, Entry>()
@@ -74,12 +74,14 @@ export class Coordinator {
   constructor (
     log: KeyedLog,
     clock: Clock,
+    offsetClock: OffsetClock,
     topics: SubscribedTopics,
     topicOf: (stream: StreamId) => string | undefined,
     inquire: Inquire
   ) {
     this.#log = log
     this.#clock = clock
+    this.#offsetClock = offsetClock
     this.#topicOf = topicOf
     this.#connections = new ConnectionRule(clock, log.liveBytes === 0 ? -Infinity : clock.nowMs())
     const write = async (changes: readonly Change[]): Promise<void> => {
@@ -291,7 +293,7 @@ export class Coordinator {
   }
 
   #stamped (offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>, payer: string): Map<StreamId, Offset> {
-    const committedMs = this.#wallMs()
+    const committedMs = this.#offsetClock.stampMs()
 
     return new Map(Array.from(offsets, ([stream, given]) => [stream, { ...given, committedMs, payer }]))
   }
@@ -377,7 +379,7 @@ export class Coordinator {
       save: async (group, payer, changes) => {
         const entry = this.#entry(group, payer)
         entry.state.type = 'consumer'
-        entry.emptySinceMs = this.consumers.hasMembers(group) ? 0 : this.#wallMs()
+        entry.emptySinceMs = this.consumers.hasMembers(group) ? 0 : this.#offsetClock.stampMs()
         await this.#write(changes.length === 0 ? [] : [this.#groupChange(group), ...changes])
       }
     })
@@ -435,10 +437,6 @@ export class Coordinator {
   }
 
   /** Returns the time in ms since 1970. */
-  #wallMs (): number {
-    return Math.floor(this.#clock.nowMicros() / 1000)
-  }
-
   #step (group: string, event: GroupEvent): void {
     const entry = this.#groups.get(group)
     if (entry == null) {
@@ -463,7 +461,7 @@ export class Coordinator {
       send()
       return
     }
-    entry.emptySinceMs = state.members.size === 0 ? this.#wallMs() : 0
+    entry.emptySinceMs = state.members.size === 0 ? this.#offsetClock.stampMs() : 0
     this.#write([this.#groupChange(group)]).then(send, () => {
       this.stop()
     })
@@ -492,7 +490,7 @@ export class Coordinator {
 
   /** Deletes offsets that are no longer needed, and groups that have neither members nor offsets. */
   #clean (): void {
-    const oldestMs = this.#wallMs() - OFFSETS_KEPT_MS
+    const oldestMs = this.#offsetClock.expiredBeforeMs()
     const changes: Change[] = []
     for (const [group, { state, offsets, emptySinceMs }] of this.#groups) {
       const isOld = (committedMs: number): boolean => Math.max(committedMs, emptySinceMs) < oldestMs

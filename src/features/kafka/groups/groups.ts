@@ -17,6 +17,7 @@ import { MEMBERS_MAX } from './classic.js'
 import { describeConsumers, heartbeatOf, heartbeatResponse } from './consumer-requests.js'
 import { Coordinator } from './coordinator.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from './group-streams.js'
+import { OffsetClock } from './offset-clock.js'
 import { offsetsAfterGaps } from './offsets-after-gaps.js'
 import { SubscribedTopics } from './subscribed-topics.js'
 import { callMaster } from '../../transactions/client/transactions.js'
@@ -118,6 +119,7 @@ export class Groups {
     // a removed stream has no topic, but may be restored. An unknown one may be newer than this node's catalog
     const topicName = (stream: StreamId): string | undefined =>
       topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name ?? (this.#isUnknown(stream) ? '' : undefined)
+    const offsetClock = new OffsetClock(clock)
     this.#coordinators = new Coordinators({
       shards,
       clock,
@@ -126,6 +128,7 @@ export class Groups {
         new Coordinator(
           await KeyedLog.load(await client.openPartition(stream, { signal }), clock, signal),
           clock,
+          offsetClock,
           this.#topics,
           topicName,
           async (id, abort) => await this.#inquire(id, abort)

@@ -1,15 +1,25 @@
 import { expect } from 'chai'
-import { firstSince, SEARCHED_BYTES, withGreatestTime } from '../../../src/features/kafka/time-search.js'
+import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { AHEAD_MS_MAX, SEARCHED_BYTES, TimeSearch, withGreatestTime } from '../../../src/features/kafka/time-search.js'
+import { failureOf } from '../../cluster/eventually.js'
+import { ManualClock } from '../../manual-clock.js'
+import { someId } from '../../protocols/world.js'
 import type { Frame } from '../../../src/chain/index.js'
-import type { Searched } from '../../../src/features/kafka/time-search.js'
+import type { Searched, TimedOffset } from '../../../src/features/kafka/time-search.js'
 
 const GAP = 10 ** 12
 
 /** Returns a partition with frames of two records, ten of which fill a search. A gap follows height 499. */
-function partitionOf (count: number, timeOf: (index: number) => number): Searched & { frameCount: number } {
+function partitionOf (
+  count: number,
+  timeOf: (index: number) => number,
+  writtenAt = (_index: number) => 0
+): Searched & { frameCount: number } {
   const heightOf = (index: number): number => index < 500 ? index : index + GAP
 
   return {
+    stream: someId(1),
+    hasOwnTimes: true,
     start: 0,
     end: heightOf(count - 1) + 1,
     frameCount: 0,
@@ -17,7 +27,8 @@ function partitionOf (count: number, timeOf: (index: number) => number): Searche
       for (let index = 0; index < count; index += 2) {
         if (heightOf(index) + 2 > from) {
           this.frameCount++
-          yield { height: heightOf(index), end: heightOf(index) + 2, length: SEARCHED_BYTES / 10 } as Frame
+          const height = heightOf(index)
+          yield { height, end: height + 2, length: SEARCHED_BYTES / 10, timestamp: 1000 * writtenAt(index) } as Frame
         }
       }
     },
@@ -26,16 +37,59 @@ function partitionOf (count: number, timeOf: (index: number) => number): Searche
 }
 
 describe("a search by the records' own times", () => {
-  it('finds the first one at any time, in few frames, also across a gap and if neighbors are out of order', async () => {
-    const timeOf = (index: number): number => 10 * index + (index % 7 === 0 && index !== 497 ? 55 : 0)
-    for (let time = 0; time < 10_100; time += 33) {
-      const partition = partitionOf(1_000, timeOf)
-      const index = Array.from({ length: 1_000 }, (_, index) => timeOf(index)).findIndex(own => own >= time)
-      const { offset, timestamp } = await firstSince(partition, time)
+  let search: TimeSearch
 
-      expect([offset % GAP, timestamp], `at ${time}`).to.deep.equal([index, index === -1 ? -1 : timeOf(index)])
-      expect(partition.frameCount).to.be.lessThan(90)
+  beforeEach(async () => {
+    const clock = new ManualClock()
+    await clock.advance(1_000 * AHEAD_MS_MAX)
+    search = new TimeSearch(clock)
+  })
+
+  const firstSince = async (partition: Searched, time: number): Promise<TimedOffset> =>
+    await search.firstSince(partition, time, Infinity)
+
+  const ORDERS: Record<string, (index: number) => number> = {
+    'neighbors are out of order': index => 10 * index + (index % 7 === 0 && index !== 497 ? 55 : 0),
+    'old records were written again in between': index => index % 300 < 200 ? 10 * index : index % 300,
+    'single records are far ahead': index => index % 400 === 399 ? 10 * index + 3_000 : 10 * index
+  }
+
+  for (const [order, timeOf] of Object.entries(ORDERS)) {
+    it(`finds the first one at any time, also across a gap, if ${order}`, async () => {
+      const times = Array.from({ length: 1_000 }, (_, index) => timeOf(index))
+      for (let time = 0; time < 11_100; time += 133) {
+        const index = times.findIndex(own => own >= time)
+        const { offset, timestamp } = await firstSince(partitionOf(1_000, timeOf), time)
+
+        expect([offset % GAP, timestamp], `at ${time}`).to.deep.equal([index, times[index] ?? -1])
+      }
+    })
+  }
+
+  it('leaves out most of the blocks that were written long before the time', async () => {
+    const writtenAt = (index: number): number => index * AHEAD_MS_MAX / 10
+    const partition = partitionOf(4_000, index => writtenAt(index) + AHEAD_MS_MAX, writtenAt)
+
+    expect((await firstSince(partition, writtenAt(3_900))).offset).to.equal(GAP + 3_890)
+    expect(partition.frameCount).to.be.lessThan(250)
+  })
+
+  it('bisects a partition whose records have the times of their blocks', async () => {
+    const writtenAt = (index: number): number => index - index % 2
+    const partition = { ...partitionOf(4_000, writtenAt, writtenAt), hasOwnTimes: false }
+
+    expect(await firstSince(partition, 3_001)).to.deep.equal({ offset: GAP + 3_002, timestamp: 3_002 })
+    expect(partition.frameCount).to.be.lessThan(60)
+  })
+
+  it('gives up at its deadline with an error at which clients retry, and continues where it has stopped', async () => {
+    const partition = partitionOf(50, index => index)
+
+    for (let attempt = 0; attempt < 2; attempt++) {
+      expect(await failureOf(search.firstSince(partition, 45, 0))).to.include({ code: KAFKA.leaderNotAvailable })
     }
+    expect(await search.firstSince(partition, 45, 0)).to.deep.equal({ offset: 45, timestamp: 45 })
+    expect(partition.frameCount).to.equal(23)
   })
 
   it('is exact in a small partition, whatever the order', async () => {

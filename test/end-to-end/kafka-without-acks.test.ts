@@ -85,6 +85,17 @@ describe('the records of a Kafka producer with acks=0', () => {
     expect((await written()).sort()).to.deep.equal([...VALUES, ...VALUES, ...VALUES].sort())
   })
 
+  it('are all written if one request exceeds a quota by more than a request may', async () => {
+    await start(20_000)
+    const records = [batchOf(Array<string>(15_000).fill(''))]
+    const topicData = [{ name: TOPIC, partitionData: Array(7).fill({ index: 0, records }) }]
+    const socket = connect(port, '127.0.0.1').resume()
+    socket.end(encodeRequest('Produce', 7, { acks: 0, timeoutMs: 30_000, topicData }))
+    await once(socket, 'close')
+
+    expect((await stream.append({ value: 'last' })).height).to.equal(1 + 7 * 15_000)
+  })
+
   it('are all written if the node stops while they wait for a quota', async () => {
     await start(1)
     await send(connect(port, '127.0.0.1'))

@@ -31,16 +31,20 @@ export class BatchTurns {
   /**
    * Calls `write` after the calls for earlier batches: immediately, unless the turn is used up.
    *
+   * @param quotaMs - returns how long the batch still has to wait for its client's quota
    * @throws the signal's reason if the connection is dropped while its client waits for its budget
    */
-  async run<T> (session: Session, write: () => Promise<T>): Promise<T> {
-    if (this.#waiting.size + this.#waiting.pending === 0 && this.#bytes < TURN_BYTES) {
+  async run<T> (session: Session, write: () => Promise<T>, quotaMs = () => 0): Promise<T> {
+    if (this.#waiting.size + this.#waiting.pending === 0 && this.#bytes < TURN_BYTES && quotaMs() === 0) {
       return await write()
     }
 
     // the next batch waits only until this one has begun
     const { result } = await this.#waiting.add(async () => {
       await this.#untilTurn(session)
+      for (let ms = quotaMs(); ms > 0; ms = quotaMs()) {
+        await pause(this.#clock, ms, session.signal)
+      }
       return { result: write() }
     })
 

@@ -49,6 +49,8 @@ const PRODUCER_ID_BYTES = 6
 const OWN_WRITE_MS = 30_000
 /** how long the refusal of a batch waits while the node looks for its producer's earlier batches, in ms */
 const SEARCH_WAIT_MS = 2_000
+/** how often a batch with `acks=0` that waits for its quota looks at it again, in ms */
+const QUOTA_LOOK_EVERY_MS = 100
 /** limit for requests without one, in ms */
 const TIMEOUT_MS_MAX = 600_000
 /** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
@@ -239,7 +241,8 @@ export class Produce {
             },
             async () => {
               waitedMs = clock.nowMs() - arrivedMs
-              return await turns.run(session, async () => await this.#write(place, bytes, writing))
+              const quotaMs = (): number => ack === 'none' ? this.#overdrawnMs(place) : 0
+              return await turns.run(session, async () => await this.#write(place, bytes, writing), quotaMs)
             }
           )
         } catch (err) {
@@ -266,6 +269,15 @@ export class Produce {
     }
 
     return undefined
+  }
+
+  /** Returns how long a batch has to wait because earlier ones have exceeded the quota as far as they may, in ms. */
+  #overdrawnMs ({ peer, topic, partition }: Place): number {
+    const { catalog, access: { rates } } = this.#runtime
+    const stream = rates.isBounded ? partitionOf(catalog, topic, partition)?.stream : undefined
+    const over = stream == null ? undefined : rates.over(peer, 'append', stream, { mayOverdraw: true })
+
+    return over == null ? 0 : Math.min(over.retryAfterMs, QUOTA_LOOK_EVERY_MS)
   }
 
   #failure (err: Error, topic: string): PartitionResponse {

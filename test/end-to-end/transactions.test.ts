@@ -124,6 +124,7 @@ describe('transactions', () => {
           [TooLargeError, tx => Array.from({ length: 5 }, () => tx.append(large, new Uint8Array(1_000_000)))],
           [InvalidArgumentError, tx => tx.append(first, { value: 'x' }, { expectTail: 'empty' } as never)],
           [InvalidArgumentError, tx => tx.append(first, 'no record')],
+          [InvalidArgumentError, tx => Array.from({ length: 65_537 }, () => tx.append(large, ''))],
           [InvalidArgumentError, tx => tx.append(internal, 'x')]
         ] satisfies Array<[unknown, (tx: Transaction) => unknown]>
       ) {

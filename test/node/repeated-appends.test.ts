@@ -111,9 +111,9 @@ describe('blocks that a producer sends again', () => {
     expect(found).to.be.greaterThan(1_000)
   })
 
-  it('are found in the end, however old they are, even several at the same time', async () => {
+  it('are found in the end, however old they are, even more at the same time than may wait for a search', async () => {
     const written = new Written(Array.from({ length: 300 }, (_, index) => [index % 2, 1]))
-    const wanted = new Set([50, 51, 52])
+    const wanted = new Set(Array.from({ length: 17 }, (_, index) => 50 + index))
     for (let tries = 0; wanted.size > 0; tries++) {
       expect(tries).to.be.lessThan(20)
       await Promise.all([...wanted].map(async first => {

@@ -21,13 +21,13 @@ import type { LastBlock } from '../../replication/index.js'
 import type { BatchProducer } from './batch.js'
 
 /** of all partitions together */
-const PRODUCERS_MAX = 65_536
+export const PRODUCERS_NOTED_MAX = 65_536
 /** Kafka's sequences start at 0 again after 2³¹ - 1 */
 const SEQUENCES = 2 ** 31
 /** how long a client may take to repeat a batch that was refused, in ms */
 const RETRY_MS_MAX = 30_000
 /** how long a partition knows a producer after its last batch, in ms: Kafka's `producer.id.expiration.ms` */
-export const PRODUCER_KNOWN_MS = 24 * 3_600_000
+const PRODUCER_KNOWN_MS = 24 * 3_600_000
 /** how long a batch is refused that may repeat one that can't be found, in ms: clients give up a batch by then */
 export const UNCERTAIN_MS = 5 * 60_000
 
@@ -82,9 +82,9 @@ interface Identity {
 export class Producers {
   readonly #clock: Clock
   readonly #evicted: Pick<EvictedProducers, 'recall'>
-  readonly #last = lruCache<string, LastBatch>(PRODUCERS_MAX)
+  readonly #last = lruCache<string, LastBatch>(PRODUCERS_NOTED_MAX)
   /** the lowest sequence that was refused, and that the client will send again */
-  readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_MAX)
+  readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_NOTED_MAX)
   /** the producer of the last batch: all batches of a request have the same one */
   #latest: Producer | undefined
 

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { TRANSACTION_TARGETS_MAX } from '../../../src/chain/pb/options.pb.js'
+import { TRANSACTION_GROUPS_MAX, TRANSACTION_TARGETS_MAX } from '../../../src/chain/pb/options.pb.js'
 import { COORDINATOR_IDS } from '../../../src/features/transactions/rules/limits.js'
 import { StoredId } from '../../../src/features/transactions/rules/pb/transaction-state.pb.js'
 import { Refusal } from '../../../src/features/transactions/rules/refusal.js'
@@ -254,6 +254,16 @@ describe('the state of a coordinator of transactions', () => {
     expect(fill(third)).to.deep.equal([512, 'busy'])
     const many = Array.from({ length: TRANSACTION_TARGETS_MAX }, (_, index) => streamOf(`${index}`))
     expect(refusalOf(() => state.add(first, many, undefined, now))).to.equal('overLimit')
+  })
+
+  it('limits the groups of a transaction', () => {
+    const request = open()
+    const refusals = Array.from(
+      { length: TRANSACTION_GROUPS_MAX + 1 },
+      (_, index) => refusalOf(() => state.add(request, [], { name: `${index}`, streamName: 'groups' }, now))
+    )
+
+    expect(refusals).to.deep.equal([...Array<undefined>(TRANSACTION_GROUPS_MAX).fill(undefined), 'overLimit'])
   })
 
   it('deletes no id because the wall clock is set ahead, also not after a failover', () => {

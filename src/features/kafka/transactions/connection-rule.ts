@@ -9,7 +9,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { ProducerEpoch } from '../../transactions/rules/pb/transaction-state.pb.js'
 import type { Session } from '../session.js'
 
-const IDS_MAX = 16_384
+export const IDS_HEARD_MAX = 16_384
 
 interface Heard {
   readonly producer: ProducerEpoch
@@ -21,7 +21,7 @@ export class ConnectionRule {
   readonly #clock: Pick<Clock, 'nowMs'>
   /** the last request of an unknown id may have been this late */
   #unknownMs: number
-  readonly #heard = lruCache<string, Heard>(IDS_MAX, ({ atMs }) => {
+  readonly #heard = lruCache<string, Heard>(IDS_HEARD_MAX, ({ atMs }) => {
     this.#unknownMs = Math.max(this.#unknownMs, atMs)
   })
 

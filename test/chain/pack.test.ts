@@ -208,7 +208,14 @@ describe('a pack', () => {
     it('is refused in an append', () => {
       const frame = parseFrame(bytes)
       frame.pack = new Pack(forged(partsOfPack(own), zstd))
-      const request = { stream: someId(1), frame, ack: 'quorum', follows: 0, producerName: '', ackTimeoutMs: 1 } as const
+      const request = {
+        stream: someId(1),
+        frame,
+        ack: 'quorum',
+        follows: 0,
+        producerName: '',
+        ackTimeoutMs: 1
+      } as const
       const decoded = decodeAppendRequest(Buffer.concat(encodeAppendRequest(1, request)))
 
       expect(() => decoded.request.frame).to.throw(InvalidFrameError, 'too many zstd blocks')

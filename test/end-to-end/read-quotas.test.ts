@@ -55,7 +55,7 @@ describe('a quota for reads', () => {
       const stream = await reader.openStream(name)
 
       const err = await failureOf(read(stream).then(async () => await stream.table().get('small')))
-      expect([err, (err as Error).cause].some(one => one instanceof QuotaError), String(err)).to.equal(true)
+      expect([err, err.cause].some(one => one instanceof QuotaError), String(err)).to.equal(true)
     })
   }
 

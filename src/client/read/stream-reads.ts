@@ -242,9 +242,7 @@ export class StreamReads {
     }
   }
 
-  /**
-   * Returns true if the trimmed blocks in `[from, to)` only ended segments, so that a reader at `from` has lost no data.
-   */
+  /** Returns true if the trimmed blocks in `[from, to)` only ended segments: a reader at `from` has lost no data. */
   protected async hadAll (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
     const { proven, router, metadata, stream } = this.#context
     for (let at = from; at < to;) {

@@ -9,8 +9,8 @@
  *
  * A master remembers a limited number of producers. When it has forgotten this one, the queue introduces it again with
  * its next block, under the same name and sequence, if that block can't have been written before. It first
- * checks that no recovery has cut off its acknowledged blocks, which would look the same. For a block that may have been
- * written before, the master searches the stream instead.
+ * checks that no recovery has cut off its acknowledged blocks, which would look the same. For a block that may have
+ * been written before, the master searches the stream instead.
  */
 import { BlockCursor, Frame, FrameBuilder, packFrames, recoveryThatLost, splitFrame } from '../../chain/index.js'
 import {
@@ -66,8 +66,8 @@ export interface AppendQueueOptions {
    */
   readonly resumes?: 'always' | 'afterNewBlock'
   /**
-   * With `afterNewBlock`: the caller knows of no acknowledged block under this name. So the name counts as new if only a
-   * trimmed part of the stream can have its blocks @default false
+   * With `afterNewBlock`: the caller knows of no acknowledged block under this name. So the name counts as new if only
+   * a trimmed part of the stream can have its blocks @default false
    */
   readonly mayBeNew?: boolean
   /**

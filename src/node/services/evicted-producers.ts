@@ -31,7 +31,7 @@ import type { LocalReaders } from '../local-frames.js'
 
 /** A search ends once it has passed this many evicted producers. */
 export const RECALLED_MAX = 262_144
-/** bytes of the ranges that a node keeps, for two million producers. It reads further ranges again when it needs them */
+/** bytes of the ranges that a node keeps, for two million producers. It reads other ranges again when it needs them */
 const CACHE_BYTES_MAX = 64 * 1024 * 1024
 /** what a range takes in the cache besides its producers */
 const RANGE_BYTES = 512

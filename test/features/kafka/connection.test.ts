@@ -349,7 +349,7 @@ describe("a Kafka client's connection", () => {
       expect(listed).to.equal(1 + COUNT)
     })
 
-    it("carries them out without waiting for the quota when the node is about to stop", async () => {
+    it('carries them out without waiting for the quota when the node is about to stop', async () => {
       await sendWhileWaiting()
       client.resume().end()
 

@@ -13,7 +13,7 @@ export class TimeLimit extends AnySignal {
   readonly #disarm: () => void
 
   constructor (
-    clock: Clock,
+    clock: Pick<Clock, 'after'>,
     ms: number,
     of: AbortSignal | undefined,
     makeError: () => Error = () => new DOMException(`${ms} ms are over`, 'TimeoutError')
@@ -35,7 +35,7 @@ export class TimeLimit extends AnySignal {
  * work has ended: nothing continues in the background.
  */
 export async function withTimeout<T> (
-  clock: Clock,
+  clock: Pick<Clock, 'after'>,
   ms: number,
   of: AbortSignal | undefined,
   work: (signal: AbortSignal) => Promise<T>
@@ -60,7 +60,7 @@ export interface DeadlineOptions {
  * @throws the error that `late` makes, or the signal's reason
  */
 export async function withDeadline<T> (
-  clock: Clock,
+  clock: Pick<Clock, 'after'>,
   ms: number,
   { signal, late }: DeadlineOptions,
   work: (signal: AbortSignal) => Promise<T>

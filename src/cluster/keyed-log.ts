@@ -8,6 +8,8 @@
  */
 import { ClosedError, invariant, TailMismatchError } from '../base/errors.js'
 import { KeyedBlock } from './pb/keyed-log.pb.js'
+import { TransferAwareClock } from '../base/slow-transfers.js'
+import { withTimeout } from '../base/deadline.js'
 import type { Clock } from '../base/clock.js'
 import type { Height } from '../chain/index.js'
 
@@ -62,7 +64,7 @@ export type Change = readonly [key: string, value: Uint8Array | undefined]
 
 export class KeyedLog {
   readonly #stream: LogStream
-  readonly #clock: Pick<Clock, 'timeout'>
+  readonly #clock: Clock
   readonly #options: KeyedLogOptions
   /** in the order in which they were last written */
   readonly #entries = new Map<string, Entry>()
@@ -80,7 +82,7 @@ export class KeyedLog {
   #written: Promise<unknown> | undefined
   #failure: Error | undefined
 
-  private constructor (stream: LogStream, clock: Pick<Clock, 'timeout'>, options: KeyedLogOptions) {
+  private constructor (stream: LogStream, clock: Clock, options: KeyedLogOptions) {
     this.#stream = stream
     this.#clock = clock
     this.#options = options
@@ -89,7 +91,7 @@ export class KeyedLog {
   /** Reads the state. */
   static async load (
     stream: LogStream,
-    clock: Pick<Clock, 'timeout'>,
+    clock: Clock,
     signal: AbortSignal,
     options: KeyedLogOptions = {}
   ): Promise<KeyedLog> {
@@ -161,7 +163,7 @@ export class KeyedLog {
   async get (key: string): Promise<Uint8Array | undefined> {
     const entry = this.#entries.get(key)
 
-    return entry == null ? undefined : this.#inMemory(entry) ?? await this.#read(key, entry)
+    return entry == null ? undefined : this.#inMemory(entry) ?? await this.#readInTime(key, entry)
   }
 
   /** Returns true if another writer has written to the stream, whose last data block is below `end`. */
@@ -280,7 +282,7 @@ export class KeyedLog {
     this.#owedBytes += 2 * bytes
     try {
       for (const [key, entry] of this.#toRepeat(bytes, repeatBelow)) {
-        const value = this.#inMemory(entry) ?? await this.#read(key, entry)
+        const value = this.#inMemory(entry) ?? await this.#readInTime(key, entry)
         changes.set(key, value)
         this.#apply(key, value, this.#next)
       }
@@ -331,10 +333,9 @@ export class KeyedLog {
     while (this.#blocks[0]!.at < from) {
       this.#blocksBytes -= this.#blocks.shift()!.bytes
     }
-    const { token, height } = await this.#stream.append(block, {
-      expectTail: this.#tail,
-      signal: this.#clock.timeout(BLOCK_TIMEOUT_MS)
-    })
+    const { token, height } = await this.#inTime(async signal =>
+      await this.#stream.append(block, { expectTail: this.#tail, signal })
+    )
     this.#tail = token
     this.#next = height + 1
     this.#from = from
@@ -349,14 +350,21 @@ export class KeyedLog {
     }
   }
 
+  async #inTime<T> (work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return await withTimeout(new TransferAwareClock(this.#clock), BLOCK_TIMEOUT_MS, undefined, work)
+  }
+
+  async #readInTime (key: string, entry: Entry): Promise<Uint8Array> {
+    return await this.#inTime(async signal => await this.#read(key, entry, signal))
+  }
+
   #inMemory (entry: Entry): Uint8Array | undefined {
     return entry.value ?? this.#options.large?.cache.get(entry)
   }
 
   /** Reads a large value from the stream, and caches the others of its block, which are usually needed next. */
-  async #read (key: string, { at }: Entry): Promise<Uint8Array> {
+  async #read (key: string, { at }: Entry, signal: AbortSignal): Promise<Uint8Array> {
     const { large } = this.#options
-    const signal = this.#clock.timeout(BLOCK_TIMEOUT_MS)
     let found: Uint8Array | undefined
     // control blocks may come first
     for (let from = at, count = 1; found == null; from += count, count *= 2) {

@@ -1,9 +1,11 @@
 /** Copies a sealed segment from another node: requests it, verifies its beginning, and limits the rate. */
-import { TimeLimit, withDeadline } from '../../base/deadline.js'
+import { AnySignal } from '../../base/abort.js'
+import { withDeadline } from '../../base/deadline.js'
 import { BrokenChainError, DeadlineError, InvalidDescriptorError } from '../../base/errors.js'
 import { bytesEqual, unpackedBytesOf } from '../../chain/index.js'
 import { verifyOpenProof } from './open-proof.js'
 import { checkCertificate } from '../shard/checked-message.js'
+import { slowestTransferMs, TransferAwareClock } from '../../base/slow-transfers.js'
 import type { RateLimiter } from '../../base/rate-limiter.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, SegmentId, StreamId } from '../../chain/index.js'
@@ -12,6 +14,7 @@ import type { SegmentHeader } from '../../storage/segment-store.js'
 import type { ShardPeers } from '../ports.js'
 import type { OpenProofContext } from './open-proof.js'
 
+/** how long a copy may wait for the other node, besides the time of its bytes at the minimum rate, in ms */
 const COPY_TIMEOUT_MS = 10 * 60_000
 /** silence after which a copy is aborted, in ms: the other machine may have failed without closing the connection */
 const COPY_SILENCE_MS = 10_000
@@ -25,7 +28,7 @@ export interface CopySource {
 /**
  * Requests a sealed segment from another node, in the format of `ShardPeers.copy`.
  *
- * @throws {DeadlineError} if the node falls silent
+ * @throws {DeadlineError} if the node falls silent, or stays below the minimum rate
  */
 export async function* copyOf (
   peer: string,
@@ -33,20 +36,28 @@ export async function* copyOf (
   from: Height,
   { peers, clock, signal }: CopySource
 ): AsyncGenerator<CopyEvent, void, undefined> {
-  const limit = new TimeLimit(clock, COPY_TIMEOUT_MS, signal)
+  const limit = new AnySignal(signal)
   const events = peers.copy(peer, segment, from, limit.signal)[Symbol.asyncIterator]()
   const late = (): Error => new DeadlineError(`${peer} sent nothing of segment ${segment} for ${COPY_SILENCE_MS} ms`)
+  let leftMs = COPY_TIMEOUT_MS
 
   try {
     while (true) {
-      const { value, done } = await withDeadline(clock, COPY_SILENCE_MS, { late }, async () => await events.next())
+      const askedMs = clock.nowMs()
+      const waiting = new TransferAwareClock(clock, peer)
+      const { value, done } = await withDeadline(waiting, COPY_SILENCE_MS, { late }, async () => await events.next())
       if (done === true) {
         return
+      }
+      leftMs += slowestTransferMs(value.type === 'frames' ? value.bytes.length : 0) - (clock.nowMs() - askedMs)
+      if (leftMs < 0) {
+        throw new DeadlineError(`${peer} sends segment ${segment} too slowly`)
       }
       yield value
     }
   } finally {
     limit.abort(new DeadlineError(`the copy of segment ${segment} is over`))
+    limit.release()
     await events.return?.()
   }
 }

@@ -4,6 +4,7 @@
  */
 import { majority } from '../../chain/index.js'
 import { SingleFlight } from '../../base/single-flight.js'
+import { SlowTransfers } from '../../base/slow-transfers.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers, MaintenanceOptions } from '../ports.js'
@@ -66,6 +67,7 @@ export class ClockCheck {
         clock.fillRandom(target, from, to)
       }
     }
+    SlowTransfers.share(this.clock, clock)
   }
 
   /** true if the clock was correct in a recent comparison, and hasn't jumped since */

@@ -1,5 +1,6 @@
 import { AnySignal } from '../../base/abort.js'
 import { DeadlineError } from '../../base/errors.js'
+import { TransferAwareClock } from '../../base/slow-transfers.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
 import type { ReaderContext } from './read-plan.js'
@@ -27,7 +28,7 @@ export async function* readNode (
   let late: Error | undefined
   const arm = (): () => void => {
     const ms = limitMs()
-    return clock.after(ms, () => {
+    return new TransferAwareClock(clock, peer.peerId).after(ms, () => {
       abort.abort(late = new DeadlineError(`${peer.peerId} did not respond within ${ms} ms`))
     })
   }

@@ -3,6 +3,7 @@ import { onAbort } from '../../base/abort.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { majority } from '../../chain/index.js'
 import { inWords } from './node-health.js'
+import { TransferAwareClock } from '../../base/slow-transfers.js'
 import type { Shard } from '../../chain/index.js'
 import type { ResolvedClientOptions } from '../options.js'
 import type { NodeConnector } from '../ports.js'
@@ -94,7 +95,7 @@ export class MajorityVotes {
     evaluate()
     let disarm = clock.after(OTHERS_AFTER_MS, () => {
       askNext(isOver ? 0 : waiting.length)
-      disarm = clock.after(requestTimeoutMs, over.resolve)
+      disarm = new TransferAwareClock(clock).after(requestTimeoutMs, over.resolve)
     })
     const forget = onAbort(signal, over.resolve)
     await over.promise

@@ -38,6 +38,7 @@ import { AckVerifier } from './ack-verifier.js'
 import { AckedFrame } from './acked-frame.js'
 import { Attempts, isRetryableForKnownStream } from '../routing/attempts.js'
 import { ResponseTimeout } from './response-timeout.js'
+import { SlowTransfers, TransferAwareClock } from '../../base/slow-transfers.js'
 import type { BackoffOptions } from '../../base/backoff.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, PackOptions, Recovery, Sequence } from '../../chain/index.js'
@@ -118,7 +119,8 @@ interface Entry extends QueuedAppend, PendingAppend {
   frame: Frame
   follows: Sequence
   readonly parts: AckedFrame[]
-  readonly deadlineAt: number
+  /** returns the time until its deadline, in ms. Slow transfers don't count */
+  readonly leftMs: () => number
   /** an earlier request without an answer may have written it */
   mayBeWritten: boolean
   /** where the segment began to which the first such request went */
@@ -220,13 +222,14 @@ export class AppendQueue {
 
   push (append: QueuedAppend): PendingAppend {
     const { promise, resolve, reject } = Promise.withResolvers<readonly AckedFrame[]>()
-    const deadlineAt = this.#options.clock.nowMs() + this.#options.deadlineMs
+    const clock = new TransferAwareClock(this.#options.clock)
+    const deadlineAt = clock.nowMs() + this.#options.deadlineMs
     const entry: Entry = {
       ...append,
       parts: [],
       attempts: 0,
       acked: promise,
-      deadlineAt,
+      leftMs: () => deadlineAt - clock.nowMs(),
       mayBeWritten: false,
       introduces: false,
       settled: false,
@@ -353,7 +356,7 @@ export class AppendQueue {
   #checkDeadline (): void {
     const { lastError: cause, failures } = this.#attempts
     const oldest = this.#entries[0]
-    if (oldest == null || this.#options.clock.nowMs() < oldest.deadlineAt) {
+    if (oldest == null || oldest.leftMs() > 0) {
       return
     }
 
@@ -405,7 +408,7 @@ export class AppendQueue {
       mayBeFrom: this.#mayRepeatEarlierRun(entry) ? 0 : entry.mayBeFrom,
       ack,
       ackTimeoutMs,
-      timeoutMs: Math.min(DELAY_MS_MAX, Math.max(1, Math.ceil(entry.deadlineAt - this.#options.clock.nowMs()))),
+      timeoutMs: Math.min(DELAY_MS_MAX, Math.max(1, Math.ceil(entry.leftMs()))),
       expectTail,
       expectKey,
       proof,
@@ -679,16 +682,14 @@ export class AppendQueue {
     }
 
     // answers arrive in the order of the requests, for all streams of a session
-    const { clock } = this.#options
     const [next] = this.#entries
-    const { sessions } = this.#context
     this.#watch.start(this.#options.answerTimeoutMs + (next?.ack === 'all' ? next.ackTimeoutMs : 0), {
-      heardMs: () => clock.nowMs() < (next?.deadlineAt ?? 0) ? sessions.heardMs(link.session) : -Infinity,
+      heardMs: () => next != null && next.leftMs() > 0 ? this.#progressMs(link) : -Infinity,
       isReplaced: async () =>
         this.#context.metadata.isReplaced(this.#context.stream, link.master, this.#closing.signal),
       onSilent: why => {
         const { peerId } = link.master.peer
-        if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && clock.nowMs() >= (next?.deadlineAt ?? Infinity)) {
+        if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && next != null && next.leftMs() <= 0) {
           // the session stays open for other writers. Later ones look for the master: the report may be false
           this.#context.metadata.suspect(this.#context.stream, link.master)
           this.fail(this.#timedOut(new OverloadedError()))
@@ -697,6 +698,16 @@ export class AppendQueue {
         }
       }
     })
+  }
+
+  /** Returns when the session has last answered, or a slow transfer that may delay its answers has made progress. */
+  #progressMs ({ master: { peer: { peerId } }, session }: Link): number {
+    const { connector, sessions } = this.#context
+    const transfers = SlowTransfers.of(this.#options.clock)
+    // a master in this process waits for its followers
+    const movedMs = connector.isLocal(peerId) ? transfers.movedMs() : transfers.movedMs(peerId)
+
+    return Math.max(sessions.heardMs(session), movedMs)
   }
 
   /** Stops waiting for the session's answers. Leaves its memory unchanged, because it may still be sent. */

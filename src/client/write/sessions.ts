@@ -97,6 +97,9 @@ export class Sessions {
         this.heard(session, this.#clock.nowMs())
         this.#queued[waiting > 0 ? 'add' : 'delete'](session)
       }
+      session.onProgress = () => {
+        this.heard(session, this.#clock.nowMs())
+      }
       return session
     } catch (err) {
       this.#forget(peer.peerId, opening)

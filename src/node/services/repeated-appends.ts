@@ -14,6 +14,8 @@ import { copyOf } from '../../actors/lifecycle/copy-of.js'
 import { holdersOf } from '../../placement/holders.js'
 import { PLACES_MAX, STORED_SALTS_BYTES_MAX } from '../../protocols/append/service.js'
 import { nextTurn } from '../../base/clock.js'
+import { TransferAwareClock } from '../../base/slow-transfers.js'
+import { TimeLimit } from '../../base/deadline.js'
 import type { Frame, Height, SegmentId, Sequence, StreamId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
@@ -259,10 +261,9 @@ export class RepeatedAppends {
       .filter(peerId => peerId !== self && peers.isUp(peerId))
     let cause: unknown
     for (const peerId of tried) {
+      const limit = new TimeLimit(new TransferAwareClock(clock, peerId), ELSEWHERE_TIMEOUT_MS, undefined)
       try {
-        for await (
-          const event of copyOf(peerId, segment, from, { peers, clock, signal: clock.timeout(ELSEWHERE_TIMEOUT_MS) })
-        ) {
+        for await (const event of copyOf(peerId, segment, from, { peers, clock, signal: limit.signal })) {
           const picked = pick(event)
           if (picked != null) {
             return picked
@@ -270,6 +271,8 @@ export class RepeatedAppends {
         }
       } catch (err) {
         cause = err
+      } finally {
+        limit.release()
       }
     }
 

@@ -127,7 +127,7 @@ function onlyFrameOf (pack: Pack): Frame {
 }
 
 export interface AppendAnswer {
-  /** 0: the message only grants credit, or reports overload */
+  /** 0: the message only grants credit, or reports overload or progress */
   readonly id: number
   readonly ack?: AppendAck
   readonly failure?: unknown

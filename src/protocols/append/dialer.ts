@@ -3,6 +3,7 @@ import { ClosedError } from '../../base/errors.js'
 import { decodeError } from '../wire/errors.js'
 import { SendWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_ANSWER_BYTES_MAX, APPEND_PROTOCOL, decodeAppendAnswer, encodeAppendRequest } from './codec.js'
+import { slowestTransferMs, SlowTransfers } from '../../base/slow-transfers.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Channel } from '../wire/channel.js'
 import type { Network } from '../wire/network.js'
@@ -31,6 +32,7 @@ interface Pending {
 
 class WireAppendSession implements AppendSession {
   onOverload?: (waiting: number) => void
+  onProgress?: () => void
   readonly #channel: Channel
   readonly #peer: string
   readonly #window = new SendWindow()
@@ -41,6 +43,9 @@ class WireAppendSession implements AppendSession {
   #forAllBytes = 0
   #onLess: Array<() => void> = []
   #nextId = 1
+  /** the time that the pending frames may still take at the minimum rate, and when some of it was last used */
+  #excusableMs = 0
+  #progressMs = 0
 
   constructor (channel: Channel, peer: string) {
     this.#channel = channel
@@ -123,6 +128,11 @@ class WireAppendSession implements AppendSession {
       return
     }
 
+    if (this.#pending.size === 0) {
+      this.#excusableMs = 0
+      this.#progressMs = this.#channel.clock.nowMs()
+    }
+    this.#excusableMs += slowestTransferMs(request.frame.length)
     this.#pending.set(id, pending)
     this.#forAllBytes += pending.forAllBytes
   }
@@ -137,6 +147,8 @@ class WireAppendSession implements AppendSession {
     }
     if (waiting != null) {
       this.onOverload?.(waiting)
+    } else if (id === 0) {
+      this.#noteProgress()
     }
     const pending = this.#pending.get(id)
     if (pending == null) {
@@ -144,6 +156,7 @@ class WireAppendSession implements AppendSession {
     }
 
     this.#pending.delete(id)
+    this.#progressMs = this.#channel.clock.nowMs()
     if (pending.forAllBytes > 0) {
       this.#forAllBytes -= pending.forAllBytes
       this.#onLess.splice(0).forEach(resolve => {
@@ -155,6 +168,18 @@ class WireAppendSession implements AppendSession {
     } else {
       pending.reject(decodeError(failure))
     }
+  }
+
+  /** Handles the node's report that bytes are moving. It excuses no more time than the pending frames can explain. */
+  #noteProgress (): void {
+    const { clock } = this.#channel
+    const ms = Math.min(this.#excusableMs, clock.nowMs() - this.#progressMs)
+    this.#progressMs = clock.nowMs()
+    if (ms > 0 && this.#pending.size > 0) {
+      this.#excusableMs -= ms
+      SlowTransfers.of(clock).excuse({ peerId: this.#peer, isNode: true }, ms)
+    }
+    this.onProgress?.()
   }
 
   #end (err: Error | undefined): void {

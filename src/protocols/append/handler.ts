@@ -9,6 +9,7 @@ import { LARGE_COUNTS_AS_BYTES } from '../wire/admission.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
 import { refuseAbove, withNeed } from '../../base/level.js'
+import { SlowTransfers } from '../../base/slow-transfers.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
@@ -27,7 +28,7 @@ const REQUEST_BYTES = 1024
 const BUSY_MS = 50
 /** maximum bytes of unsent acks, which is several thousand: only a client that doesn't read them reaches this */
 const UNREAD_ACKS_BYTES_MAX = 1024 * 1024
-/** interval at which an overloaded node tells a client that it still has its requests, in ms */
+/** interval at which a node reports to a waiting client that it is overloaded, or that bytes are moving, in ms */
 const REPORT_EVERY_MS = 250
 
 /**
@@ -44,16 +45,21 @@ export async function serveAppend (gate: Gate, service: AppendService): Promise<
     streamsMax: STREAMS_MAX,
     handle: async (channel, peer, lane) => {
       const session = new AppendServer(channel, peer, service, inFlight, gate, lane)
-      const first = await channel.read({ timeoutMs: gate.firstMessageTimeoutMs })
-      if (first != null) {
-        session.receive(first)
-        channel.onMessage(message => {
-          session.receive(message)
-        })
-        const stop = gate.admission.pressure.onSample(() => {
-          session.reportOverload()
-        })
-        await session.ended().finally(stop)
+      const stop = gate.admission.pressure.onSample(() => {
+        session.reportOverload()
+        session.reportProgress()
+      })
+      try {
+        const first = await channel.read({ timeoutMs: gate.firstMessageTimeoutMs })
+        if (first != null) {
+          session.receive(first)
+          channel.onMessage(message => {
+            session.receive(message)
+          })
+          await session.ended()
+        }
+      } finally {
+        stop()
       }
     }
   })
@@ -74,6 +80,8 @@ class AppendServer {
   readonly #cluster: ClusterLevel
   readonly #lane: Lane | undefined
   #reportedMs = -Infinity
+  /** when progress was last reported, or the session has begun */
+  #progressMs: number
 
   constructor (
     channel: Channel,
@@ -90,6 +98,7 @@ class AppendServer {
     this.#admission = gate.admission
     this.#cluster = gate.levelFor('anyone')
     this.#lane = lane
+    this.#progressMs = channel.clock.nowMs()
   }
 
   /** Tells a waiting client that this node is slow, so that it neither looks for another master nor sends again. */
@@ -100,6 +109,23 @@ class AppendServer {
         this.#reportedMs = nowMs
         this.#send({ id: 0, credit: 0, waiting: this.#lane?.waiting.size ?? 0 })
       }
+    }
+  }
+
+  /**
+   * Sends an empty answer while the client's frames arrive slowly, or wait for a slow transfer between nodes. The
+   * client can't see either, and would send its frames again.
+   */
+  reportProgress (): void {
+    const { clock, queuedBytes, isReceiving } = this.#channel
+    if ((!isReceiving && this.#inFlightBytes === 0) || queuedBytes > 0) {
+      return
+    }
+    const transfers = SlowTransfers.of(clock)
+    const movedMs = Math.max(transfers.arrivedMs(this.#peer), this.#inFlightBytes > 0 ? transfers.movedMs() : -Infinity)
+    if (movedMs > this.#progressMs + REPORT_EVERY_MS) {
+      this.#progressMs = clock.nowMs()
+      this.#send({ id: 0, credit: 0 })
     }
   }
 

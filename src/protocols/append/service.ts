@@ -126,6 +126,8 @@ export interface AppendSession {
   readonly closed: boolean
   /** called when the node reports that it is overloaded, with the number of requests that wait there for their turn */
   onOverload?: (waiting: number) => void
+  /** called when the node reports that the frames are still arriving there, or wait for a slow transfer */
+  onProgress?: () => void
   /**
    * Closes the session, gracefully unless that takes too long or the signal is aborted. Rejects all pending requests.
    */

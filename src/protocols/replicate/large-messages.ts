@@ -5,6 +5,7 @@ import { MessageDecoder } from '../wire/message-decoder.js'
 import { SendWindow } from '../wire/window.js'
 import { decodeReplicate, REPLICATE_BYTES_MAX } from './codec.js'
 import { ReplicateMessage as Pb } from './replicate.pb.js'
+import { SLOW_MESSAGE_MS, slowestTransferMs, SlowTransfers } from '../../base/slow-transfers.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { InboundMessage } from '../../replication/types.js'
 import type { Channel, Pieces } from '../wire/channel.js'
@@ -19,6 +20,9 @@ const PART_FIELD = 18
 /** Sends and receives the large messages of a link in parts, so that heartbeats and other segments don't wait. */
 export class LargeMessages {
   readonly #channel: Channel
+  readonly #peerId: string
+  /** when the last part was granted, or the first one was queued after a pause */
+  #progressMs = 0
   readonly #window = new SendWindow(PARTS_WINDOW_BYTES)
   readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
   readonly #queue: Uint8Array[] = []
@@ -31,8 +35,9 @@ export class LargeMessages {
   #receiving = Promise.resolve()
   #receivedBytes = 0
 
-  constructor (channel: Channel) {
+  constructor (channel: Channel, peerId: string) {
     this.#channel = channel
+    this.#peerId = peerId
   }
 
   /** Returns true if a message has to take this way: it is large, or would overtake one of its segment. */
@@ -45,6 +50,9 @@ export class LargeMessages {
     const length = pieces.reduce((sum, piece) => sum + piece.length, 0)
     if (this.#queuedBytes + length > QUEUE_BYTES_MAX) {
       return false
+    }
+    if (this.#ends.size === 0) {
+      this.#progressMs = this.#channel.clock.nowMs()
     }
     const prefix = lengthPrefix(length)
     this.#queue.push(prefix, ...pieces)
@@ -59,6 +67,9 @@ export class LargeMessages {
   grant (bytes: number): void {
     this.#window.grant(bytes)
     this.#grantedBytes += bytes
+    if (bytes > 0) {
+      this.#noteProgress(bytes)
+    }
     for (const [segment, end] of this.#ends) {
       if (end <= this.#grantedBytes) {
         this.#ends.delete(segment)
@@ -71,6 +82,16 @@ export class LargeMessages {
       this.#queuedBytes -= part.length
       this.#window.take(part.length)
       this.#channel.send(bytesField(PART_FIELD, part.length), part)
+    }
+  }
+
+  /** Excuses the time of a part that has left slowly, so that the appends which wait for it aren't given up. */
+  #noteProgress (bytes: number): void {
+    const { clock } = this.#channel
+    const ms = clock.nowMs() - this.#progressMs
+    this.#progressMs = clock.nowMs()
+    if (ms >= SLOW_MESSAGE_MS) {
+      SlowTransfers.of(clock).excuse({ peerId: this.#peerId, isNode: true }, Math.min(ms, slowestTransferMs(bytes)))
     }
   }
 

@@ -49,6 +49,7 @@ export class Libp2pNetwork implements Network {
 
       // a full window, and the message that exceeded it
       return new Channel(stream, {
+        peer: { peerId: peer.peerId, isNode: true },
         messageBytesMax,
         unreadBytesMax: WINDOW_BYTES + messageBytesMax,
         clock: this.#clock

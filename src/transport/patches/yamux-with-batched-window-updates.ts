@@ -13,6 +13,7 @@
 import { yamux } from '@libp2p/yamux'
 import { StreamState } from '@libp2p/yamux/stream'
 import { withPrivateMembers } from './private-members.js'
+import { reportProgress } from './yamux-progress.js'
 import type { Stream, StreamMuxerFactory } from '@libp2p/interface'
 
 /** part of a stream's present window that may arrive without an update: so small that no sender ever waits for it */
@@ -45,6 +46,7 @@ export function yamuxWithBatchedWindowUpdates (init: Parameters<typeof yamux>[0]
       const maker = withPrivateMembers<StreamMaker>("yamux's muxer", muxer, { _newStream: 'function' })
       const newStream = maker._newStream.bind(muxer)
       maker._newStream = (...how) => sparing(takingBack(newStream(...how) as Stream))
+      reportProgress(muxer)
 
       return muxer
     }

@@ -2,9 +2,10 @@ import { expect } from 'chai'
 import { KeyedLog } from '../../../src/cluster/keyed-log.js'
 import { KeyedBlock } from '../../../src/cluster/pb/keyed-log.pb.js'
 import { MemoryStream } from './memory-stream.js'
+import { ManualClock } from '../../manual-clock.js'
 import type { LogStream } from '../../../src/cluster/keyed-log.js'
 
-const clock = { timeout: () => new AbortController().signal }
+const clock = new ManualClock()
 const { signal } = new AbortController()
 
 async function load (stream: LogStream): Promise<KeyedLog> {

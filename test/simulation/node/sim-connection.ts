@@ -11,6 +11,8 @@ import type { Stream, StreamHandler } from '@libp2p/interface'
 
 /** how often libp2p pings a connection; the transport ends one that is silent for twice as long */
 const PING_MS = 10_000
+/** the size of yamux's frames, in which data arrives over a slow link */
+const PIECE_BYTES = 64 * 1024
 
 /** What a connection knows of the network that it belongs to. */
 export interface Fabric extends Medium {
@@ -18,6 +20,8 @@ export interface Fabric extends Medium {
   /** the process that has the peer's address now */
   host(peerId: string): Endpoint | undefined
   isCut(from: string, to: string): boolean
+  bytesPerMs(from: string, to: string): number
+  limitedBytes: number
   dropped(connection: Connection): void
 }
 
@@ -70,6 +74,27 @@ export class Connection implements Carrier {
     timeline.plan(atMs - timeline.nowMs, () => {
       this.#arrive(lane, act)
     })
+  }
+
+  carryData (sender: SimStream, data: Buffer, act: (piece: Buffer) => void, extraMs: number): void {
+    const from = sender.host
+    const bytesPerMs = this.#network.bytesPerMs(from.peerId, this.other(from).peerId)
+    if (bytesPerMs === Infinity) {
+      this.carry(from, () => act(data), extraMs)
+      return
+    }
+    const lane = this.#lanes[0].from === from ? this.#lanes[0] : this.#lanes[1]
+    this.#network.limitedBytes += data.length
+    for (let at = 0; at < data.length; at += PIECE_BYTES) {
+      const piece = data.subarray(at, at + PIECE_BYTES)
+      lane.lastMs = Math.max(lane.lastMs, this.#network.timeline.nowMs) + piece.length / bytesPerMs
+      this.carry(from, () => {
+        act(piece)
+        if (sender.peer?.status === 'aborted') {
+          ;[...this.#streams].filter(({ host }) => host !== from).forEach(stream => stream.onDiscarded(piece.length))
+        }
+      })
+    }
   }
 
   #arrive (lane: Lane, act: () => void): void {

@@ -29,10 +29,13 @@ export class SimNetwork implements Fabric {
   readonly latencyMs: number
   liar: string | undefined
   forger: string | undefined
+  /** bytes that were sent in directions with a limited bandwidth */
+  limitedBytes = 0
   readonly #hosts = new Map<string, SimHost>()
   /** directions that are cut: what is sent there waits */
   readonly #cut = new Set<string>()
   readonly #slow = new Map<string, number>()
+  readonly #bytesPerMs = new Map<string, number>()
   readonly #connections = new Set<Connection>()
 
   constructor (timeline: Timeline, random: Random, coverage: Coverage, latencyMs: number) {
@@ -91,6 +94,15 @@ export class SimNetwork implements Fabric {
 
   slow (from: string, to: string, factor: number): void {
     this.#slow.set(`${from}>${to}`, factor)
+  }
+
+  /** Limits the bandwidth of a direction. */
+  limit (from: string, to: string, bytesPerMs: number): void {
+    this.#bytesPerMs.set(`${from}>${to}`, bytesPerMs)
+  }
+
+  bytesPerMs (from: string, to: string): number {
+    return this.#bytesPerMs.get(`${from}>${to}`) ?? Infinity
   }
 
   lag (from: string, to: string): number {
@@ -157,6 +169,7 @@ export class SimHost implements Network, Endpoint {
     const stream = await this.#openStream(peer.peerId, protocol, signal)
 
     return new Channel(stream as unknown as Stream, {
+      peer: { peerId: peer.peerId, isNode: true },
       messageBytesMax,
       unreadBytesMax: WINDOW_BYTES + messageBytesMax,
       clock: this.process

@@ -1,5 +1,6 @@
 /** A stream of a connection, as much of a libp2p one as a channel uses. */
 import { ClosedError } from '../../../src/base/errors.js'
+import { DISCARDED_EVENT } from '../../../src/protocols/wire/channel.js'
 import { MessageDecoder } from '../../../src/protocols/wire/message-decoder.js'
 import { decodeReplicate, REPLICATE_BYTES_MAX, REPLICATE_PROTOCOL } from '../../../src/protocols/replicate/codec.js'
 import { HASHES, READ } from '../../../src/protocols/read/calls.js'
@@ -47,10 +48,12 @@ export interface Carrier {
   readonly network: Medium
   /** Carries something to the other side. */
   carry(from: Endpoint, act: () => void, extraMs?: number): void
+  /** Carries bytes at the bandwidth of their direction, and calls `act` with each piece that arrives. */
+  carryData(from: SimStream, data: Buffer, act: (piece: Buffer) => void, extraMs: number): void
   gone(stream: SimStream): void
 }
 
-type Listener = (event: { data?: Uint8Array, error?: Error }) => void
+type Listener = (event: { data?: Uint8Array, error?: Error, detail?: number }) => void
 
 export class SimStream {
   status: 'open' | 'closing' | 'closed' | 'aborted' | 'reset' = 'open'
@@ -64,6 +67,10 @@ export class SimStream {
   #forged: ForgedAnswers | undefined
 
   constructor (readonly connection: Carrier, readonly host: Endpoint, readonly protocol: string) {}
+
+  get writeBufferLength (): number {
+    return this.#onWay
+  }
 
   /** Call this on the end that answers. */
   accept (): void {
@@ -87,9 +94,9 @@ export class SimStream {
       liar === this.host.peerId ? falsified(this.protocol, given, generator) : this.#forged?.rewrite(given) ?? given
     )) {
       this.#onWay += bytes.length
-      this.connection.carry(this.host, () => {
-        this.#onWay -= bytes.length
-        this.peer?.onData(bytes)
+      this.connection.carryData(this, bytes, piece => {
+        this.#onWay -= piece.length
+        this.peer?.onData(piece)
         if (this.#wantsDrain && this.#onWay < SOCKET_BYTES) {
           this.#wantsDrain = false
           this.host.process.plan(this.connection.network.lag(this.host.peerId, this.host.peerId), () => {
@@ -133,6 +140,11 @@ export class SimStream {
     }
   }
 
+  /** Reports bytes that have arrived for another stream of the connection, which has ended. */
+  onDiscarded (bytes: number): void {
+    this.#emit(DISCARDED_EVENT, { detail: bytes })
+  }
+
   onEnd (): void {
     if (this.status !== 'open' && this.status !== 'closing') {
       return
@@ -162,7 +174,7 @@ export class SimStream {
     }
   }
 
-  #emit (type: string, event: { data?: Uint8Array, error?: Error }): void {
+  #emit (type: string, event: Parameters<Listener>[0]): void {
     this.#listeners.get(type)?.forEach(listener => {
       listener(event)
     })

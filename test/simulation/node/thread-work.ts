@@ -1,12 +1,12 @@
 import { createHook } from 'node:async_hooks'
 import { setImmediate as turn } from 'node:timers/promises'
 
-/** Tracks the work that the addon does in other threads, such as hashing large frames, so that time can wait for it. */
+/** Tracks the hashing of large frames in other threads, so that time can wait for it. */
 export class ThreadWork {
   readonly #running = new Set<number>()
   readonly #hook = createHook({
     init: (id, type) => {
-      if (type.startsWith('catenary:')) {
+      if (type.startsWith('catenary:') || type === 'HASHREQUEST') {
         this.#running.add(id)
       }
     },

@@ -5,6 +5,7 @@ import { DeadlineError, UnreachableError } from '../../../base/errors.js'
 import { joined, without } from '../../../chain/heights.js'
 import { Attempts, isRetryableForKnownStream } from '../../../client/routing/attempts.js'
 import { GROUP, SUBSCRIBE } from '../protocol/calls.js'
+import { TransferAwareClock } from '../../../base/slow-transfers.js'
 import type { Run } from '../../../chain/heights.js'
 import type { GroupPause } from '../rules/types.js'
 import type { SubscriptionEvent, SubscriberMessage, SettledLease } from '../protocol/service.js'
@@ -144,7 +145,12 @@ export class CoordinatorLink {
     const late = (): Error =>
       new DeadlineError(`the coordinator of ${stream} did not respond within ${requestTimeoutMs} ms`)
     const isPosted = member.credit > 0 &&
-      await withDeadline(clock, requestTimeoutMs, { signal, late }, async () => await this.#postReport([])) != null
+      await withDeadline(
+        new TransferAwareClock(clock),
+        requestTimeoutMs,
+        { signal, late },
+        async () => await this.#postReport([])
+      ) != null
     if (!isPosted) {
       const { peer } = await metadata.master(stream, signal)
       await router.ask(peer, async (peer, signal) => {

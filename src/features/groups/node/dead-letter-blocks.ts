@@ -3,6 +3,8 @@ import { BusyError, TrimmedError } from '../../../base/errors.js'
 import { fromHex, hashToId } from '../../../chain/index.js'
 import { splitAtGaps } from '../rules/nearby.js'
 import { decryptReason, encryptReason, REASON_NONCE_BYTES, reasonKeyOf } from './reason-cipher.js'
+import { TransferAwareClock } from '../../../base/slow-transfers.js'
+import { withDeadline } from '../../../base/deadline.js'
 import type { Frame, Height, SegmentId } from '../../../chain/index.js'
 import type { GroupState } from '../rules/group-state.js'
 import type { GroupCommand, KeyedDeadLetter } from '../rules/types.js'
@@ -98,13 +100,18 @@ export class DeadLetterBlocks {
       this.forget()
     }
     const cache = this.#cache
-    const signal = clock.timeout(READ_TIMEOUT_MS)
+    const late = (): Error => new BusyError(`Reading the dead letters of group ${stream} takes long`)
     const missing = letters.filter(({ height }) => !cache.has(height)).sort((a, b) => a.height - b.height)
     for (const nearby of splitAtGaps(missing)) {
       const heights = [...new Set(nearby.map(({ height }) => height))]
-      const reading = source(this.#state.settings.source).failedBlocks(heights, signal).catch((err: unknown) => {
+      const reading = withDeadline(
+        new TransferAwareClock(clock),
+        READ_TIMEOUT_MS,
+        { late },
+        async signal => await source(this.#state.settings.source).failedBlocks(heights, signal)
+      )
+      reading.catch(() => {
         heights.forEach(height => cache.delete(height))
-        throw signal.aborted ? new BusyError(`Reading the dead letters of group ${stream} takes long`) : err
       })
       for (const height of heights) {
         cache.set(height, reading.then(blocks => blocks.get(height)))

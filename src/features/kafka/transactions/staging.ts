@@ -9,6 +9,7 @@ import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-stream
 import { KAFKA, KafkaError } from '../errors.js'
 import { allowedCoordinator, REFUSED } from './transactional-ids.js'
 import { callMaster } from '../../transactions/client/transactions.js'
+import { TransferAwareClock } from '../../../base/slow-transfers.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { StagedRecords, StageResult, TransactionReport } from '../../transactions/protocol/transaction.pb.js'
 import type { BatchProducer } from '../batch.js'
@@ -151,7 +152,7 @@ export class Staging {
     const coordinator = await allowedCoordinator(this.#runtime, id, peer)
 
     return await withTimeout(
-      clock,
+      new TransferAwareClock(clock),
       CALL_TIMEOUT_MS,
       undefined,
       async signal =>

@@ -22,6 +22,7 @@ import { fingerprintOf } from '../../../../protocols/find/service.js'
 import { hasKeyDigest } from './record-key.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
 import { FIND } from '../../../../protocols/find/calls.js'
+import { TransferAwareClock } from '../../../../base/slow-transfers.js'
 import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
 import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
@@ -208,7 +209,7 @@ export class KeySearch {
     const { client: { context }, clock } = this.#options
     const name = toHex(compacted!.manifestHash)
     const generation = this.#generations.get(name) ??
-      withTimeout(clock, FORWARD_TIMEOUT_MS, undefined, async signal => {
+      withTimeout(new TransferAwareClock(clock), FORWARD_TIMEOUT_MS, undefined, async signal => {
         const source = { ...context, stream, genesisBytes: undefined }
         const reader = new GenerationReader(source, await context.proven.at(source, number, signal))
         const { planHash } = await reader.manifest(signal)
@@ -301,7 +302,7 @@ export class KeySearch {
 
     const proven = listedOf(
       await withTimeout(
-        clock,
+        new TransferAwareClock(clock),
         FORWARD_TIMEOUT_MS,
         undefined,
         async signal => await client.context.proven.at({ stream, genesisBytes: undefined }, number, signal)
@@ -430,7 +431,7 @@ export class KeySearch {
     const request = { stream, key, from, to, limit: results.left, newestFirst, fresh: false, isForwarded: true }
     const answers = new Map<string, FindAnswer>()
     const { answer, failures } = await withTimeout(
-      clock,
+      new TransferAwareClock(clock),
       FORWARD_TIMEOUT_MS,
       undefined,
       async signal =>

@@ -1,0 +1,143 @@
+/**
+ * Keeps timers from expiring while a large message crosses a slow link. The time of such a transfer is excused: timers
+ * don't count it, because the awaited answer is that message, or waits behind it on the same connection.
+ *
+ * A peer can't use this to hold a call without end. It earns time only at a minimum rate, and a timer has a limit on
+ * the time that it excuses.
+ */
+import { lruCache } from './lru-cache.js'
+import type { Clock } from './clock.js'
+
+/** A transfer has to move so many bytes for each second that is excused. */
+export const TRANSFER_BYTES_PER_SECOND_MIN = 64 * 1024
+/** A timer excuses at most this time, in ms: enough for the largest block at the minimum rate. */
+export const EXCUSED_MS_MAX = 130_000
+/** A message that arrives within this time isn't slow, in ms. So fast links never delay the detection of a failure. */
+export const SLOW_MESSAGE_MS = 50
+const PEERS_MAX = 4_096
+/** the key of the sum over all nodes */
+const ANY_NODE = ''
+
+/** Returns how long so many bytes take at the minimum rate, in ms. */
+export function slowestTransferMs (bytes: number): number {
+  return bytes * 1000 / TRANSFER_BYTES_PER_SECOND_MIN
+}
+
+/** The other end of a transfer. */
+export interface TransferPeer {
+  readonly peerId: string
+  /** false for a client: its transfers don't extend timers that wait for any node */
+  readonly isNode: boolean
+}
+
+interface ExcusedTime {
+  readonly totalMs: number
+  readonly untilMs: number
+}
+
+/** The slow transfers of a process, which is identified by its clock. */
+export class SlowTransfers {
+  static readonly #all = new WeakMap<Clock, SlowTransfers>()
+  readonly #clock: Clock
+  readonly #excused = lruCache<string, ExcusedTime>(PEERS_MAX)
+  readonly #arrivedMs = lruCache<string, number>(PEERS_MAX)
+
+  private constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  static of (clock: Clock): SlowTransfers {
+    let transfers = this.#all.get(clock)
+    if (transfers == null) {
+      transfers = new SlowTransfers(clock)
+      this.#all.set(clock, transfers)
+    }
+
+    return transfers
+  }
+
+  /** Lets a clock that wraps another one, with the same `nowMs`, see the same transfers. */
+  static share (wrapper: Clock, wrapped: Clock): void {
+    this.#all.set(wrapper, this.of(wrapped))
+  }
+
+  /** Excuses the last `ms`, in which bytes of a slow message have arrived from a peer. */
+  arrived (peer: TransferPeer, ms: number): void {
+    this.#arrivedMs.set(peer.peerId, this.#clock.nowMs())
+    this.excuse(peer, ms)
+  }
+
+  /** Excuses the last `ms`. Concurrent transfers don't excuse the same time twice. */
+  excuse ({ peerId, isNode }: TransferPeer, ms: number): void {
+    this.#add(peerId, ms)
+    if (isNode) {
+      this.#add(ANY_NODE, ms)
+    }
+  }
+
+  /** Returns when bytes of a slow message have last arrived from a peer, which shows that the peer is alive. */
+  arrivedMs (peerId: string): number {
+    return this.#arrivedMs.peek(peerId) ?? -Infinity
+  }
+
+  /** Returns when a slow transfer with a peer has last made progress. @param peerId - @default any node */
+  movedMs (peerId = ANY_NODE): number {
+    return this.#excused.peek(peerId)?.untilMs ?? -Infinity
+  }
+
+  /** Returns the sum of all excused time. @param peerId - @default any node */
+  excusedMs (peerId = ANY_NODE): number {
+    return this.#excused.peek(peerId)?.totalMs ?? 0
+  }
+
+  #add (key: string, ms: number): void {
+    const nowMs = this.#clock.nowMs()
+    const { totalMs = 0, untilMs = -Infinity } = this.#excused.peek(key) ?? {}
+    this.#excused.set(key, { totalMs: totalMs + Math.min(ms, nowMs - untilMs), untilMs: nowMs })
+  }
+}
+
+/** A clock for one wait, which stands still during slow transfers. */
+export class TransferAwareClock {
+  readonly #clock: Clock
+  readonly #transfers: SlowTransfers
+  readonly #peerId: string | undefined
+  readonly #excusedBeforeMs: number
+
+  /** @param peerId - only the transfers with this peer count @default those with any node */
+  constructor (clock: Clock, peerId?: string) {
+    this.#clock = clock
+    this.#transfers = SlowTransfers.of(clock)
+    this.#peerId = peerId
+    this.#excusedBeforeMs = this.#transfers.excusedMs(peerId)
+  }
+
+  nowMs (): number {
+    return this.#clock.nowMs() - this.#excusedMs()
+  }
+
+  /** Calls once after the time, unless the returned function is called before. */
+  after (ms: number, call: () => void): () => void {
+    let disarm: () => void
+    const wait = (waitMs: number): void => {
+      const beforeMs = this.#excusedMs()
+      disarm = this.#clock.after(waitMs, () => {
+        const moreMs = this.#excusedMs() - beforeMs
+        if (moreMs >= 1) {
+          wait(moreMs)
+        } else {
+          call()
+        }
+      })
+    }
+    wait(ms)
+
+    return () => disarm()
+  }
+
+  #excusedMs (): number {
+    const ms = this.#transfers.excusedMs(this.#peerId) - this.#excusedBeforeMs
+
+    return Math.max(0, Math.min(EXCUSED_MS_MAX, ms))
+  }
+}

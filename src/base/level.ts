@@ -8,7 +8,7 @@ import { VERSION } from './version.js'
 /** the lowest level at which this build runs a node: the previous release's `LEVEL_MAX` */
 export const LEVEL_MIN: number = 1
 /** the highest level that this build supports */
-export const LEVEL_MAX: number = 1
+export const LEVEL_MAX: number = 2
 /** what a node reports to the catalog */
 export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
 

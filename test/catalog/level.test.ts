@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { InvalidArgumentError, NotAllowedError, UpgradeNeededError } from '../../src/base/errors.js'
+import { LEVEL_MAX, LEVEL_MIN } from '../../src/base/level.js'
 import { VERSION } from '../../src/base/version.js'
 import { encodeStreamsNamed, readCommand } from '../../src/chain/index.js'
 import { decodeState, encodeState, foundCatalog, levelOf, partOf } from '../../src/cluster/state/catalog-state.js'
@@ -19,7 +20,9 @@ import {
 } from './commands.js'
 import type { CatalogCommand } from '../../src/chain/index.js'
 
-const TOO_OLD = `This cluster has level 2, and Catenary ${VERSION} supports only level 1`
+/** the first level that this build doesn't support */
+const NEXT = LEVEL_MAX + 1
+const TOO_OLD = `This cluster has level ${NEXT}, and Catenary ${VERSION} supports levels ${LEVEL_MIN} to ${LEVEL_MAX}`
 /** field 100, with the value 1 */
 const UNKNOWN_FIELD = [0xa0, 0x06, 1]
 
@@ -43,12 +46,12 @@ describe("the cluster's level", () => {
 
   it('stops an older build in a genesis, at a raise, at every later block, and in a snapshot', () => {
     const state = closedCatalog()
-    apply(state, described(2))
+    apply(state, described(NEXT))
 
-    expect(() => foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level: 2 })))
+    expect(() => foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level: NEXT })))
       .to.throw(UpgradeNeededError, TOO_OLD)
-    expect(() => apply(state, raised(2))).to.throw(UpgradeNeededError, TOO_OLD)
-    expect(() => apply(state, described(2))).to.throw(UpgradeNeededError, TOO_OLD)
+    expect(() => apply(state, raised(NEXT))).to.throw(UpgradeNeededError, TOO_OLD)
+    expect(() => apply(state, described(NEXT))).to.throw(UpgradeNeededError, TOO_OLD)
     expect(() => decodeState(encodeState(state))).to.throw(UpgradeNeededError, TOO_OLD)
   })
 
@@ -66,15 +69,15 @@ describe("the cluster's level", () => {
 
   it('is not raised with an older member, even a lost one, until that is removed', () => {
     const state = closedCatalog()
-    apply(state, described(2), admitted(ALICE, 2), admitted(BOB, 1), signed(NODE, { nodeLost: { peerId: BOB } }))
+    apply(state, described(NEXT), admitted(ALICE, NEXT), admitted(BOB, 1), signed(NODE, { nodeLost: { peerId: BOB } }))
 
     expect(partOf(state, members).members.get(BOB)).to.have.property('lost')
-    expect(apply(state, raised(2))[0]).to.be.instanceOf(UpgradeNeededError).and.include({
+    expect(apply(state, raised(NEXT))[0]).to.be.instanceOf(UpgradeNeededError).and.include({
       message:
-        "The cluster can't be raised to level 2: node-3 supports at most level 1. Upgrade each of these nodes, or remove it"
+        `The cluster can't be raised to level ${NEXT}: node-3 supports at most level 1. Upgrade each of these nodes, or remove it`
     })
     apply(state, signed(OPERATOR, { nodeRemoved: { peerId: BOB, draining: 0 } }))
-    expect(() => apply(state, raised(2))).to.throw(TOO_OLD)
+    expect(() => apply(state, raised(NEXT))).to.throw(TOO_OLD)
   })
 
   it('is not raised after a node has reported its rollback', () => {

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'chai'
+import { LEVEL_MAX, LEVEL_MIN } from '../../src/base/level.js'
 import { VERSION } from '../../src/base/version.js'
 import { encodeStreamsNamed, signCommand, stampCommand } from '../../src/chain/index.js'
 import { CLUSTER_FILE } from '../../src/node/cluster-file.js'
@@ -24,8 +25,11 @@ import type { LogLine } from '../../src/observe/log-lines.js'
 import type { LocalCluster } from '../cluster/local-cluster.js'
 import type { Build } from '../upgrade/next-build.js'
 
+/** the highest levels of this build and of the next one */
+const OLD = LEVEL_MAX
+const NEW = LEVEL_MAX + 1
 const TOO_OLD =
-  `This cluster has level 2, and Catenary ${VERSION} supports only level 1. Install a newer version. No data was changed.`
+  `This cluster has level ${NEW}, and Catenary ${VERSION} supports levels ${LEVEL_MIN} to ${OLD}. Install a newer version. No data was changed.`
 const REMEDY = 'and run catenary cluster upgrade'
 /** the setting of the next build, which this one's types lack */
 const TAGGED = { tag: 'blue' } as object
@@ -104,7 +108,7 @@ describe('an upgrade', () => {
     cluster = new MixedCluster(dir, await older.initCluster(dir, { nodes: 3, open: true }))
     await Promise.all([older, newer, newer].map(async (build, index) => await cluster.startNode(index, build)))
     operator = await cluster.operator()
-    await reported(1, 2, 2)
+    await reported(OLD, NEW, NEW)
     const reader = await cluster.connect(undefined, { onInvalidData: node => blamed.push(node) })
     orders = await reader.createStream('orders', { segmentBytes: 65_536, admins: [operator.peerId] })
     await orders.append('first')
@@ -123,7 +127,7 @@ describe('an upgrade', () => {
       clients.push(own)
       await expectRefusal((await newerClient(0)).createStream('prices', TAGGED), 'field 100 of Settings', REMEDY)
       for (const client of [await newerClient(1), own]) {
-        await expectRefusal(client.createStream('prices', TAGGED), 'Settings.tag needs level 2', REMEDY)
+        await expectRefusal(client.createStream('prices', TAGGED), `Settings.tag needs level ${NEW}`, REMEDY)
       }
       await expectRefusal((await (await newerClient(1)).openStream('orders')).alter(TAGGED), REMEDY)
 
@@ -142,13 +146,13 @@ describe('an upgrade', () => {
       clients.push(own)
       for (const client of [await newerClient(1), own]) {
         const writer = (await client.openStream(name)).writer({ name: 'tagged' })
-        await expectRefusal(writer.append('blue'), 'AppendRequest.isTagged needs level 2', REMEDY)
+        await expectRefusal(writer.append('blue'), `AppendRequest.isTagged needs level ${NEW}`, REMEDY)
       }
     })
 
     it('refuses a command above the level', async () => {
       await expectRefusal(label(await newerClient(0)), 'field 1000 of Command', REMEDY)
-      await expectRefusal(label(await newerClient(1)), 'Command.labeled needs level 2', REMEDY)
+      await expectRefusal(label(await newerClient(1)), `Command.labeled needs level ${NEW}`, REMEDY)
     })
 
     it('voids what a malicious node writes above the level, keeps running, and has identical snapshots', async () => {
@@ -173,8 +177,8 @@ describe('an upgrade', () => {
           ...signing,
           nonce: '01'.repeat(16)
         }),
-        await signCommand({ levelRaised: { level: 2 } }, { ...signing, signer: ownKey, nonce: '02'.repeat(16) }),
-        await signCommand({ levelRaised: { level: 2 } }, { ...signing, nonce: '03'.repeat(16) }),
+        await signCommand({ levelRaised: { level: NEW } }, { ...signing, signer: ownKey, nonce: '02'.repeat(16) }),
+        await signCommand({ levelRaised: { level: NEW } }, { ...signing, nonce: '03'.repeat(16) }),
         encodeStreamsNamed(geneses)
       ]) {
         await catalog.append(stampCommand(block, now))
@@ -182,7 +186,7 @@ describe('an upgrade', () => {
 
       const hashes = await snapshotHashes(operator)
       expect(hashes).to.deep.equal([hashes[0], hashes[0], hashes[0]])
-      expect((await operator.cluster.version()).level).to.equal(1)
+      expect((await operator.cluster.version()).level).to.equal(OLD)
       expect((await operator.listStreams()).map(({ name }) => name)).to.not.include('smuggled')
     })
 
@@ -192,7 +196,7 @@ describe('an upgrade', () => {
       const now = Date.now() * 1000
       const signer = signerOf(await loadKey(join(cluster.dir, OPERATOR_KEY_FILE)))
       const signing = { cluster: cluster.file.cluster, signer, issuedAt: now, nonce: '04'.repeat(16) }
-      const command = await signCommand({ levelRaised: { level: 1 } }, signing)
+      const command = await signCommand({ levelRaised: { level: OLD } }, signing)
       const unknownField = [0xa0, 0x06, 1]
       const catalog = await malicious.openPartition(cluster.file.cluster)
       const { height } = await catalog.append(Uint8Array.of(...stampCommand(command, now), ...unknownField))
@@ -205,10 +209,10 @@ describe('an upgrade', () => {
     })
 
     it('refuses the raise and names the older node, also while that is down', async () => {
-      const message = "The cluster can't be raised to level 2: node-1 supports at most level 1"
+      const message = `The cluster can't be raised to level ${NEW}: node-1 supports at most level ${OLD}`
       await expectRefusal(operator.cluster.upgrade(), message)
       expect((await command('status')).stdout.replaceAll(/\s+/g, ' ')).to.contain(
-        `Level 1, Catenary ${VERSION} on node-1; ${VERSION}-next on node-2, node-3. The level can be raised after an upgrade of node-1.`
+        `Level ${OLD}, Catenary ${VERSION} on node-1; ${VERSION}-next on node-2, node-3. The level can be raised after an upgrade of node-1.`
       )
       await cluster.stopNode(0)
       await expectRefusal(operator.cluster.upgrade(), message)
@@ -218,12 +222,12 @@ describe('an upgrade', () => {
       const args = ['node', '--cluster', join(cluster.dir, CLUSTER_FILE), '--data', cluster.data(0)]
       const failure = await failureOf(
         promisify(execFile)(process.execPath, [join(folder, 'next/dist/src/bin/catenary.js'), ...args], {
-          env: { ...process.env, TEST_LEVEL_MIN: '2' }
+          env: { ...process.env, TEST_LEVEL_MIN: String(NEW) }
         })
       )
 
       expect(failure).to.include({ code: 1 }).and.have.property('stderr').that.contains(
-        `This cluster has level 1, and Catenary ${VERSION}-next supports only level 2. Reach level 2 first`
+        `This cluster has level ${OLD}, and Catenary ${VERSION}-next supports only level ${NEW}. Reach level ${NEW} first`
       )
     })
 
@@ -239,36 +243,38 @@ describe('an upgrade', () => {
   describe('of all nodes', () => {
     it('shows in the status, the library and the metrics that the level can rise', async () => {
       await cluster.startNode(0, newer)
-      await reported(2, 2, 2)
+      await reported(NEW, NEW, NEW)
       const version = `${VERSION}-next`
       await eventually('all nodes answer', async () => (await operator.status()).every(({ status }) => status != null))
 
       expect(await operator.cluster.version()).to.deep.equal({
-        level: 1,
-        levelMax: 2,
+        level: OLD,
+        levelMax: NEW,
         version,
         nodes: cluster.file.nodes.map(({ peerId }, index) => ({
           peerId,
           name: `node-${index + 1}`,
           version,
-          levelMax: 2
+          levelMax: NEW
         }))
       })
-      expect(JSON.parse((await command('status', '--json')).stdout)).to.include({ level: 1, levelMax: 2, version })
-      expect((await command('status')).stdout).to.contain('All nodes support level 2')
+      expect(JSON.parse((await command('status', '--json')).stdout)).to.include({ level: OLD, levelMax: NEW, version })
+      expect((await command('status')).stdout).to.contain(`All nodes support level ${NEW}`)
       expect((await (await fetch(`${cluster.node(0).http}/metrics`)).text()).split('\n')).to.include.members([
         `catenary_build_info{version="${version}"} 1`,
-        'catenary_level 1',
-        'catenary_level_max 2'
+        `catenary_level ${OLD}`,
+        `catenary_level_max ${NEW}`
       ])
       expect((await command('cluster', 'upgrade', '--dry-run')).stdout).to.contain('would raise')
-      expect((await operator.cluster.version()).level).to.equal(1)
+      expect((await operator.cluster.version()).level).to.equal(OLD)
     })
 
     it('enables the setting and the command with the raise', async () => {
       await cluster.caughtUp(operator, orders)
       await cluster.stopNode(0)
-      expect((await command('cluster', 'upgrade')).stdout).to.contain('raised the cluster from level 1 to level 2')
+      expect((await command('cluster', 'upgrade')).stdout).to.contain(
+        `raised the cluster from level ${OLD} to level ${NEW}`
+      )
       const client = await newerClient(1)
       await label(client)
       const tagged = await client.openStream('orders')
@@ -279,11 +285,11 @@ describe('an upgrade', () => {
     })
 
     it('refuses a lower level, and accepts the same one', async () => {
-      expect(await failureOf(operator.cluster.upgrade({ level: 1 }))).to.include({
+      expect(await failureOf(operator.cluster.upgrade({ level: OLD }))).to.include({
         name: 'InvalidArgumentError',
-        message: "The cluster has level 2, which can't be lowered to 1"
+        message: `The cluster has level ${NEW}, which can't be lowered to ${OLD}`
       })
-      expect(await operator.cluster.upgrade({ level: 2 })).to.deep.equal({ before: 2, level: 2 })
+      expect(await operator.cluster.upgrade({ level: NEW })).to.deep.equal({ before: NEW, level: NEW })
     })
 
     it('stops a node that was rolled back during the raise, which then no longer starts', async () => {
@@ -354,7 +360,7 @@ describe('an upgrade', () => {
         return file
       }))
 
-      expect(files.map(({ genesis }) => genesis.founding!.level)).to.deep.equal([1, 1])
+      expect(files.map(({ genesis }) => genesis.founding!.level)).to.deep.equal([OLD, OLD])
     })
   })
 })

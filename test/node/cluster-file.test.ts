@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
+import { LEVEL_MAX } from '../../src/base/level.js'
 import { streamIdOf } from '../../src/chain/index.js'
 import {
   announcedAddresses,
@@ -84,7 +85,7 @@ describe('the file of a cluster', () => {
     const { genesis } = await readClusterFile(file)
     const key = join(root, OPERATOR_KEY_FILE)
 
-    expect(genesis.founding).to.deep.equal({ operators: [peerIdOf(await loadKey(key))], open: false, level: 1 })
+    expect(genesis.founding).to.deep.equal({ operators: [peerIdOf(await loadKey(key))], open: false, level: LEVEL_MAX })
     expect((await stat(key)).mode & 0o777).to.equal(0o600)
   })
 

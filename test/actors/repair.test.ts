@@ -3,7 +3,7 @@ import { ClosedError, CommittedBlocksLostError, CorruptSegmentError, FileFailedE
 import { SealReason } from '../../src/chain/index.js'
 import { INDEX_HEADER_BYTES } from '../../src/storage/segments/sealed-index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { ShardWorld } from './shard-world.js'
+import { SEGMENT_BYTES, ShardWorld } from './shard-world.js'
 import type { StreamId } from '../../src/chain/index.js'
 import type { WorldOptions } from './shard-world.js'
 
@@ -55,6 +55,19 @@ describe('a damaged sealed shard', () => {
     expect(aside).to.have.length(1)
     expect(node.storage.memory.bytes(aside[0]!).equals(damaged)).to.equal(true)
     expect(node.runtime.sealedSegments.record(segment)?.state).to.equal('sealed')
+  })
+
+  it('is deleted after its repair if a new segment needs its space', async () => {
+    await begin(3, { roomBytes: 10 * SEGMENT_BYTES })
+    const node = world.nodes[2]!
+    node.file(stream, 0)[IN_FRAMES]! ^= 4
+    node.runtime.scrubber.now()
+    await isWhole()
+    expect(await node.storage.quarantined()).to.have.length(1)
+
+    const capacity = node.storage.roomBytes + SEGMENT_BYTES / 2
+    await node.runtime.trimmer.reserve({ stream, number: 99, nonce: 'ab', capacity, expiresAtMs: 2 ** 50 })
+    expect(await node.storage.quarantined()).to.deep.equal([])
   })
 
   it('is missing from the moment of its quarantine, when its failed shard still counts as open', async () => {

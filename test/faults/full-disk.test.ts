@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { randomBytes } from 'node:crypto'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CatenaryError, NoRoomError, StorageError, TrimmedError } from '../../src/base/errors.js'
@@ -181,4 +182,29 @@ describe('disks of different small sizes', () => {
       await node.stop()
     }
   })
+})
+
+describe('a node with just enough room for the retention', () => {
+  const segmentBytes = 2 * 1024 * 1024
+  let cluster: LocalCluster
+
+  beforeEach(async () => {
+    cluster = await LocalCluster.start(1, { roomBytes: () => CATALOG_SEGMENT_BYTES + 2 * segmentBytes + 100_000 })
+  })
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  for (const compression of ['none', 'zstd'] as const) {
+    it(`keeps accepting writes with the compression ${compression}`, async () => {
+      const client = await cluster.connect(undefined, { deadlineMs: patienceMs(10_000) })
+      const stream = await client.createStream('orders', { segmentBytes, compression, retention: { segments: 1 } })
+      for (let index = 0; index < 200; index++) {
+        // hex digits shrink to half their size
+        await stream.append(randomBytes(30_000).toString('hex'))
+      }
+
+      expect((await stream.info()).segments.at(-1)?.number).to.equal(6)
+    })
+  }
 })

@@ -267,6 +267,33 @@ describe('a packed segment', () => {
     expect(extensions(storage)).to.deep.equal(['packed'])
   })
 
+  it('gives its second file up if that makes enough room, and is packed at the seal', async () => {
+    fill(store)
+    await commit()
+    const bytes = storage.roomBytes + fileOf(storage, 'packing').length
+    expect([await storage.giveWay(bytes + 1), extensions(storage)]).to.deep.equal([false, ['data', 'packing']])
+    expect([await storage.giveWay(bytes), storage.roomBytes]).to.deep.equal([true, bytes])
+    fill(store)
+    await commit()
+    expect(extensions(storage)).to.deep.equal(['data'])
+
+    const expected = texts(store)
+    await seal(store)
+    expect([extensions(storage), texts(store).slice(0, -1), warnings]).to.deep.equal([['packed'], expected, []])
+  })
+
+  it('gives its key index up if the disk has no other room', async () => {
+    fill(store)
+    await seal(store)
+    await storage.indexKeys(segment, async () => new Int32Array(1_000).fill(7))
+    const { length } = fileOf(storage, 'keys')
+    Object.assign(storage.memory, { room: () => ({ freeBytes: 0, totalBytes: 0 }) })
+    storage = await storage.reopen()
+
+    expect([await storage.giveWay(length + 1), storage.hasKeys(segment)]).to.deep.equal([false, true])
+    expect([await storage.giveWay(length), extensions(storage)]).to.deep.equal([true, ['packed']])
+  })
+
   it('leaves no frames in memory when it is removed', async () => {
     append(store, [MARKER])
     await seal(store)

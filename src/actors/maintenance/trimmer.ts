@@ -16,7 +16,7 @@ import type { ShardCatalog } from '../ports.js'
 import type { Logger } from '../../base/log.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { RoomRequest } from '../../placement/ports.js'
-import type { ShardRecord, Storage } from '../../storage/segment-store.js'
+import type { SegmentHeader, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
 import type { SealChange } from '../shard/sealing.js'
@@ -136,20 +136,61 @@ export class Trimmer extends Job {
 
   /**
    * Reserves disk space. If necessary, deletes trimmed segments before their delay is over, or counts those that the
-   * seal with this segment will trim.
+   * seal with this segment will trim. Optional files give way last.
    *
    * @throws {NoRoomError}
    */
   async reserve ({ keptFrom = 0, ...reservation }: RoomRequest): Promise<void> {
     const { storage } = this.#options
     try {
-      await this.withRoom(async () => await storage.reserve(reservation))
+      await this.#withoutTrimmed(async () => await storage.reserve(reservation))
     } catch (err) {
       if (!(err instanceof NoRoomError)) {
         throw err
       }
-      await storage.reserve({ ...reservation, comingBytes: this.#bytesBefore(reservation.stream, keptFrom) })
+      const comingBytes = this.#bytesBefore(reservation.stream, keptFrom)
+      await this.#withoutOptional(async () => await storage.reserve({ ...reservation, comingBytes }), comingBytes)
     }
+  }
+
+  /** Repeats `work` while it lacks disk space that trimmed segments or optional files take. @throws {NoRoomError} */
+  async withRoom<T> (work: () => Promise<T>): Promise<T> {
+    return await this.#withoutOptional(async () => await this.#withoutTrimmed(work))
+  }
+
+  /**
+   * Repeats `work` while it lacks disk space that deleting an optional file may free.
+   *
+   * @param comingBytes - the part of the needed space that `work` expects from a trim
+   */
+  async #withoutOptional<T> (work: () => Promise<T>, comingBytes = 0): Promise<T> {
+    while (true) {
+      try {
+        return await work()
+      } catch (err) {
+        if (!(err instanceof NoRoomError)) {
+          throw err
+        }
+        if (!await this.#options.storage.giveWay(err.neededBytes - comingBytes) && !await this.#removeDamaged()) {
+          throw err
+        }
+      }
+    }
+  }
+
+  /** Deletes a quarantined file whose segment is no longer needed, or is complete here; returns false if there is none. */
+  async #removeDamaged (): Promise<boolean> {
+    const { storage, sealedSegments, segments, log } = this.#options
+    const isSpare = ({ stream, segment, descriptor: { number } }: SegmentHeader): boolean =>
+      sealedSegments.serves(segment) || number < (segments.firstKept(stream)?.number ?? 0)
+    const spare = (await storage.quarantined()).find(({ header }) => header != null && isSpare(header))
+    if (spare == null) {
+      return false
+    }
+    log('deleting the damaged file %s to free disk space', spare.name)
+    await storage.removeQuarantined(spare.name)
+
+    return true
   }
 
   /**
@@ -157,7 +198,7 @@ export class Trimmer extends Job {
    *
    * @throws {NoRoomError} if no trimmed segment is left
    */
-  async withRoom<T> (work: () => Promise<T>): Promise<T> {
+  async #withoutTrimmed<T> (work: () => Promise<T>): Promise<T> {
     while (true) {
       try {
         return await work()

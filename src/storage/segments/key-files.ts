@@ -49,6 +49,11 @@ export class KeyFiles {
     return this.#versions.has(path)
   }
 
+  /** Returns the size of a segment's file; 0 if it has none. */
+  bytesOf (path: string): number {
+    return this.has(path) ? Math.max(0, this.#disk.sizeOf(`${path}.keys`)) : 0
+  }
+
   /**
    * Writes a segment's file. @param hashes - the key hash of each block, 0 for those without a key
    *

@@ -28,7 +28,7 @@ const IN_USE_MS = 10 * 60_000
 const RETRY_AFTER_MS = 200
 
 export interface KeyIndexerOptions {
-  readonly storage: Pick<Storage, 'hasKeys' | 'indexKeys' | 'searchKeys'>
+  readonly storage: Pick<Storage, 'fileBytes' | 'roomBytes' | 'hasKeys' | 'indexKeys' | 'searchKeys'>
   readonly shards: Pick<ShardManager, 'readable'>
   readonly segments: Pick<SegmentList, 'streams' | 'get' | 'newest' | 'of'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
@@ -116,7 +116,9 @@ export class KeyIndexer extends Job {
     const missing = [...segments.streams].filter(stream => this.#isIndexed(stream))
       .flatMap(stream => segments.of(stream).toReversed()).filter(({ segment }) => !storage.hasKeys(segment))
     for (const { segment } of missing) {
-      if (!signal.aborted && sealedSegments.serves(segment) && !storage.hasKeys(segment)) {
+      // an index that has given way to a segment is only built again when a search needs it, or there is room
+      const hasRoom = storage.roomBytes >= (storage.fileBytes(segment) ?? 0)
+      if (!signal.aborted && hasRoom && sealedSegments.serves(segment) && !storage.hasKeys(segment)) {
         await this.#once(segment, async () => {
           await this.#build(segment)
         }).catch((err: unknown) => {

@@ -45,6 +45,8 @@ export interface ShardCatalog {
   isBeforeReturn(stream: StreamId, baseHeight: Height): boolean
   /** returns the number of partitions of the stream that this one is a partition of; 0 if it isn't known */
   partitionCount(stream: StreamId): number
+  /** returns true if an admin has ordered the lock of the stream that this one is a partition of */
+  isLockOrdered(stream: StreamId): boolean
   /** returns the nodes that an admin has chosen for the stream, the preferred master first */
   assignedTo(stream: StreamId): readonly string[] | undefined
   /** returns the stream's last recovery; the signature of its seal isn't verified */

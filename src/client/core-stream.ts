@@ -1,7 +1,7 @@
 import { InvalidArgumentError, BlockNotFoundError } from '../base/errors.js'
 import { abortSignal, listOf, Options, whole } from '../base/options.js'
 import { throwFirstFailure } from '../base/in-parallel.js'
-import { ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
+import { kindOf, ownNameOf, PARTITIONS_MAX, parseToken, partitionCountOf, wholeNameOf } from '../chain/index.js'
 import { checkPlacedKeys } from '../protocols/find/service.js'
 import { eraseKey } from './admin/key-erasure.js'
 import { closeLimit } from './closing.js'
@@ -581,12 +581,27 @@ export class CoreStream {
     return await eraseKey(this.parts, key, options)
   }
 
-  /** Permanently seals every partition. If it fails for some, which the error names, repeat the call. */
+  /**
+   * Permanently seals every partition. If it fails for some, which the error names, the cluster locks them as soon as
+   * they are available. A partition that was opened by its number is locked alone.
+   */
   async lock (options: CallOptions = {}): Promise<void> {
-    await this.parts.eachCurrent(
-      CALL_OPTIONS.lock.of(options).signal,
-      async (stream, signal) => stream.lock({ signal })
-    )
+    const { signal } = CALL_OPTIONS.lock.of(options)
+    const { parts } = this
+    const lockEach = async (): Promise<unknown> =>
+      await parts.eachCurrent(signal, async (stream, signal) => stream.lock({ signal }))
+    await this.refresh({ signal })
+    // one partition is locked in one step, and the order only keeps others from being added at the same time
+    if (parts.count === 1) {
+      await lockEach()
+    }
+    if (!parts.isFixed && kindOf(this.name).holds === 'data') {
+      await parts.first.orderLock(signal)
+      await this.refresh({ signal })
+    }
+    if (parts.count > 1) {
+      await lockEach()
+    }
   }
 
   /**

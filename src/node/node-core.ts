@@ -13,6 +13,7 @@ import { serveProtocols } from './protocols.js'
 import { NodeRuntime } from './runtime.js'
 import { ServiceList } from './service-list.js'
 import { invariant } from '../base/errors.js'
+import { LockCompleter } from './services/lock-completer.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { NodeParts } from './node-parts.js'
 import type { Service } from './service-list.js'
@@ -129,6 +130,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   ({ takeover }) => takeover,
   runtime => new LostWatch(runtime),
   runtime => new OutageLog(runtime),
+  runtime => new LockCompleter(runtime),
   ({ removal }) => removal
 ]
 

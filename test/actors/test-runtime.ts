@@ -33,6 +33,7 @@ export class TestRuntime extends ShardRuntime {
       isBeforeReturn: () => false,
       partitionCount: () => 1,
       assignedTo: () => undefined,
+      isLockOrdered: () => false,
       lastRecoveryOf: () => undefined,
       checkSeal: () => {},
       recoveryKeys: [],

@@ -36,6 +36,8 @@ export interface VoterView {
   /** returns the incarnation that a node has reported to the voter, which the catalog may not have yet */
   readonly incarnationOf: (peer: string) => string | undefined
   readonly partitions: number
+  /** the catalog has an admin's order to lock all partitions of the stream */
+  readonly isLockOrdered?: boolean
   readonly recoveryKeys: readonly string[]
   /** the seal's request, whose signature is valid */
   readonly request?: StreamRequest | undefined
@@ -51,6 +53,10 @@ type Rule = (sealed: EndingSegment, seal: Seal, view: VoterView) => CatenaryErro
 
 /** Returns why a shard doesn't vote for a seal; undefined if it does. A `BusyError` means that its view may change. */
 export function whyNotChange (sealed: EndingSegment, seal: Seal, view: VoterView): CatenaryError | undefined {
+  if (view.isLockOrdered === true && seal.successor == null && seal.request == null) {
+    return undefined
+  }
+
   return changesOf(sealed, seal).map(kind => RULES[kind](sealed, seal, view)).find(err => err != null)
 }
 

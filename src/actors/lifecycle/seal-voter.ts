@@ -37,7 +37,7 @@ export interface SealVoterOptions {
   readonly shards: { owner(segment: SegmentId): VotingShard | undefined }
   readonly peers: Pick<ShardPeers, 'members' | 'incarnationOf' | 'vote'>
   readonly storage: { readonly incarnation: string }
-  readonly catalog: Pick<ShardCatalog, 'level' | 'removedAt' | 'partitionCount' | 'recoveryKeys'>
+  readonly catalog: Pick<ShardCatalog, 'level' | 'removedAt' | 'partitionCount' | 'isLockOrdered' | 'recoveryKeys'>
   readonly catalogStream: { catchUp(): Promise<void> }
   readonly access: Pick<Access, 'may'>
   readonly sealHistory: Pick<SealHistory, 'find' | 'segment'>
@@ -143,6 +143,7 @@ export class SealVoter {
       wasRemoved: peer => catalog.removedAt(peer) != null,
       incarnationOf: peer => peer === signer.peerId ? storage.incarnation : peers.incarnationOf(peer),
       partitions: catalog.partitionCount(stream),
+      isLockOrdered: catalog.isLockOrdered(stream),
       recoveryKeys: catalog.recoveryKeys,
       may: (peer, right) => access.may(peer, right, { stream })
     }

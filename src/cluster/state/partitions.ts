@@ -1,5 +1,5 @@
 /** The partitions of the catalog's streams: which exist, and which may be added. */
-import { InvalidArgumentError, StreamNotFoundError } from '../../base/errors.js'
+import { InvalidArgumentError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
 import {
   areSameSettings,
   partitionCountOf,
@@ -133,8 +133,13 @@ export function checkNextPartitions (part: Streams, added: readonly NamedStream[
     return new InvalidArgumentError(`${unlike.name} must be created with the settings of ${whole.name}`)
   }
 
-  return checkNamesFree(part, whole.name, from, count) ??
+  return checkNotLocked(whole) ?? checkNamesFree(part, whole.name, from, count) ??
     (whole === first || unfinished != null ? undefined : checkMayGrow(part, whole))
+}
+
+/** Checks that a stream may get partitions, which it can't once its lock is ordered. */
+export function checkNotLocked ({ name, isLockOrdered }: NamedStream): CatenaryError | undefined {
+  return isLockOrdered === true ? new StreamLockedError(name) : undefined
 }
 
 /** No admin has signed for added partitions. A dry run ignores this, because it comes before the signature. */

@@ -32,6 +32,7 @@ import {
   checkGrowthAllowed,
   checkNamesFree,
   checkNextPartitions,
+  checkNotLocked,
   checkNotReserved,
   intendedCount,
   namedPartitionsOf,
@@ -157,8 +158,23 @@ export const streams: CatalogModule<Streams> = {
         return mayFind(named, standing) ? wrong : new NotAllowedError(standing.author, 'alter', streamId, 'admin')
       }
 
-      return checkWhole(part, named, 'add partitions to') ?? (() => {
+      return checkWhole(part, named, 'add partitions to') ?? checkNotLocked(named) ?? (() => {
         replace(part, { ...named, allowedGrowth })
+      })
+    },
+
+    /** From here on, the masters lock the partitions even if the admin's client doesn't. */
+    lockOrdered: (part, { streamId }, standing) => {
+      const named = part.byId.get(streamId)
+      if (named == null || named.purgeAt != null) {
+        return new StreamNotFoundError('to lock')
+      }
+      if (named.stream === standing.cluster || kindOf(named.name).holds !== 'data') {
+        return new InvalidArgumentError(`${named.name} has no partitions of its own, so its master has to lock it`)
+      }
+
+      return checkAdmin(named, 'lock', standing) ?? checkWhole(part, named, 'lock') ?? (() => {
+        replace(part, { ...named, isLockOrdered: true })
       })
     },
 
@@ -439,7 +455,8 @@ export const streams: CatalogModule<Streams> = {
         kafkaStart,
         archiving,
         allowedGrowth,
-        assigned
+        assigned,
+        isLockOrdered
       }
     ) => ({
       payer,
@@ -453,7 +470,8 @@ export const streams: CatalogModule<Streams> = {
       kafkaStart,
       archiving,
       allowedGrowth,
-      assigned
+      assigned,
+      isLockOrdered
     })),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
@@ -466,7 +484,7 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (const { genesis, height, allowedGrowth, assigned, ...record } of streams) {
+    for (const { genesis, height, allowedGrowth, assigned, isLockOrdered, ...record } of streams) {
       const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
       const named = namedBy(genesis, height)
       if (named instanceof CatenaryError) {
@@ -484,7 +502,8 @@ export const streams: CatalogModule<Streams> = {
         ...(kafkaStart == null ? {} : { kafkaStart }),
         ...(archiving == null ? {} : { archiving }),
         ...(allowedGrowth == null ? {} : { allowedGrowth }),
-        ...(assigned == null ? {} : { assigned })
+        ...(assigned == null ? {} : { assigned }),
+        ...(isLockOrdered === true ? { isLockOrdered } : {})
       })
     }
 

@@ -1,0 +1,51 @@
+/** Locks the partitions that an admin's client has left open, because it has died or couldn't reach them. */
+import { KeyedJob } from '../../actors/runtime/keyed-job.js'
+import { lock } from './stream-changes.js'
+import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
+import type { JobOptions } from '../../actors/runtime/job.js'
+import type { WorkOutcome } from '../../actors/runtime/keyed-job.js'
+import type { StreamId } from '../../chain/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
+import type { FeatureList } from '../feature-list.js'
+
+/** A client that works is usually faster than the first look. */
+const SCHEDULE = { everyMs: 5_000, concurrency: 8, retry: { firstMs: 5_000, maxMs: 30_000 } }
+
+export interface LockCompleterOptions extends JobOptions {
+  readonly shards: Pick<ShardManager, 'owners' | 'tail' | 'isLocked'>
+  readonly catalog: Pick<CatalogActor, 'isLockOrdered' | 'whyGone'>
+  readonly features: Pick<FeatureList, 'change'>
+}
+
+export class LockCompleter extends KeyedJob<StreamId> {
+  readonly #options: LockCompleterOptions
+
+  constructor (options: LockCompleterOptions) {
+    super('completing locks', SCHEDULE, options)
+    this.#options = options
+  }
+
+  protected *due (): Iterable<StreamId> {
+    const { shards, catalog } = this.#options
+    for (const { role, stream } of shards.owners) {
+      if (role === 'master' && catalog.isLockOrdered(stream) && catalog.whyGone(stream) == null) {
+        yield stream
+      }
+    }
+  }
+
+  protected async work (stream: StreamId): Promise<WorkOutcome> {
+    const { shards, features } = this.#options
+    const owner = shards.tail(stream)
+    if (owner?.role === 'master' && !shards.isLocked(stream)) {
+      // without a request, because each shard finds the admin's order in its own catalog
+      await features.change(owner, { type: 'lock' }, async () => await lock(owner, undefined))
+    }
+
+    return 'done'
+  }
+
+  protected describe (stream: StreamId): string {
+    return `lock ${stream}`
+  }
+}

@@ -1,7 +1,8 @@
 import { Events } from '../../src/base/events.js'
 import { expect } from 'chai'
 import { SealedSegments } from '../../src/actors/sealed/sealed-segments.js'
-import { CorruptSegmentError } from '../../src/base/errors.js'
+import { SegmentOffers } from '../../src/actors/sealed/segment-offers.js'
+import { BusyError, CorruptSegmentError } from '../../src/base/errors.js'
 import { decodeOpenProof, encodeOpenProof } from '../../src/protocols/open/codec.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { ManualClock } from '../manual-clock.js'
@@ -77,6 +78,21 @@ describe('a segment sealedSegments', () => {
     expect(await refusal()).to.be.instanceOf(CorruptSegmentError)
   })
 
+  it('closes the files of the least recently used segment beyond 512, and opens them again for a read', async () => {
+    const first = await sealedSegments.store(segment)
+    for (let number = 1; number <= 512; number++) {
+      const next = segmentHeader({ number })
+      const store = await storage.create(next)
+      appendSeal(store)
+      await store.seal()
+      sealedSegments.hold({ ...RECORD, segment: next.segment, number }, store)
+    }
+    const again = await sealedSegments.store(segment)
+
+    expect(again).to.not.equal(first)
+    expect(again.end).to.equal(2)
+  })
+
   it('retries removing a shard after a disk error', async () => {
     storage.fail('ENOSPC: no space', 'everything')
     expect(await sealedSegments.remove(segment).catch((err: unknown) => err)).to.have.property('message').that.includes(
@@ -131,5 +147,20 @@ describe('a segment sealedSegments', () => {
     for (const bytes of [kept.openProof, kept.certificate!.hash, kept.certificate!.signatures[0]!.signature]) {
       expect(bytes.buffer.byteLength).to.be.below(1_000)
     }
+  })
+})
+
+describe('offers of segments', () => {
+  it('are refused beyond 1,024, until earlier ones have expired', async () => {
+    const clock = new ManualClock()
+    const offers = new SegmentOffers({ peers: {} as never, events: new Events(), clock })
+    const open = (nonce: number): unknown => offers.open({ stream, nonce: `${nonce}`, from: 0, to: 1 }, 'a client')
+    for (let nonce = 0; nonce < 1_024; nonce++) {
+      open(nonce)
+    }
+
+    expect(() => open(1_024)).to.throw(BusyError)
+    await clock.advance(10_001)
+    expect(() => open(1_024)).to.not.throw()
   })
 })

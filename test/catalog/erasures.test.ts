@@ -12,10 +12,16 @@ import {
   countBold,
   dueSince,
   ERASURE_DELAY_MS,
+  ERASURE_DELAY_MS_MAX,
   erasures,
   erasuresOf,
-  MANY_BLOCKS
+  MANY_BLOCKS,
+  RUNS_BYTES_MAX,
+  RUNS_MAX
 } from '../../src/cluster/state/erasures.js'
+import { PURGED_MAX, streams } from '../../src/cluster/state/streams.js'
+import { ERASURES_PAGE } from '../../src/chain/pb/options.pb.js'
+import { listedErasures } from '../../src/node/services/erasures.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
 import { ERASURES_MAX } from '../../src/protocols/admin/service.js'
 import {
@@ -219,6 +225,49 @@ describe('erasures in the catalog', () => {
       signed(NODE, { streamPurged: { streamId } })
     )
     expect(partOf(state, erasures)).to.deep.equal(partOf(restored, erasures))
+  })
+
+  it('are refused with one range or one millisecond of delay too many', () => {
+    const runs = Array.from({ length: RUNS_MAX + 1 }, (_, index) => ({ from: 2 * index, to: 2 * index + 1 }))
+    const requests = [
+      { runs },
+      { runs: runs.slice(1) },
+      { delayMs: ERASURE_DELAY_MS_MAX + 1 },
+      { delayMs: ERASURE_DELAY_MS_MAX }
+    ]
+
+    expect(apply(state, ...requests.map(options => request(OPERATOR, options))).map(err => err?.name))
+      .to.deep.equal(['InvalidArgumentError', undefined, 'InvalidArgumentError', undefined])
+  })
+
+  it('are refused once their heights fill the catalog, until one is canceled', () => {
+    partOf(state, erasures).runsBytes = RUNS_BYTES_MAX - encodeRuns(ONE).length
+    const first = state.end
+
+    expect(apply(state, request(BOB), request(BOB), cancel(BOB, first), request(BOB)).map(err => err?.name))
+      .to.deep.equal([undefined, 'CatalogFullError', undefined, undefined])
+  })
+
+  it('are listed in pages', () => {
+    apply(state, request(BOB))
+    const part = partOf(state, erasures)
+    for (let height = 1e6; part.all.size <= ERASURES_PAGE; height++) {
+      part.all.set(height, { ...part.all.get(state.end - 1)!, height })
+    }
+    const catalog = { erasuresOf: () => erasuresOf(part, id) }
+    const page = listedErasures({ stream: id }, catalog)
+    const rest = listedErasures({ stream: id, after: page.at(-1)!.height }, catalog)
+
+    expect([page.length, rest.length]).to.deep.equal([ERASURES_PAGE, 1])
+  })
+
+  it('stay with a removed stream that is not purged, because the catalog has too many purged ones', () => {
+    Object.defineProperty(partOf(state, streams).purged, 'size', { value: PURGED_MAX })
+    const removed = signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } })
+
+    expect(apply(state, request(BOB), removed, signed(NODE, { streamPurged: { streamId } })).map(err => err?.name))
+      .to.deep.equal([undefined, undefined, 'CatalogFullError'])
+    expect(erasuresOf(partOf(state, erasures), id)).to.have.length(1)
   })
 
   it('of purged streams make room for others at the limit, and those streams can no longer return', () => {

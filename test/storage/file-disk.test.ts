@@ -1,4 +1,6 @@
+import fs from 'node:fs'
 import { link, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises'
+import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
@@ -30,6 +32,21 @@ describe('a disk of files', () => {
 
     expect(await Promise.all(['streams', 'streams/a', 'streams/a/data'].map(modeOf)))
       .to.deep.equal([0o700, 0o700, 0o600])
+  })
+
+  it('counts as full if it has few inodes left', () => {
+    const { statfsSync } = fs
+    const freeBytesWith = (ffree: number): number => {
+      Object.assign(fs, { statfsSync: () => ({ bavail: 10, blocks: 20, bsize: 4096, files: 1_000, ffree }) })
+      syncBuiltinESMExports()
+      return disk.room().freeBytes
+    }
+    try {
+      expect([65, 64].map(freeBytesWith)).to.deep.equal([40_960, 0])
+    } finally {
+      Object.assign(fs, { statfsSync })
+      syncBuiltinESMExports()
+    }
   })
 
   it('creates, moves and removes many files concurrently', async () => {

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { LARGE_BLOCK_BYTES_MAX } from '../../../src/chain/index.js'
 import { DEAD_LETTERS_MAX } from '../../../src/chain/pb/options.pb.js'
 import { CalmCluster } from './calm-cluster.js'
 import type { Delivery, Group, Stream, StreamBlock } from '../../../src/api/surface.js'
@@ -66,6 +67,39 @@ describe('jobs that fail', () => {
     expect(copies.map(jobOf).sort()).to.deep.equal(jobs.filter(job => job.startsWith('bad')).sort())
     expect([...handled].sort()).to.deep.equal(jobs.filter(job => job.startsWith('good')).sort())
     expect(pauses).to.deep.equal([])
+  })
+
+  /** Rejects all jobs of a stream, and returns the contents of the stream of dead letters once they are copied. */
+  async function rejectAll (stream: Stream, reason: string): Promise<StreamBlock[]> {
+    const group = stream.group('workers', { from: 'start', deadLetters: 'jobs.dead' })
+    await cluster.until(group.create())
+    const stop = new AbortController()
+    const consuming = group.consume(async delivery => await delivery.term(reason), { signal: stop.signal })
+    await untilDone(group, 0).finally(() => stop.abort())
+    await cluster.until(consuming)
+
+    return await cluster.until((await cluster.until(cluster.operator.openStream('jobs.dead'))).poll())
+  }
+
+  it('are copied without their data if no stream accepts the copy, and with the start of a long reason', async () => {
+    const stream = await cluster.until(cluster.operator.createStream('jobs', { blockBytesMax: LARGE_BLOCK_BYTES_MAX }))
+    const { token } = await cluster.until(stream.append(new Uint8Array(LARGE_BLOCK_BYTES_MAX)))
+    const [copy] = await rejectAll(stream, 'x'.repeat(201))
+    const { value, headers } = copy!.record()
+
+    expect(value).to.equal(undefined)
+    expect(Object.fromEntries(headers.map(header => [header.name, textOf(header.value)])))
+      .to.include({ 'catenary-token': token, 'catenary-reason': 'x'.repeat(200) })
+  })
+
+  it('are copied again after a reset, although the earlier copies were trimmed', async () => {
+    const stream = await streamOf(['1', '2'])
+    await rejectAll(stream, 'invalid')
+    const dead = await cluster.until(cluster.operator.openStream('jobs.dead'))
+    await cluster.until(dead.trim({ before: (await cluster.until(dead.tail())).end }))
+    await cluster.until(stream.group('workers').reset('start'))
+
+    expect((await rejectAll(stream, 'invalid')).map(jobOf)).to.deep.equal(['1', '2'])
   })
 
   type Work = (delivery: Delivery) => Promise<void>

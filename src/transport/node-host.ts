@@ -117,9 +117,9 @@ export async function createNodeHost<S extends ServiceMap> (
     libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
       forget(peer)
     })
-    // identify may store a client's protocols after it has left
+    // identify may store a client's protocols after it has left, and then its versions in a second write
     libp2p.addEventListener('peer:update', ({ detail: { peer } }) => {
-      if (peer.protocols.length > 0) {
+      if (peer.protocols.length > 0 || peer.metadata.size > 0) {
         forget(peer.id)
       }
     })

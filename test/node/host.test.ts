@@ -123,6 +123,9 @@ describe("a node's host", () => {
 
     await host.libp2p.peerStore.patch(client.libp2p.peerId, { protocols: [PING_PROTOCOL] })
     await eventually('the node has forgotten what identify stored too late', async () => !await isKnown())
+
+    await host.libp2p.peerStore.merge(client.libp2p.peerId, { metadata: { AgentVersion: Buffer.from('js-libp2p') } })
+    await eventually('the node has forgotten the second write of identify', async () => !await isKnown())
   })
 
   it('reconnects to a member that was away, but not to a removed one', async () => {

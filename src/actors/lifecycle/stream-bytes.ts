@@ -36,28 +36,35 @@ export class StreamBytes {
 
   /** Returns the disk space of all copies together, by default with the newest segment at its full capacity. */
   async ofCopies (owner: SegmentOwner, newestBytes = owner.descriptor.capacity): Promise<number> {
-    return await this.#ofCopies(owner, this.#firstKept(owner), newestBytes, 0)
+    return await this.#ofCopies(owner, this.#firstKept(owner), newestBytes, 0, owner.descriptor.settings)
   }
 
   /**
    * Like `ofCopies`, after another segment was added and those before a number were trimmed. If a change of settings
    * ends the newest segment, it counts with its actual size, and a small part is free: an exhausted quota must not
-   * prevent the change.
+   * prevent the change. All segments count with the new replication, because they get that many copies.
    */
   async withNext (owner: SegmentOwner, keptFrom = 0, settings?: Settings): Promise<number> {
     const { descriptor, store } = owner
     const next = settings ?? descriptor.settings
     const from = Math.max(keptFrom, this.#firstKept(owner))
+    const freeBytes = Math.floor(descriptor.capacity * FREE_SHARE) // the catalog only accepts whole bytes
     const before = settings == null
-      ? await this.#ofCopies(owner, from, descriptor.capacity, 0)
-      : await this.#ofCopies(owner, from, store.usedBytes, descriptor.capacity * FREE_SHARE)
+      ? await this.#ofCopies(owner, from, descriptor.capacity, 0, next)
+      : await this.#ofCopies(owner, from, store.usedBytes, freeBytes, next)
 
     return before + nextCapacity(descriptor, next, settings == null) * next.replication
   }
 
   /** Archived segments count once. Each file also has a header, so that empty segments aren't free. */
-  async #ofCopies (owner: SegmentOwner, from: number, newestBytes: number, freeBytes: number): Promise<number> {
-    const { number, settings } = owner.descriptor
+  async #ofCopies (
+    owner: SegmentOwner,
+    from: number,
+    newestBytes: number,
+    freeBytes: number,
+    { replication }: Settings
+  ): Promise<number> {
+    const { number } = owner.descriptor
     const files = async (from: number): Promise<number> =>
       await this.#sealed(owner, from) + Math.max(0, number - from) * PAGE_BYTES
     const firstLocal = Math.max(from, this.#options.catalog.archivedBelow(owner.stream))
@@ -65,7 +72,7 @@ export class StreamBytes {
     const archived = firstLocal === from ? 0 : await files(from) - local
     const copy = local + (from > number ? 0 : newestBytes) + generationOf(owner, from)
 
-    return archived + Math.max(0, copy - freeBytes) * settings.replication
+    return archived + Math.max(0, copy - freeBytes) * replication
   }
 
   /** Returns the size of the frames from a segment up to the newest one. Unknown segments count as full. */

@@ -292,10 +292,10 @@ function addFeatures (core: NodeRuntime, features: readonly Feature[]): void {
   }
 }
 
-/** Reports when the set of nodes that accept new segments, or of lost ones, changes. */
+/** Reports when the set of nodes that accept new segments, or of lost ones, or a node's zone changes. */
 function watchMembers ({ members, events }: NodeRuntime): void {
   const now = (): string =>
-    activeMembers(members.all()).map(({ peerId, isLost }) => `${peerId} ${isLost === true}`).sort().join()
+    activeMembers(members.all()).map(({ peerId, isLost, zone }) => `${peerId} ${isLost === true} ${zone}`).sort().join()
   let before = now()
   members.onChange(() => {
     if (now() !== before) {

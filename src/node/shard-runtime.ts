@@ -118,7 +118,10 @@ export abstract class ShardRuntime {
     this.clock = this.clockCheck.clock
     this.pressure = new Pressure(clock)
 
-    this.segments = new SegmentList(storage, stream => this.catalog.archivedBelow(stream))
+    this.segments = new SegmentList(storage, {
+      archivedBelow: stream => this.catalog.archivedBelow(stream),
+      assignedTo: stream => this.catalog.assignedTo(stream)
+    })
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
     this.sealHistory = new SealHistory(this)

@@ -1,5 +1,6 @@
 /** Ranks nodes as places for a segment, for new streams and for successors alike. Pure. */
 import { fromText, sha256, toHex } from '../chain/index.js'
+import { zonesApart } from './zones.js'
 
 export interface Candidate {
   readonly peerId: string
@@ -15,45 +16,21 @@ export interface Need {
   readonly capacity: number
   /** breaks ties: equal nodes come in a different order for each key, so that streams are distributed */
   readonly key: string
-  /** zones that already have a shard */
-  readonly zones?: Iterable<string>
 }
 
 /**
- * Returns the nodes with enough space, the best first: zones without a shard before others, then the most free space,
- * then the fewest masterships, then by hash. Free space is compared by its power of two: otherwise one of two similarly
- * empty disks would get every stream because of a few bytes.
+ * Returns the nodes with enough space, the best first. The zones take turns. Otherwise the most free space decides,
+ * then the fewest masterships, and then a hash. Free space is compared by its power of two: otherwise one of two
+ * similarly empty disks would get every stream because of a few bytes.
  */
-export function rank<C extends Candidate> (candidates: readonly C[], { capacity, key, zones = [] }: Need): C[] {
+export function rank<C extends Candidate> (candidates: readonly C[], { capacity, key }: Need): C[] {
   const left = candidates
     .filter(({ roomBytes }) => roomBytes >= capacity)
     .map(node => ({ node, room: Math.floor(Math.log2(Math.max(1, node.roomBytes))), tie: tieOf(key, node.peerId) }))
     .sort((a, b) => b.room - a.room || a.node.masterships - b.node.masterships || (a.tie < b.tie ? 1 : -1))
     .map(({ node }) => node)
 
-  return zonesApart(left, zones)
-}
-
-/**
- * Keeps the order, but moves nodes of zones without a shard before those of other zones. @param zones - that already
- * have a shard
- */
-export function zonesApart<N extends { readonly zone: string }> (
-  nodes: readonly N[],
-  zones: Iterable<string> = []
-): N[] {
-  const left = [...nodes]
-  const taken = new Set(zones)
-  const apart: N[] = []
-
-  while (left.length > 0) {
-    const fresh = left.findIndex(({ zone }) => !taken.has(zone))
-    const [next] = left.splice(Math.max(0, fresh), 1) as [N]
-    taken.add(next.zone)
-    apart.push(next)
-  }
-
-  return apart
+  return zonesApart(left)
 }
 
 /**
@@ -78,7 +55,7 @@ export function assignInTurn<C extends Candidate> (
       return []
     }
     const others = ranked.filter(node => node !== master).sort((a, b) => a.assigned - b.assigned)
-    const chosen = [master, ...zonesApart(others, [master.zone])].slice(0, shards)
+    const chosen = [master, ...zonesApart(others, [master])].slice(0, shards)
     master.masterships++
     master.led++
     for (const node of chosen) {

@@ -152,16 +152,27 @@ export class SuccessorPlanner {
     this.#capacity = capacity
     const key: ReservationKey = { stream, number: descriptor.number + 1, nonce: this.#nonce }
     const assigned = placement.shardsOn(this.#options.assigned(), settings)
-    // if there will be fewer shards, keep this one
-    const present = assigned ?? (replication < descriptor.shards.length || wanted != null
-      ? [...descriptor.shards].sort((a, b) => Number(b.peerId === self) - Number(a.peerId === self))
-      : [...descriptor.shards])
+    const present = assigned ?? [...descriptor.shards]
+    const mayLoseShards = replication < present.length || wanted != null || placement.canSpreadBetter(present)
+    if (assigned == null && mayLoseShards) {
+      // the last shards lose their places, and this one should stay
+      present.sort((a, b) => Number(b.peerId === self) - Number(a.peerId === self))
+    }
     if (wanted != null && present.every(({ peerId }) => peerId !== wanted.peerId)) {
       present.unshift(wanted) // replaces another shard, in the same zone if possible
     }
     const attempt = ++this.#attempts
     const isSuperseded = (): boolean => this.#attempts !== attempt
-    const placed = await placement.reserve({ key, capacity, settings, present, lost: lost(), keptFrom, isSuperseded })
+    const placed = await placement.reserve({
+      key,
+      capacity,
+      settings,
+      present,
+      isAssigned: assigned != null,
+      lost: lost(),
+      keptFrom,
+      isSuperseded
+    })
     const best = [wanted?.peerId, assigned?.[0]?.peerId, self]
       .find(peerId => peerId != null && placed.promised.includes(peerId)) ?? placed.promised[0]
     const master = placed.shards.findIndex(({ peerId }) => peerId === best)

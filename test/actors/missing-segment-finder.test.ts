@@ -442,7 +442,7 @@ describe('a search for missing segments', () => {
         segment: async () => {
           throw new Error('no gap is expected')
         },
-        newest: async () => undefined
+        learnNewest: async () => false
       },
       certificateVerifier: { verify: async () => true, checkForFork: async () => {} },
       shards: { takesPart: () => false, masterless: () => waiting },

@@ -7,6 +7,7 @@ import { Events } from '../../src/base/events.js'
 import { offerSegments } from '../../src/client/admin/offer-segments.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
+import { holdersOf } from '../../src/placement/holders.js'
 import type { RepairerOptions } from '../../src/actors/maintenance/repairer.js'
 import type { SegmentOffersOptions } from '../../src/actors/sealed/segment-offers.js'
 import type { StreamId } from '../../src/chain/index.js'
@@ -30,7 +31,8 @@ describe('the offered segment of a short stream', () => {
         all: () => listed,
         get: (id: string) => listed.find(({ segment }) => segment === id),
         of: (id: StreamId) => listed.filter(({ stream }) => stream === id),
-        isArchived: () => false
+        isArchived: () => false,
+        holdersOf
       },
       sealedSegments: { records: [], record: () => undefined, serves: () => false },
       shards: { isOpen: () => false },

@@ -6,6 +6,7 @@ import { parseFrame } from '../../src/chain/index.js'
 import { shardsOf, SignedStream } from '../chain/signed-stream.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog, noPeers } from './fixtures.js'
+import { holdersOf } from '../../src/placement/holders.js'
 import type { Descriptor, Shard } from '../../src/chain/index.js'
 import type { SegmentStore, Storage } from '../../src/storage/segment-store.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
@@ -103,6 +104,7 @@ describe('an Open of the next segment', () => {
       storage: { incarnation: own?.shard.incarnation ?? 'unrelated' } as unknown as Storage,
       self: own?.shard.peerId ?? 'another node',
       peers: { ...noPeers, ...peers },
+      segments: { holdersOf },
       clock,
       log: memoryLog()
     }, {

@@ -56,6 +56,7 @@ describe("a segment whose successor exceeds the stream's quota", () => {
         header: { segment: 'the ninth', descriptor: { number: 9, baseHeight: 0, capacity: 65_536 } }
       },
       placement: {
+        canSpreadBetter: () => false,
         reserve: async () => {
           if (!isReachable) {
             throw new StreamUnavailableError('a stream')

@@ -5,6 +5,7 @@ import { StreamExistenceCache } from '../../src/directory/stream-existence-cache
 import { NotMasterError, StreamNotFoundError, StreamUnavailableError } from '../../src/base/errors.js'
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
 import { trimBefore } from '../../src/node/services/stream-changes.js'
+import { holdersOf } from '../../src/placement/holders.js'
 import type { NamedStream } from '../../src/cluster/catalog.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import type { LookupKey } from '../../src/protocols/directory/service.js'
@@ -117,6 +118,7 @@ describe('a node that has copied only the first segment of a stream from removed
         segments: {
           has: () => true,
           of: () => [first],
+          holdersOf,
           isArchived: () => false,
           firstKept: () => undefined,
           descriptorBytesOf: async () => undefined

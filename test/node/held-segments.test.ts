@@ -35,6 +35,7 @@ describe('segments that still need a node, as computed by another node', () => {
         isOpen: true,
         isHere: false,
         copies: 3,
+        copiesAsOf: 2,
         shards: 3,
         bytes: 0,
         lacks: false

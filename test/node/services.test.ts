@@ -25,6 +25,7 @@ import { settings, unplacedFrame, withErased } from '../chain/examples.js'
 import { frameAfter, segmentHeader, tipBefore } from '../storage/frames.js'
 import { systemClock } from '../../src/base/clock.js'
 import { accessTo, openAccess, rulesOf } from '../access/open-access.js'
+import { holdersOf } from '../../src/placement/holders.js'
 import type { NamedStream } from '../../src/cluster/catalog.js'
 import type { NodeAdminServiceOptions } from '../../src/node/services/admin-service.js'
 import type { Client } from '../../src/api/surface.js'
@@ -116,7 +117,7 @@ describe('a node without a shard of the segment that contains a repeated append'
         append: async () => ({ segment: 'the next one', repeated: REPEATED })
       }),
       sealHistory: { find: async () => listed },
-      segments: { get: () => listed, firstKept: () => undefined },
+      segments: { get: () => listed, firstKept: () => undefined, holdersOf },
       readable: async () => {
         throw new UnknownSegmentError(segment)
       }

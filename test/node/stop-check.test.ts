@@ -3,6 +3,7 @@ import { describeObstacle } from '../../src/protocols/admin/stop-obstacle.js'
 import { StopCheck } from '../../src/node/services/stop-check.js'
 import { STOP_RESERVED_MS } from '../../src/node/services/stop-reservation.js'
 import { ManualClock } from '../manual-clock.js'
+import { holdersOf } from '../../src/placement/holders.js'
 import type { StopCheckOptions } from '../../src/node/services/stop-check.js'
 import type { AskObstacles, StopObstacle } from '../../src/protocols/admin/service.js'
 
@@ -75,6 +76,7 @@ describe('the check whether a node can be stopped now', () => {
     },
     segments: {
       isArchived: () => false,
+      holdersOf,
       all: () =>
         sealed.map(({ shards }, number) => ({
           stream: 'id',

@@ -36,6 +36,30 @@ describe('the holders of a sealed segment', () => {
     expect(names(holdersOf({ segment, shards: [node('a')], replication: 9 }, members))).to.equal('adef')
   })
 
+  it('include a node of another zone in place of a shard that shares its zone', () => {
+    const members = [node('a', 'left'), node('b', 'left'), node('c', 'middle'), node('d', 'right')]
+
+    expect(names(holdersOf({ segment, shards, replication: 3 }, members))).to.equal('acd')
+  })
+
+  it('are the assigned nodes, even in one zone, and others in place of those that leave', () => {
+    const members = [node('a', 'left'), node('d', 'right'), node('e', 'right'), node('f', 'right', true)]
+
+    expect(names(holdersOf({ segment, shards, replication: 2, assigned: ['d', 'e'] }, members))).to.equal('de')
+    expect(names(holdersOf({ segment, shards, replication: 2, assigned: ['d', 'f'] }, members))).to.equal('ad')
+  })
+
+  // otherwise two nodes that know different settings could each delete their copy in favour of the other
+  it('of a lower replication are the first ones of every higher one', () => {
+    const members = Array.from('abcdefghi', (name, index) => node(name, `zone ${index % 4}`))
+    for (const assigned of [[], ['h', 'b']]) {
+      const all = holdersOf({ segment, shards, replication: 9, assigned }, members)
+      for (let replication = 1; replication < 9; replication++) {
+        expect(holdersOf({ segment, shards, replication, assigned }, members)).to.deep.equal(all.slice(0, replication))
+      }
+    }
+  })
+
   it('are distributed over all nodes, segment by segment', () => {
     const members = Array.from({ length: 5 }, (_, index) => node(String(index)))
     const counts = members.map(() => 0)

@@ -346,7 +346,6 @@ describe('the rank of nodes', () => {
     ]
 
     expect(names(rank(nodes, { capacity: 1024, key: 's' }))).to.equal('a c e b d')
-    expect(names(rank(nodes, { capacity: 1024, key: 's', zones: ['x', 'z'] }))).to.equal('c a b d e')
     expect(names(rank(nodes, { capacity: 2 ** 31, key: 's' }))).to.equal('a b')
   })
 

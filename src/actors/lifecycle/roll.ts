@@ -6,7 +6,7 @@ import { retry } from '../../base/retry.js'
 import { withDeadline, withTimeout } from '../../base/deadline.js'
 import { DeadlineError, StorageError, StreamRemovedError, TrimmedError } from '../../base/errors.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
-import { holdersOf } from '../../placement/holders.js'
+import { listedOf } from '../sealed/segment-list.js'
 import { successorOpenProof } from './open-proof.js'
 import type { Clock } from '../../base/clock.js'
 import type { Certificate, Descriptor, SegmentId, StreamId } from '../../chain/index.js'
@@ -14,6 +14,7 @@ import type { OpenProof, OpenRequest } from '../../protocols/open/service.js'
 import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers } from '../ports.js'
+import type { SegmentList } from '../sealed/segment-list.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
 /** delay before a node that is neither the successor's master nor the sealer sends Open messages, in ms */
@@ -43,6 +44,7 @@ export interface RollOptions {
   /** peer id of this node */
   readonly self: string
   readonly peers: ShardPeers
+  readonly segments: Pick<SegmentList, 'holdersOf'>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -191,18 +193,18 @@ export class Roll {
    * it, and then copy what they are missing: they may never have had a shard, because there were too few nodes, one of
    * them leaves, or they were disconnected. Unreachable nodes find the segment themselves later; a node whose disk
    * can't save the information is retried.
+   *
+   * If the stream gets another replication or other zones, its earlier segments may get other holders too. Then all
+   * nodes are notified.
    */
-  async #notifyHolders (
-    { header: { segment, descriptor: { shards, settings: { replication } } } }: SegmentStore,
-    successor: Descriptor,
-    request: OpenRequest
-  ): Promise<void> {
-    const { peers, clock } = this.#options
+  async #notifyHolders ({ header }: SegmentStore, successor: Descriptor, request: OpenRequest): Promise<void> {
+    const { peers, segments, clock } = this.#options
     const untilMs = clock.nowMs() + TELL_MS
     const told = new Set(successor.shards.map(({ peerId }) => peerId))
-    const others = holdersOf({ segment, shards, replication }, peers.members()).filter(({ peerId }) =>
-      !told.has(peerId)
-    )
+    const isPlacedAlike = successor.settings.replication === header.descriptor.settings.replication &&
+      zonesOf(successor) === zonesOf(header.descriptor)
+    const holders = isPlacedAlike ? segments.holdersOf(listedOf(header), peers.members()) : peers.members()
+    const others = holders.filter(({ peerId }) => !told.has(peerId) && peerId !== this.#options.self)
     await Promise.all(others.map(async ({ peerId }) => {
       await this.#openAt(peerId, request, {
         isOver: () => clock.nowMs() >= untilMs,
@@ -260,6 +262,11 @@ export async function waitUntilPropagated (
   while (owner.role === 'master' && !owner.stopped && !signal.aborted && clock.nowMs() < untilMs && isWaiting()) {
     await clock.delay(POLL_MS, signal)
   }
+}
+
+/** Returns a text that is the same for two segments whose shards are in the same zones. */
+function zonesOf ({ shards }: Descriptor): string {
+  return JSON.stringify(shards.map(({ zone }) => zone).sort())
 }
 
 /** Returns true for the errors of a segment that no longer needs to be opened. */

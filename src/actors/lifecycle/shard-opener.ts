@@ -50,8 +50,8 @@ export class ShardOpener {
 
   /**
    * Creates the empty shard on disk; returns undefined if there already is a record of it, whatever happened to its
-   * file, or if the record was deleted because the segment is archived, or with a stream that has returned since: a
-   * shard's promises must never be forgotten by creating it again.
+   * file, or if the record was deleted because the segment is archived or its copy was surplus, or with a stream that
+   * has returned since: a shard's promises must never be forgotten by creating it again.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyOpenProof`; {@link NotAdmittedError} if no shard
    * belongs to this node; `TrimmedError`; `StreamRemovedError`; `NoRoomError`
@@ -93,6 +93,10 @@ export class ShardOpener {
     if (!this.isHere(descriptor)) {
       events.emit('segment:missed', stream) // it may have to hold the previous segment
       throw new NotAdmittedError(`${signer.peerId} (${storage.incarnation})`, `the shards of segment ${segment}`)
+    }
+    if (segments.hasLater(stream, descriptor)) {
+      events.emit('segment:missed', stream) // it is sealed, so it can only be copied
+      return undefined
     }
     if (request.openProof.genesisBytes != null) {
       await catalog.authorise(stream, request.openProof.genesisBytes)

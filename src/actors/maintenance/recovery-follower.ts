@@ -3,7 +3,6 @@
  * cut off, tells a remaining shard of its seal, and lists the segments that the `Repairer` then copies.
  */
 import { bytesEqual, verifySeal } from '../../chain/index.js'
-import { holdersOf } from '../../placement/holders.js'
 import { KeyedJob } from '../runtime/keyed-job.js'
 import type { WorkOutcome } from '../runtime/keyed-job.js'
 import type { Clock } from '../../base/clock.js'
@@ -64,7 +63,7 @@ export class RecoveryFollower extends KeyedJob<StreamId> {
         listed.number >= Math.max(from, segments.firstNeeded(stream)) && listed.number < to &&
         !declined.has(listed.segment) &&
         !sealedSegments.serves(listed.segment) && sealedSegments.record(listed.segment)?.isLastCopy !== true &&
-        holdersOf(listed, members).some(({ peerId }) => peerId === self)
+        segments.holdersOf(listed, members).some(({ peerId }) => peerId === self)
       ).length
   }
 

@@ -2,8 +2,9 @@
  * Background jobs for a node's segments, one file each. This folder doesn't depend on writers or readers.
  *
  * This job copies segments that the node should have: sealed segments that are assigned to it and failed verification
- * here or were never here, because its data directory was lost, it was offline, or another holder leaves the cluster. A
- * copy is verified from descriptor to seal and certificate, and read again from disk, before it counts.
+ * here or were never here, because its data directory was lost, it was offline, another holder leaves the cluster, or
+ * the stream has got more copies or other nodes. A copy is verified from descriptor to seal and certificate, and read
+ * again from disk, before it counts.
  */
 import { RateLimiter } from '../../base/rate-limiter.js'
 import { Backoffs } from '../../base/backoff.js'
@@ -18,7 +19,7 @@ import {
   UnknownSegmentError
 } from '../../base/errors.js'
 import { encodeOpenProof } from '../../protocols/open/codec.js'
-import { activeMembers, holdersOf } from '../../placement/holders.js'
+import { activeMembers } from '../../placement/holders.js'
 import { KeyedJob } from '../runtime/keyed-job.js'
 import { copyFrames } from '../lifecycle/catch-up.js'
 import { copiedHead, copyOf, paced } from '../lifecycle/copy-of.js'
@@ -85,7 +86,8 @@ export interface RepairerOptions {
     'segment:copied': ShardRecord,
     'segment:missed': StreamId,
     'shard:opened': StreamId,
-    'shard:quarantined': ShardRecord
+    'shard:quarantined': ShardRecord,
+    'stream:assigned': StreamId
   }>
   readonly nodeOptions: { readonly repairBytesPerSecond: number }
 }
@@ -126,6 +128,9 @@ export class Repairer extends KeyedJob<SegmentId> {
     options.events.on('shard:opened', stream => {
       this.look(stream)
     })
+    options.events.on('stream:assigned', stream => {
+      this.look(stream)
+    })
   }
 
   /**
@@ -134,10 +139,19 @@ export class Repairer extends KeyedJob<SegmentId> {
    */
   get missing (): { readonly soon: number, readonly inVain: number } {
     const nowMs = this.#options.clock.nowMs()
-    const wanted = this.#wanted ?? this.#lacking(this.#options.segments.all())
+    const lacking = this.#wanted ?? this.#lacking(this.#options.segments.all())
+    const wanted = lacking.filter(listed => !this.#isOpenElsewhere(listed))
     const inVain = wanted.filter(({ segment }) => nowMs - (this.#inVainSinceMs.get(segment) ?? nowMs) >= HOPE_MS).length
 
     return { soon: wanted.length - inVain, inVain }
+  }
+
+  /** Returns true for a stream's newest segment if it has no shard here, and no node has it sealed. */
+  #isOpenElsewhere (listed: ListedSegment): boolean {
+    const { self, segments, peers } = this.#options
+
+    return this.#inVainSinceMs.has(listed.segment) && !segments.hasLater(listed.stream, listed) &&
+      listed.shards.every(({ peerId }) => peerId !== self) && listed.shards.some(({ peerId }) => peers.isUp(peerId))
   }
 
   /** Checks all streams for missing segments. */
@@ -233,7 +247,7 @@ export class Repairer extends KeyedJob<SegmentId> {
       if (
         !sealedSegments.serves(listed.segment) && !isOpen &&
         !this.#options.segments.isArchived(listed.stream, listed.number) &&
-        holdersOf(listed, members).some(({ peerId }) => peerId === self)
+        this.#options.segments.holdersOf(listed, members).some(({ peerId }) => peerId === self)
       ) {
         lacking.push(listed)
       }

@@ -1,17 +1,19 @@
 /**
- * Deletes surplus copies of sealed segments, which this node held in place of others, once these others have them:
- * after a node was resumed or has returned. A copy is deleted only when all assigned holders of the segment have stated
- * that they have it, based on a members list at least as new as this node's. All nodes with the same list compute the
- * same holders, so no two nodes can each rely on the other's copy and delete their own.
+ * Deletes surplus copies of sealed segments once the nodes that should store them have them: after a node was resumed
+ * or has returned, after a zone has returned, and after a stream has got fewer copies or other nodes. A copy is deleted
+ * only when all holders of the segment have stated that they have it, based on members and assignments at least as new
+ * as this node's. All nodes with that view put the holders in the same order, so no two nodes can each rely on the
+ * other's copy and delete their own.
  */
-import { holdersOf, activeMembers } from '../../placement/holders.js'
+import { activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
-import type { SegmentId, Statement } from '../../chain/index.js'
+import type { SegmentId, Statement, StreamId } from '../../chain/index.js'
 import type { Storage } from '../../storage/segment-store.js'
-import type { ShardPeers, MaintenanceOptions } from '../ports.js'
+import type { ShardCatalog, ShardPeers, MaintenanceOptions } from '../ports.js'
+import type { SealHistory } from '../sealed/seal-history.js'
 import type { SealedSegments } from '../sealed/sealed-segments.js'
 import type { ListedSegment, SegmentList } from '../sealed/segment-list.js'
 
@@ -33,6 +35,9 @@ export interface SurplusCopyCollectorOptions {
   readonly storage: Pick<Storage, 'remove'>
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
+  readonly sealHistory: Pick<SealHistory, 'learnNewest'>
+  readonly catalog: Pick<ShardCatalog, 'assignedTo' | 'end'>
+  readonly shards: { takesPart(stream: StreamId): boolean }
   readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
   readonly clock: Clock
   readonly log: Logger
@@ -58,21 +63,46 @@ export class SurplusCopyCollector extends Job {
   protected override readonly canWait = (): boolean => true
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { sealedSegments, log } = this.#options
+    const { log } = this.#options
     for (const segment of this.#left) {
       // a file that can't be removed must not keep the others
       await this.#remove(segment).catch((err: unknown) => {
         log('could not delete the files of surplus segment %s, will retry: %e', segment, err)
       })
     }
-    const superfluous = [...sealedSegments.records].flatMap(({ segment }) => {
-      const listed = this.#superfluous(segment)
-      return listed == null ? [] : [listed]
-    })
+    for (const stream of new Set(this.#allSuperfluous().map(({ stream }) => stream))) {
+      await this.#catchUp(stream, signal)
+    }
+    const superfluous = this.#allSuperfluous().filter(listed => this.#cannotReopen(listed))
 
     for (let from = 0; from < superfluous.length && !signal.aborted; from += STATED_MAX) {
       await this.#drop(superfluous.slice(from, from + STATED_MAX))
     }
+  }
+
+  #allSuperfluous (): ListedSegment[] {
+    return [...this.#options.sealedSegments.records].flatMap(({ segment }) => this.#superfluous(segment) ?? [])
+  }
+
+  /** Learns a stream's present settings if it has moved off this node: it may have got more copies since. */
+  async #catchUp (stream: StreamId, signal: AbortSignal): Promise<void> {
+    const { shards, segments, sealHistory, log } = this.#options
+    if (shards.takesPart(stream) || !segments.has(stream) || signal.aborted) {
+      return
+    }
+    await sealHistory.learnNewest(stream, signal).catch((err: unknown) => {
+      log('could not find the newest segment of %s: %e', stream, err)
+    })
+  }
+
+  /**
+   * Returns true if no late request can open the segment on this node again, as an empty shard that has forgotten its
+   * votes. A node refuses that if it lists a later segment, so the shards of a locked stream keep its last segment.
+   */
+  #cannotReopen (listed: ListedSegment): boolean {
+    const { self, segments } = this.#options
+
+    return segments.hasLater(listed.stream, listed) || listed.shards.every(({ peerId }) => peerId !== self)
   }
 
   /**
@@ -86,23 +116,23 @@ export class SurplusCopyCollector extends Job {
     const isOurs = listed == null || !sealedSegments.serves(segment) ||
       listed.number < segments.firstNeeded(listed.stream) ||
       !activeMembers(members).some(({ peerId, isLost }) => peerId === self && isLost !== true) ||
-      holdersOf(listed, members).some(({ peerId }) => peerId === self)
+      segments.holdersOf(listed, members).some(({ peerId }) => peerId === self)
 
     return isOurs ? undefined : listed
   }
 
   async #drop (page: readonly ListedSegment[]): Promise<void> {
-    const { peers, sealedSegments, clock, log } = this.#options
+    const { peers, segments, sealedSegments, clock, log } = this.#options
     const members = peers.members()
     const askedOf = new Map<string, SegmentId[]>()
     for (const listed of page) {
-      for (const { peerId } of holdersOf(listed, members)) {
+      for (const { peerId } of segments.holdersOf(listed, members)) {
         askedOf.set(peerId, [...askedOf.get(peerId) ?? [], listed.segment])
       }
     }
     // an unreachable node states nothing, and then all copies stay
     const statements = await Promise.all(
-      [...askedOf].map(async ([peer, segments]) => await this.#stated(peer, segments))
+      [...askedOf].map(async ([peer, asked]) => await this.#stated(peer, asked))
     )
 
     let there: There = { askedMs: -Infinity, peers: [] }
@@ -158,23 +188,25 @@ export class SurplusCopyCollector extends Job {
 
   /**
    * Returns true if this node isn't assigned to the segment, and all assigned nodes are connected and have stated that
-   * they have it, with a members list at least as new as this node's.
+   * they have it, based on members and assignments at least as new as this node's.
    */
   #isStated (segment: SegmentId, statements: readonly Statement[], there: There): boolean {
-    const { peers, clock } = this.#options
+    const { peers, segments, catalog, clock } = this.#options
     const listed = this.#superfluous(segment)
     if (listed == null || clock.nowMs() - there.askedMs > THERE_FOR_MS) {
       return false
     }
-    const holders = holdersOf(listed, peers.members())
+    const holders = segments.holdersOf(listed, peers.members())
+    // the catalog doesn't record when an assignment was changed
+    const catalogEndMin = catalog.assignedTo(listed.stream) == null ? 0 : catalog.end
     const hasStated = (peerId: string, incarnation: string): boolean =>
       statements.some(statement =>
         statement.peerId === peerId && statement.incarnation === incarnation && statement.asOf >= peers.membersAsOf() &&
-        statement.segments.includes(segment)
+        (statement.catalogEnd ?? 0) >= catalogEndMin && statement.segments.includes(segment)
       )
 
     // a node that has disconnected since its statement may return without data
-    return holders.length >= listed.replication &&
+    return holders.length >= segments.replicationOf(listed) &&
       holders.every(({ peerId, incarnation }) =>
         there.peers.includes(peerId) && peers.incarnationOf(peerId) === incarnation && hasStated(peerId, incarnation)
       )

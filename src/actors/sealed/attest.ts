@@ -2,10 +2,9 @@
  * States which sealed segments this node is certain to hold, so that others may delete their copies: it is assigned to
  * them, and has verified them recently.
  */
-import { holdersOf } from '../../placement/holders.js'
 import type { Clock } from '../../base/clock.js'
 import type { SegmentId, Statement } from '../../chain/index.js'
-import type { ShardPeers } from '../ports.js'
+import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealedSegments } from './sealed-segments.js'
 import type { SegmentList } from './segment-list.js'
 import type { Scrubber } from './scrubber.js'
@@ -22,23 +21,24 @@ export interface AttestOptions {
   readonly sealedSegments: SealedSegments
   readonly scrubber: Scrubber
   readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf'>
+  readonly catalog: Pick<ShardCatalog, 'end'>
   readonly clock: Clock
 }
 
 /**
- * Returns those of these segments that this node attests, and the members list that this is based on. Verifies segments
- * that weren't verified recently, for a short time, but at least one of them.
+ * Returns those of these segments that this node attests, and the state of the catalog that this is based on. Verifies
+ * segments that weren't verified recently, for a short time, but at least one of them.
  */
 export async function attestSegments (
   asked: readonly SegmentId[],
   options: AttestOptions
-): Promise<Pick<Statement, 'segments' | 'asOf'>> {
-  const { self, segments, sealedSegments, scrubber, peers, clock } = options
+): Promise<Pick<Statement, 'segments' | 'asOf' | 'catalogEnd'>> {
+  const { self, segments, sealedSegments, scrubber, peers, catalog, clock } = options
   const untilMs = clock.nowMs() + READ_MS
   const isHolder = (segment: SegmentId): boolean => {
     const listed = segments.get(segment)
     return listed != null && sealedSegments.serves(segment) &&
-      holdersOf(listed, peers.members()).some(({ peerId }) => peerId === self)
+      segments.holdersOf(listed, peers.members()).some(({ peerId }) => peerId === self)
   }
   const whole: SegmentId[] = []
 
@@ -51,5 +51,5 @@ export async function attestSegments (
   }
 
   // the members may have changed meanwhile
-  return { segments: whole.filter(isHolder), asOf: peers.membersAsOf() }
+  return { segments: whole.filter(isHolder), asOf: peers.membersAsOf(), catalogEnd: catalog.end }
 }

@@ -204,17 +204,20 @@ export class SealHistory {
   }
 
   /**
-   * Returns the stream's newest segment that certified seals lead to from the newest one known here; undefined if that
-   * is the newest.
+   * Lists the stream's newest segment that certified seals lead to from the newest one known here. Resolves with false
+   * if that is the newest.
    */
-  async newest (stream: StreamId, signal: AbortSignal): Promise<DescribedSegment | undefined> {
+  async learnNewest (stream: StreamId, signal: AbortSignal): Promise<boolean> {
     const { segments } = this.#options
+    const known = { stream, segment: segments.of(stream).at(-1)!.segment, descriptor: segments.newest(stream)! }
+    const newest = await this.#walk.newestAfter(known, signal)
+    if (newest == null) {
+      return false
+    }
+    const { segment, descriptor: { number }, descriptorBytes } = newest
+    await segments.learn([{ stream, segment, number, descriptorBytes }])
 
-    return await this.#walk.newestAfter({
-      stream,
-      segment: segments.of(stream).at(-1)!.segment,
-      descriptor: segments.newest(stream)!
-    }, signal)
+    return true
   }
 
   /**

@@ -3,7 +3,7 @@ import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { CompactionVoter } from './node/compaction/compaction-voter.js'
 import { Compactor } from './node/compaction/compactor.js'
-import { companionAllowance, tendCompanion } from './node/compaction/companion.js'
+import { companionAllowance, passReplicationOn, tendCompanion } from './node/compaction/companion.js'
 import { NodeFindService } from './node/keys/find-service.js'
 import { KeyConditions } from './node/keys/key-conditions.js'
 import { KeyIndexer } from './node/keys/key-indexer.js'
@@ -44,10 +44,15 @@ export const tables: Feature = {
       ],
       rules: {
         async change (owner, asked, apply) {
-          if (asked.type === 'settings') {
-            await checkTableSettings(core, owner, asked.change)
+          if (asked.type !== 'settings') {
+            return await apply()
           }
-          return await apply()
+          await checkTableSettings(core, owner, asked.change)
+          const result = await apply()
+          if (asked.change.replication != null && !asked.isDryRun) {
+            await passReplicationOn(owner.stream, core)
+          }
+          return result
         },
         allowance: async (shard, changes) =>
           kindOf(shard.descriptor.settings.name).holds !== 'survivors'

@@ -11,7 +11,7 @@ import type { StreamExistenceCache } from '../../directory/stream-existence-cach
 import { SHARDS_MAX } from '../../chain/index.js'
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { listedOf } from '../../actors/sealed/segment-list.js'
-import { holdersOf } from '../../placement/holders.js'
+import { activeMembers } from '../../placement/holders.js'
 import { recoveryInSeal } from '../../actors/shard/recovery-in-seal.js'
 import type { Access } from '../../access/access.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
@@ -328,10 +328,13 @@ export class NodeDirectoryService implements DirectoryService {
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {
     const { shards, segments, catalog, addressesOf, directory } = this.#options
+    const all = this.#options.members.all()
+    const placedLike = (listed: ListedSegment): ListedSegment =>
+      segments.isArchived(stream, listed.number) ? segments.of(stream).at(-1) ?? listed : listed
     const members: KnownMembers = {
-      all: this.#options.members.all(),
+      all,
       isRemoved: peer => catalog.removedAt(peer) != null,
-      placedLike: listed => segments.isArchived(stream, listed.number) ? segments.of(stream).at(-1) ?? listed : listed
+      holdersOf: listed => segments.holdersOf(placedLike(listed), all)
     }
     const membersAsOf = this.#options.members.asOf
     const asked = 'segment' in key && fromNumber == null ? await this.#segment(key.segment) : undefined
@@ -408,8 +411,8 @@ function unfinished (name: string): StreamUnavailableError {
 interface KnownMembers {
   readonly all: readonly PlacementMember[]
   readonly isRemoved: (peer: string) => boolean
-  /** returns the newest segment for an archived one, because its holders have the seals for reading the archive */
-  readonly placedLike: (listed: ListedSegment) => ListedSegment
+  /** An archived segment has the holders of the newest one, because they have the seals for reading the archive. */
+  readonly holdersOf: (listed: ListedSegment) => readonly PlacementMember[]
 }
 
 function info (listed: ListedSegment, sealed: boolean, members: KnownMembers): SegmentInfo {
@@ -419,22 +422,23 @@ function info (listed: ListedSegment, sealed: boolean, members: KnownMembers): S
 }
 
 /**
- * Returns the nodes that may have a sealed segment: its shards that weren't removed, and the nodes that replace missing
- * ones. A shard that isn't a known member comes last, because it may have joined only now.
+ * Returns the nodes that should have a sealed segment: its holders, and those of its shards that only don't count
+ * because they are leaving, lost, or not known as members yet. Readers that miss the segment there ask the others.
  */
-function holding (listed: ListedSegment, { all: members, isRemoved, placedLike }: KnownMembers): Shard[] {
-  const shards = listed.shards.filter(({ peerId }) => !isRemoved(peerId))
-  const others = holdersOf(placedLike(listed), members).filter(({ peerId }) =>
-    shards.every(shard => shard.peerId !== peerId)
-  )
+function holding (listed: ListedSegment, { all: members, isRemoved, holdersOf }: KnownMembers): Shard[] {
+  const holders = holdersOf(listed)
+  const isIn = (nodes: readonly Shard[], peer: string): boolean => nodes.some(({ peerId }) => peerId === peer)
+  const available = activeMembers(members).filter(({ isLost }) => isLost !== true)
+  const shards = listed.shards
+    .filter(({ peerId }) => !isRemoved(peerId) && (isIn(holders, peerId) || !isIn(available, peerId)))
+  const others = holders.filter(({ peerId }) => !isIn(shards, peerId))
   if (others.length === 0) {
-    return [...shards]
+    return shards
   }
-  const isMember = ({ peerId }: Shard): boolean => members.some(member => member.peerId === peerId)
 
   return [
-    ...shards.filter(isMember),
+    ...shards.filter(({ peerId }) => isIn(members, peerId)),
     ...others.map(({ peerId, incarnation, zone }) => ({ peerId, incarnation, zone })),
-    ...shards.filter(shard => !isMember(shard))
+    ...shards.filter(({ peerId }) => !isIn(members, peerId))
   ].slice(0, SHARDS_MAX)
 }

@@ -1,5 +1,4 @@
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
-import { holdersOf } from '../../placement/holders.js'
 import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Members } from '../../base/members.js'
@@ -30,25 +29,31 @@ export async function heldBy (
   const all = members.all().map(member => member.peerId === peer ? { ...member, isDraining: false } : member)
   const has = (shards: readonly Shard[]): boolean => shards.some(({ peerId }) => peerId === peer)
 
-  const listed = [...segments.all()].flatMap(({ segment, stream, number, shards, replication }) => {
+  const listed = [...segments.all()].flatMap(entry => {
+    const { segment, stream, number, shards } = entry
     if (segments.isArchived(stream, number)) {
       return []
     }
     const owner = manager.owner(segment)
     const isOpen = owner?.certificate == null && sealedSegments.record(segment)?.certificate == null &&
       segments.of(stream).at(-1)!.number === number
-    return has(shards) ||
-        (!isOpen && holdersOf({ segment, shards, replication }, all).some(({ peerId }) => peerId === peer))
-      ? [{
-        segment,
-        stream,
-        number,
-        isOpen,
-        isHere: isOpen ? owner != null : sealedSegments.serves(segment),
-        copies: replication,
-        shards: shards.length
-      }]
-      : []
+    const isHolder = !isOpen && segments.holdersOf(entry, all).some(({ peerId }) => peerId === peer)
+    // a copy that is on its way to other nodes may still be the only one
+    const isKeptHere = peer === self && sealedSegments.serves(segment)
+    if (!has(shards) && !isHolder && !isKeptHere) {
+      return []
+    }
+
+    return [{
+      segment,
+      stream,
+      number,
+      isOpen,
+      isHere: isOpen ? owner != null : sealedSegments.serves(segment),
+      copies: segments.replicationOf(entry),
+      copiesAsOf: segments.newest(stream)?.baseHeight,
+      shards: shards.length
+    }]
   })
   // include segments that are about to open, which will need a majority of their shards
   const sealing = await Promise.all(
@@ -65,6 +70,7 @@ export async function heldBy (
       isOpen: true,
       isHere: false,
       copies: next.descriptor.settings.replication,
+      copiesAsOf: next.descriptor.baseHeight,
       shards: next.descriptor.shards.length
     }]
   )

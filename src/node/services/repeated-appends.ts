@@ -11,7 +11,6 @@ import {
 } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { copyOf } from '../../actors/lifecycle/copy-of.js'
-import { holdersOf } from '../../placement/holders.js'
 import { PLACES_MAX, STORED_SALTS_BYTES_MAX } from '../../protocols/append/service.js'
 import { nextTurn } from '../../base/clock.js'
 import { TransferAwareClock } from '../../base/slow-transfers.js'
@@ -254,10 +253,11 @@ export class RepeatedAppends {
    * from its start, and the original shards may have left. The client verifies the result.
    */
   async #elsewhere<T> (listed: ListedSegment, from: Height, pick: (event: CopyEvent) => T | undefined): Promise<T> {
-    const { peers, self, clock } = this.#options
+    const { peers, segments, self, clock } = this.#options
     const { stream, segment, shards } = listed
     const members = peers.members()
-    const tried = [...new Set([...holdersOf(listed, members), ...shards, ...members].map(({ peerId }) => peerId))]
+    const holders = segments.holdersOf(listed, members)
+    const tried = [...new Set([...holders, ...shards, ...members].map(({ peerId }) => peerId))]
       .filter(peerId => peerId !== self && peers.isUp(peerId))
     let cause: unknown
     for (const peerId of tried) {

@@ -3,7 +3,7 @@
  * copy, and no other node may be about to stop.
  */
 import { majority } from '../../chain/index.js'
-import { holdersOf, shardsWanted } from '../../placement/holders.js'
+import { shardsWanted } from '../../placement/holders.js'
 import { StopReservation } from './stop-reservation.js'
 import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
@@ -28,7 +28,7 @@ export interface StopCheckOptions {
   readonly self: string
   readonly shards: Pick<ShardManager, 'owners' | 'unopened'>
   readonly peers: Pick<NodePeers, 'isUp' | 'members' | 'askObstacles' | 'askHeld'>
-  readonly segments: Pick<SegmentList, 'all' | 'isArchived'>
+  readonly segments: Pick<SegmentList, 'all' | 'isArchived' | 'holdersOf'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly catalog: Pick<CatalogActor, 'ownNameOf'>
   readonly clock: Clock
@@ -104,7 +104,7 @@ export class StopCheck {
     const onlyHere = new Map<SegmentId, StopObstacle>()
     for (const listed of segments.all()) {
       const { segment, stream, number } = listed
-      const nodes = holdersOf(listed, members).map(({ peerId }) => peerId).filter(peer => peer !== self)
+      const nodes = segments.holdersOf(listed, members).map(({ peerId }) => peerId).filter(peer => peer !== self)
       if (nodes.length > 0 && sealedSegments.serves(segment) && !segments.isArchived(stream, number)) {
         onlyHere.set(segment, { reason: 'last-copy', stream: catalog.ownNameOf(stream) ?? stream, number, nodes })
       }

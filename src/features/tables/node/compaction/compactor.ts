@@ -66,7 +66,7 @@ class Progress {
   failedTo: Height = -1
   pauseMs = 0
   retryAtMs = 0
-  /** the state of the stream for which its companion was trimmed */
+  /** the state of the stream for which its companion was trimmed and changed */
   tended: string | undefined
 }
 
@@ -325,13 +325,18 @@ export class Compactor extends Job {
     return generation
   }
 
-  /** Has the companion trimmed once for each generation: the master that has committed it may have failed before. */
+  /**
+   * Has the companion trimmed once for each generation, and changed once for each replication: the master that has
+   * committed these may have failed before.
+   */
   async #tend (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {
     const { catalog, client } = this.#options
-    const { settings: { name }, firstKept, compacted } = (await masteredTail(this.#options, stream, signal)).descriptor
+    const { settings: { name, replication }, firstKept, compacted } =
+      (await masteredTail(this.#options, stream, signal)).descriptor
     const named = catalog.byName(companionName(name))
-    const state = compacted == null ? `${firstKept?.number}` : toHex(compacted.manifestHash)
-    if (named != null && firstKept != null && progress.tended !== state) {
+    const generation = compacted == null ? `${firstKept?.number}` : toHex(compacted.manifestHash)
+    const state = `${generation} ${replication}`
+    if (named != null && progress.tended !== state) {
       await askToTend(await client.openPartition(named.stream, { signal }), false, signal)
       progress.tended = state
     }

@@ -1,19 +1,25 @@
 /** Creates companions, finds their plans, and trims the generations that are no longer needed. */
 import { SEAL_TIMEOUT_MS } from '../../../../actors/shard/segment-owner.js'
-import { InvalidArgumentError } from '../../../../base/errors.js'
+import { withTimeout } from '../../../../base/deadline.js'
+import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
 import { companionName, FIRST_SEGMENT_BYTES, FRAME_BYTES_MAX, SealReason } from '../../../../chain/index.js'
 import { changeSettings, hasData, trimBefore } from '../../../../node/services/stream-changes.js'
+import { askToTend } from '../../client/compaction.js'
 import { entryAt } from './compaction-job.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { SealHistory } from '../../../../actors/sealed/seal-history.js'
 import type { VotingShard } from '../../../../actors/lifecycle/seal-voter.js'
 import type { SegmentOwner } from '../../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../../base/clock.js'
-import type { Descriptor, Height, Settings } from '../../../../chain/index.js'
+import type { Descriptor, Height, Settings, StreamId } from '../../../../chain/index.js'
 import type { CoreClient } from '../../../../client/core-client.js'
 import type { Partition } from '../../../../client/partition.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
+import type { Core } from '../../../../node/feature.js'
 import type { CompanionEntry } from './compaction-job.js'
+
+/** how long a change of a stream's replication waits for its companion, in ms */
+const PASS_ON_TIMEOUT_MS = 3_000
 
 export interface CompanionOptions {
   readonly catalog: Pick<CatalogActor, 'byStream'>
@@ -83,10 +89,10 @@ export async function companionAllowance (
 }
 
 /**
- * Trims a companion up to the generation of its stream.
+ * Trims a companion up to the generation of its stream, and gives it the stream's replication.
  *
  * @param owner - the master of the companion's open segment
- * @param beforePlan - also ends that segment, and adopts the stream's replication
+ * @param beforePlan - also ends that segment
  */
 export async function tendCompanion (
   owner: SegmentOwner,
@@ -96,11 +102,36 @@ export async function tendCompanion (
   const { trimBefore: before, change: { replication } } = await companionAllowance(owner, owner.store.end, options)
 
   await trimBefore(owner, before, options)
-  if (beforePlan && owner.certificate == null && replication !== owner.descriptor.settings.replication) {
+  if (replication !== owner.descriptor.settings.replication) {
+    if (owner.certificate != null) {
+      throw new BusyError(`${owner.descriptor.settings.name} gets its new replication in its next segment`)
+    }
     await changeSettings(owner, { replication })
   }
   if (beforePlan && owner.certificate == null && hasData(owner)) {
     await owner.seal(SealReason.compacting)
+  }
+}
+
+/**
+ * Gives a stream's companion the stream's new replication, so that the survivors are being copied once the change has
+ * returned. If that fails, the `Compactor` does it later.
+ */
+export async function passReplicationOn (
+  stream: StreamId,
+  { catalog, client, clock, log }: Pick<Core, 'catalog' | 'client' | 'clock' | 'log'>
+): Promise<void> {
+  const companion = catalog.companionOf(stream)
+  if (companion == null) {
+    return
+  }
+
+  try {
+    await withTimeout(clock, PASS_ON_TIMEOUT_MS, undefined, async signal => {
+      await askToTend(await client.openPartition(companion, { signal }), false, signal)
+    })
+  } catch (err) {
+    log('could not change the replication of %s, will retry: %e', catalog.nameOf(companion), err)
   }
 }
 

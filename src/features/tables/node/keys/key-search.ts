@@ -17,7 +17,6 @@ import {
 } from '../../../../chain/index.js'
 import { FOUND_MAX } from '../../../../chain/pb/options.pb.js'
 import { GenerationReader } from '../../../../client/read/generation-reader.js'
-import { holdersOf } from '../../../../placement/holders.js'
 import { fingerprintOf } from '../../../../protocols/find/service.js'
 import { hasKeyDigest } from './record-key.js'
 import { listedOf } from '../../../../actors/sealed/segment-list.js'
@@ -45,6 +44,8 @@ const SLICE_MS = 5
 const HASHED_FRAMES = 32
 /** number of remembered segments that aren't in this node's list */
 const UNLISTED_MAX = 65_536
+/** number of a stream's newest segments whose shards are asked for an earlier one that its holders lack */
+const RECENT_SEGMENTS = 4
 const GENERATIONS_MAX = 4_096
 /** a search starts again if the stream is trimmed or compacted meanwhile */
 const ATTEMPTS_MAX = 3
@@ -53,7 +54,7 @@ export interface KeySearchOptions {
   readonly self: string
   readonly keyIndexer: Pick<KeyIndexer, 'open' | 'search' | 'noteSearch'>
   readonly shards: Pick<ShardManager, 'owner' | 'readable'>
-  readonly segments: Pick<SegmentList, 'of' | 'newest' | 'firstKept'>
+  readonly segments: Pick<SegmentList, 'of' | 'newest' | 'firstKept' | 'holdersOf'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly members: Pick<Members, 'all'>
@@ -116,7 +117,7 @@ class Results {
 
 /** The heights of a query in consecutive segments that the same other nodes hold. */
 interface RemoteRange {
-  readonly holders: readonly string[]
+  readonly holders: readonly string[][]
   readonly from: Height
   readonly to: Height
 }
@@ -245,7 +246,7 @@ export class KeySearch {
         ? sealedSegments.serves(listed.segment)
         : owner.certificate != null || owner.commitEnd >= to
       const holders = isHere ? [] : this.#holdersOf(listed, query)
-      if (isHere || holders.join() !== remote?.holders.join()) {
+      if (isHere || holders.join(';') !== remote?.holders.join(';')) {
         await askHolders()
       }
       if (!isHere) {
@@ -413,22 +414,45 @@ export class KeySearch {
     return found
   }
 
-  /** Returns the other nodes that should have a segment. @throws {UnknownSegmentError} if none may be asked */
-  #holdersOf (listed: ListedSegment, { isForwarded }: Query): string[] {
-    const { members, self } = this.#options
-    const holders = holdersOf(listed, members.all()).map(({ peerId }) => peerId).filter(peerId => peerId !== self)
-    if (isForwarded || holders.length === 0) {
+  /**
+   * Returns the sets of other nodes that may have a segment: first those that should have it. While it is being copied
+   * to them, it is still on its own shards, or on the nodes that the stream was assigned to before.
+   *
+   * @throws {UnknownSegmentError} if none may be asked
+   */
+  #holdersOf (listed: ListedSegment, { isForwarded }: Query): string[][] {
+    const { members, segments, self } = this.#options
+    const recent = segments.of(listed.stream).slice(-RECENT_SEGMENTS).filter(({ number }) => number > listed.number)
+    const sets = [segments.holdersOf(listed, members.all()), listed.shards, ...recent.map(({ shards }) => shards)]
+      .map(nodes => nodes.map(({ peerId }) => peerId).filter(peerId => peerId !== self).sort())
+      .filter(peers => peers.length > 0)
+    if (isForwarded || sets.length === 0) {
       throw new UnknownSegmentError(listed.segment)
     }
 
-    return holders.sort()
+    return [...new Map(sets.map(peers => [peers.join(), peers])).values()]
   }
 
-  /** Adds the records that a majority of the holders reports. */
-  async #atHolders (query: Query, holders: readonly string[], results: Results): Promise<void> {
+  /** Adds the records that a majority of the first set of holders reports which has the segments. */
+  async #atHolders (query: Query, sets: readonly string[][], results: Results): Promise<void> {
+    const failures: BusyError[] = []
+    for (const holders of sets) {
+      const found = await this.#atMajority(query, holders, results.left)
+      if (!(found instanceof BusyError)) {
+        results.add(found.records)
+        return
+      }
+      failures.push(found)
+    }
+
+    throw failures[0]!
+  }
+
+  /** Returns what a majority of the holders reports, or the error if there is no such majority. */
+  async #atMajority (query: Query, holders: readonly string[], limit: number): Promise<FindAnswer | BusyError> {
     const { client: { context: { connector, metadata, votes } }, clock } = this.#options
     const { stream, key, from, to, newestFirst } = query
-    const request = { stream, key, from, to, limit: results.left, newestFirst, fresh: false, isForwarded: true }
+    const request = { stream, key, from, to, limit, newestFirst, fresh: false, isForwarded: true }
     const answers = new Map<string, FindAnswer>()
     const { answer, failures } = await withTimeout(
       new TransferAwareClock(clock),
@@ -451,13 +475,14 @@ export class KeySearch {
     )
     if (answer == null) {
       const [cause] = failures.values()
-      throw new BusyError(
+      return new BusyError(
         `Too few holders of the heights ${from} to ${to - 1} of ${stream} agree${
           cause instanceof Error ? `: ${cause.message}` : ''
         }`
       )
     }
-    results.add(answers.get(answer)!.records)
+
+    return answers.get(answer)!
   }
 }
 

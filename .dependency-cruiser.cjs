@@ -26,7 +26,7 @@ const layers = folders.flatMap((tier, index) => tier.map(folder => {
   }
 }))
 
-const BELOW_KAFKA = ['archive', 'backup', 'publish', 'tables', 'pipelines', 'groups', 'transactions']
+const BELOW_KAFKA = ['archive', 'backup', 'publish', 'tables', 'pipelines', 'groups', 'transactions', 'redundancy']
 /** The folders of `src/features/`, with the other features that each may import besides the core. */
 const FEATURES = {
   archive: [],
@@ -34,6 +34,7 @@ const FEATURES = {
   publish: ['archive'],
   tables: [],
   pipelines: [],
+  redundancy: [],
   groups: ['pipelines'],
   transactions: ['groups'],
   kafka: BELOW_KAFKA,

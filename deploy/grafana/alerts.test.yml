@@ -42,6 +42,28 @@ tests:
         alertname: CatenaryShortOfShards
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "1 segments that a:9464 is master of have fewer shards than they should", runbook: "docs/operations/runbooks.md#catenaryshortofshards" } }
+  - name: CatenaryTooFewCopies fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_underreplicated_streams{instance="a:9464"}'
+        values: '2x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryTooFewCopies
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "2 streams that a:9464 is master of have segments with too few copies", runbook: "docs/operations/runbooks.md#catenarytoofewcopies" } }
+  - name: CatenaryZoneHasMajority fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_zone_majority_streams{instance="a:9464",zone="left"}'
+        values: '2x30'
+      - series: 'catenary_zone_majority_streams{instance="a:9464",zone="right"}'
+        values: '0x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryZoneHasMajority
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning, zone: left }, exp_annotations: { summary: "Zone left has a majority of the copies of 2 streams that a:9464 is master of", runbook: "docs/operations/runbooks.md#catenaryzonehasmajority" } }
   - name: CatenaryShardQuarantined fires
     interval: 1m
     input_series:
@@ -354,6 +376,12 @@ tests:
         exp_alerts: []
       - eval_time: 25m
         alertname: CatenaryShortOfShards
+        exp_alerts: []
+      - eval_time: 25m
+        alertname: CatenaryTooFewCopies
+        exp_alerts: []
+      - eval_time: 25m
+        alertname: CatenaryZoneHasMajority
         exp_alerts: []
       - eval_time: 25m
         alertname: CatenaryShardQuarantined

@@ -22,6 +22,16 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations: { summary: "{{ $value }} segments that {{ $labels.instance }} is master of have fewer shards than they should", runbook: "docs/operations/runbooks.md#catenaryshortofshards" }
+      - alert: CatenaryTooFewCopies
+        expr: catenary_underreplicated_streams > 0
+        for: 20m
+        labels: { severity: warning }
+        annotations: { summary: "{{ $value }} streams that {{ $labels.instance }} is master of have segments with too few copies", runbook: "docs/operations/runbooks.md#catenarytoofewcopies" }
+      - alert: CatenaryZoneHasMajority
+        expr: catenary_zone_majority_streams > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "Zone {{ $labels.zone }} has a majority of the copies of {{ $value }} streams that {{ $labels.instance }} is master of", runbook: "docs/operations/runbooks.md#catenaryzonehasmajority" }
       - alert: CatenaryShardQuarantined
         expr: catenary_shards{state="quarantined"} > 0
         for: 5m

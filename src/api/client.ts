@@ -2,11 +2,14 @@ import { CoreCluster } from '../client/admin/cluster.js'
 import { ClusterUsers } from '../client/admin/users.js'
 import { CoreClient } from '../client/core-client.js'
 import { ClusterArchive } from '../features/archive/client/cluster-archive.js'
+import { requestCounts } from '../features/redundancy/client/request-counts.js'
 import { Transactions } from '../features/transactions/client/transactions.js'
 import { Stream } from './stream.js'
 import type { StreamLookups } from '../client/core-stream.js'
 import type { CallOptions } from '../client/options.js'
 import type { Partitions } from '../client/partitions/partitions.js'
+import type { CountCopiesOptions } from '../features/redundancy/client/request-counts.js'
+import type { CopyCount } from '../features/redundancy/protocol/redundancy.pb.js'
 import type { Transaction } from '../features/transactions/client/transaction.js'
 import type { TransactionResult } from '../features/transactions/client/transactions.js'
 
@@ -48,6 +51,16 @@ export class Client extends CoreClient<Stream> {
    */
   async transaction (work: (tx: Transaction) => unknown, options?: CallOptions): Promise<TransactionResult> {
     return await this.transactions.commit(work, options)
+  }
+
+  /**
+   * Counts the copies of streams that exist on the nodes that are up, and reports a zone that has a majority of them.
+   * Each partition has its own count. Streams that the client may not find are left out.
+   *
+   * @throws {NotAllowedError} without any permission; {@link ClusterUnavailableError} if no node answers
+   */
+  async countCopies (options: CountCopiesOptions = {}): Promise<CopyCount[]> {
+    return await requestCounts(this, options)
   }
 
   /** @internal */

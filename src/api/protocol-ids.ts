@@ -18,6 +18,7 @@ export const PROTOCOLS: readonly string[] = [
   '/catenary/open/1',
   '/catenary/read/1',
   '/catenary/recover/1',
+  '/catenary/redundancy/1',
   '/catenary/replicate/1',
   '/catenary/reserve/1',
   '/catenary/transaction/1'

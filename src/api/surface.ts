@@ -134,6 +134,14 @@ export type { StreamAppendResult } from '../client/partitions/partitioned-writer
 export type { StreamHandle } from '../client/partitions/partitions.js'
 export type { ExactPosition } from '../client/partitions/position.js'
 export type { StreamErasure } from '../client/partitions/stream-erasures.js'
+export type { CountCopiesOptions } from '../features/redundancy/client/request-counts.js'
+export type {
+  CopyCount,
+  NewestListed,
+  NodeCopies,
+  SegmentRange,
+  ZoneMajority
+} from '../features/redundancy/protocol/redundancy.pb.js'
 export type { GroupInfo } from '../features/groups/client/group.js'
 export type { PipelineInfo, VerifyPipelineOptions } from '../features/pipelines/client/pipeline-handle.js'
 export type { PipeOptions } from '../features/pipelines/client/pipeline.js'

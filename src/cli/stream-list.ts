@@ -2,6 +2,7 @@
 import { CatenaryError, NotRestoredError } from '../base/errors.js'
 import { inParallel } from '../base/in-parallel.js'
 import { compareNames, kindOf } from '../chain/index.js'
+import { tryToCount } from './copy-counts.js'
 import { formatSize, formatTime } from './sizes.js'
 import { makeTable } from './table.js'
 import type { Client, NodeReport, Stream, StreamSize } from '../api/surface.js'
@@ -16,7 +17,7 @@ export interface Listed extends StreamSummary, Partial<StreamSize> {
   readonly state: 'open' | 'locked' | 'unavailable' | 'not restored'
   /** height after the last block; undefined if no node that stores it responds */
   readonly end?: number
-  /** nodes that store the newest segment, of those that respond */
+  /** copies of the segment that has the fewest, on the nodes that are up; undefined if they couldn't be counted */
   readonly copies?: number
   /** number of the newest segment, from 0 */
   readonly segment?: number
@@ -118,17 +119,17 @@ async function describeStreams (
   signal: AbortSignal
 ): Promise<Listed[]> {
   const [summaries, reports] = await Promise.all([client.listStreams({ signal }), client.status({ signal })])
-  const shards = new Map<string, ShardStatus & { copies: number }>()
+  const wanted = summaries.filter(isWanted)
+  const counts = await tryToCount(client, wanted.map(({ stream }) => stream), signal)
+  const copiesOf = new Map(counts instanceof Error ? [] : counts.map(({ stream, copies }) => [stream, copies]))
+  const shards = new Map<string, ShardStatus>()
   for (const shard of reports.flatMap(({ status }) => status?.shards ?? []).filter(({ state }) => state === 'opened')) {
     const known = shards.get(shard.stream)
-    const copies = known?.segment === shard.segment ? known.copies + 1 : 1
     if (
       known == null || shard.number > known.number ||
       (shard.number === known.number && shard.commitEnd > known.commitEnd)
     ) {
-      shards.set(shard.stream, { ...shard, copies })
-    } else if (known.segment === shard.segment) {
-      known.copies = copies
+      shards.set(shard.stream, shard)
     }
   }
 
@@ -139,10 +140,11 @@ async function describeStreams (
   )
   const describe = async (summary: StreamSummary): Promise<Listed> => {
     const shard = shards.get(summary.stream)
+    const copies = copiesOf.get(summary.stream)
     if (shard == null) {
-      return await listedAlone(client, summary, signal)
+      return { ...await listedAlone(client, summary, signal), copies }
     }
-    const { number, commitEnd: end, bytes, copies, lastTimestamp } = shard
+    const { number, commitEnd: end, bytes, lastTimestamp } = shard
     // a first segment needs no request, which matters with thousands of small streams
     const size = number === 0
       ? { blocks: end, bytes }
@@ -153,7 +155,7 @@ async function describeStreams (
   }
 
   return await inParallel(
-    summaries.filter(isWanted),
+    wanted,
     ASKED_AT_ONCE,
     async summary =>
       await describe(summary).catch((err: unknown): Listed => {
@@ -176,14 +178,13 @@ async function listedAlone (client: Client, summary: StreamSummary, signal: Abor
   })
   const stream = await client.openPartition(summary.stream, { signal })
   const { locked, segments } = await stream.info({ last: 1, signal })
-  const { number, shards } = segments.at(-1)!
+  const { number } = segments.at(-1)!
   const { end, timestamp } = await stream.tail({ fresh: false, signal })
 
   return {
     ...summary,
     state: locked ? 'locked' : 'open',
     end,
-    copies: shards.length,
     segment: number,
     ...await stream.size(signal),
     lastTimestamp: timestamp

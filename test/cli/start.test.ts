@@ -23,6 +23,7 @@ import { FIND } from '../../src/protocols/find/calls.js'
 import { ARCHIVE } from '../../src/features/archive/protocol/calls.js'
 import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
 import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
+import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
 
 const run = promisify(execFile)
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
@@ -60,6 +61,7 @@ describe('what is quick to start', () => {
       OPEN.protocol,
       READ.protocol,
       RECOVER.protocol,
+      REDUNDANCY.protocol,
       REPLICATE_PROTOCOL,
       RESERVE.protocol,
       TRANSACTION.protocol

@@ -65,6 +65,7 @@ import type {
 } from '../../src/protocols/directory/service.js'
 import type { ReadEvent, ReadRequest } from '../../src/protocols/read/service.js'
 import type { FakeSegment } from './fake-log.js'
+import type { CopyCount, CountCopiesRequest } from '../../src/features/redundancy/protocol/redundancy.pb.js'
 import type { StreamCopies } from '../../src/features/pipelines/protocol/copies.pb.js'
 import type { Calls, Dialer } from '../../src/protocols/wire/calls.js'
 
@@ -839,6 +840,25 @@ export class FakeConnector implements NodeConnector {
     await this.#reach(peer, signal)
     return this.cluster.erasures.filter(({ height, nodes }) =>
       height > after && (nodes == null || nodes.includes(peer.peerId))
+    )
+  }
+
+  /** Reports that each stream has the copies that it should have. */
+  async countCopies (_: PeerAddresses, { streams }: CountCopiesRequest): Promise<CopyCount[]> {
+    return [...this.cluster.logs.values()].filter(({ stream }) => streams.includes(stream)).map(
+      ({ stream, settings: { name, replication } }) => ({
+        stream,
+        name,
+        wanted: replication,
+        copies: replication,
+        segments: 1,
+        shortSegments: 0,
+        archivedSegments: 0,
+        nodes: [],
+        unanswered: [],
+        hasMoved: false,
+        newest: { number: 0, baseHeight: 0, shards: [], replication }
+      })
     )
   }
 

@@ -52,7 +52,11 @@ describe('changed settings', () => {
       const info = await stream.info()
       return info.segments.length === 3 && info
     })
-    expect(segments.map(({ shards }) => shards.length)).to.deep.equal([1, 1, 3])
+    expect(segments.map(({ shards }) => shards.length)).to.deep.equal([3, 3, 3])
+    await eventually('the earlier segments have three copies too', async () => {
+      const [count] = await client.countCopies({ streams: [stream.id] })
+      return count?.copies === 3
+    })
     expect((await stream.verify()).certificates).to.equal(2)
   })
 

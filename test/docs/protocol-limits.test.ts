@@ -3,12 +3,13 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { DELAY_MS_MAX } from '../../src/base/clock.js'
 import { FRAME_BYTES_MAX, LARGE_FRAME_BYTES_MAX, SEGMENT_BYTES_MAX, SEGMENT_BYTES_MIN } from '../../src/chain/index.js'
-import { KEY_CONDITIONS_MAX, LOOKUP_SEGMENTS_MAX, WATCH_MS_MAX } from '../../src/chain/pb/options.pb.js'
+import { COUNTED_MAX, KEY_CONDITIONS_MAX, LOOKUP_SEGMENTS_MAX, WATCH_MS_MAX } from '../../src/chain/pb/options.pb.js'
 import { GROUP } from '../../src/features/groups/protocol/calls.js'
 import { TRANSACTION_STREAMS } from '../../src/features/transactions/rules/coordinator-streams.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { APPEND_ANSWER_BYTES_MAX, APPEND_REQUEST_BYTES_MAX } from '../../src/protocols/append/codec.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
+import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
 import { READ } from '../../src/protocols/read/calls.js'
 import { TAIL_EVERY_MS, UNANCHORED_BYTES_MAX } from '../../src/protocols/read/service.js'
 import { REPLICATE_BYTES_MAX } from '../../src/protocols/replicate/codec.js'
@@ -108,7 +109,14 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ['lags for over #', constant('actors/lifecycle/seal-voter', 'CATCH_UP_MS')],
   ['but at most every #', LOOK_EVERY_MS],
   ['within `waitMs`, or #', WATCH_MS_MAX],
-  ['compares its state every #', LOOK_EVERY_MS]
+  ['compares its state every #', LOOK_EVERY_MS],
+  [
+    'names up to # streams in at most #, and a response is at most #',
+    COUNTED_MAX,
+    REDUNDANCY.requestBytesMax,
+    REDUNDANCY.answerBytesMax
+  ],
+  ["A node that doesn't answer within #", constant('features/redundancy/node/copy-census', 'ASK_TIMEOUT_MS')]
 ]
 
 describe('the limits in docs/reference/protocol.md', () => {

@@ -19,6 +19,7 @@ import { FIND } from '../../src/protocols/find/calls.js'
 import { ARCHIVE } from '../../src/features/archive/protocol/calls.js'
 import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
 import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
+import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const PAGE = readFileSync(join(ROOT, 'docs/reference/protocol.md'), 'utf8')
@@ -36,7 +37,7 @@ describe('docs/reference/protocol.md and its reference', () => {
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file =>
       /^(protocols|features.\w+.protocol)\b.*\.proto$/.test(file)
     )
-    expect(files).to.have.length(19)
+    expect(files).to.have.length(20)
 
     for (const file of files) {
       const proto = readFileSync(join(folder, file), 'utf8')
@@ -71,6 +72,7 @@ describe('docs/reference/protocol.md and its reference', () => {
       ARCHIVE,
       COMPACTION,
       COPIES,
+      REDUNDANCY,
       READ,
       HASHES,
       COPY,
@@ -99,7 +101,8 @@ describe('docs/reference/protocol.md and its reference', () => {
       TRANSACTION,
       ARCHIVE,
       COMPACTION,
-      COPIES
+      COPIES,
+      REDUNDANCY
     ].flatMap((
       { protocol, calls }
     ) => Object.entries(calls).map(([name, { right }]) => `${name} ${protocol} ${right}`))

@@ -137,6 +137,7 @@ export async function provokeLosses (): Promise<void> {
     await prometheus.fires('CatenaryNodeDown')
     await prometheus.fires('CatenaryMemberAway')
     await prometheus.fires('CatenaryShortOfShards')
+    await prometheus.fires('CatenaryTooFewCopies')
     await nodes.stop([1])
     await prometheus.fires('CatenaryQuorumLost')
   } finally {

@@ -1,6 +1,7 @@
 import { archive } from '../../features/archive/feature.js'
 import { groups } from '../../features/groups/feature.js'
 import { pipelines } from '../../features/pipelines/feature.js'
+import { redundancy } from '../../features/redundancy/feature.js'
 import { tables } from '../../features/tables/feature.js'
 import { transactions } from '../../features/transactions/feature.js'
 import type { ObjectStore } from '../../features/archive/store/object-store.js'
@@ -13,6 +14,7 @@ import type { Feature } from '../../node/feature.js'
  */
 export function nodeFeatures (archiveStore: ObjectStore | undefined): Feature[] {
   return [
+    redundancy,
     pipelines,
     groups,
     transactions,

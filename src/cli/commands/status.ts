@@ -3,6 +3,7 @@ import { withNodeNames } from '../../base/node-names.js'
 import { hashToId, receiptToJson } from '../../chain/index.js'
 import { nodeInTable, shortAddress } from '../addresses.js'
 import { everyOption } from '../arguments.js'
+import { describeRisks, streamsAtRisk, tryToCount } from '../copy-counts.js'
 import { defineCommand } from '../command.js'
 import { formatDuration, formatSize, formatTime } from '../sizes.js'
 import { COLUMNS, cut, makeTable, wrapped } from '../table.js'
@@ -30,10 +31,15 @@ export const command = defineCommand('status', 'show the state of nodes and shar
         )
       }
       const { level, levelMax, version } = versionIn(reports) ?? {}
+      const isAnswered = reports.some(({ status }) => status != null)
+      const counts = isAnswered ? await tryToCount(client, undefined, signal) : []
+      const hasFailed = counts instanceof Error
+      const risks = hasFailed ? [wrapped(`could not count the copies: ${counts.message}`)] : describeRisks(counts)
+      const atRisk = hasFailed || !isAnswered ? undefined : streamsAtRisk(counts)
 
       return {
-        value: { level, levelMax, version, nodes: reports.map(asObject) },
-        text: describeStatus(reports, Date.now(), output)
+        value: { level, levelMax, version, nodes: reports.map(asObject), atRisk },
+        text: [describeStatus(reports, Date.now(), output), ...risks].join('\n\n')
       }
     })
   }

@@ -24,6 +24,8 @@ import { parseHeights } from '../../client/partitions/position.js'
 import { durationOption, numberOption, positionOption, sizeOption, textOption } from '../arguments.js'
 import { nodeInTable } from '../addresses.js'
 import { tableNotArchived } from '../../features/archive/client/cluster-archive.js'
+import { describeCopies, tryToCount } from '../copy-counts.js'
+import { covers } from '../../features/redundancy/count-copies.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from '../../features/backup/commands/from-archive.js'
 import { isConfirmed } from '../confirm.js'
@@ -48,7 +50,7 @@ import {
   describeCompaction,
   withCompact
 } from '../../features/tables/commands/compact.js'
-import type { Client, From, Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
+import type { Client, CopyCount, From, Stream, StreamInfo, VerifyOptions, VerifyResult } from '../../api/surface.js'
 import type { Settings } from '../../chain/index.js'
 import type { Archive } from '../../features/backup/offline/index.js'
 import type { Output, Terminal } from '../terminal.js'
@@ -681,8 +683,11 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
   const storedBytes = await stream.storedBytes({ signal })
   const recoveries = await stream.recoveries({ signal })
   const compaction = info.settings.content === 'records' ? await stream.compaction({ signal }) : undefined
+  const counts = await tryToCount(client, [stream.id], signal)
+  const count = counts instanceof Error ? undefined : counts[0]
   if (output.isJson) {
-    await output.result({ ...info, tail, size, storedBytes, compaction, recoveries: recoveries.map(recoveryJson) }, '')
+    const details = { tail, size, storedBytes, copies: count, compaction, recoveries: recoveries.map(recoveryJson) }
+    await output.result({ ...info, ...details }, '')
     return
   }
 
@@ -696,6 +701,7 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
     { epoch: info.epoch },
     { size: `${formatCount(size.blocks, 'block')}, ${formatSize(size.bytes)}` },
     { stored: formatSize(storedBytes) },
+    { copies: count == null ? 'unknown' : describeCopies(count) },
     { end: tail.end },
     { 'last block': tail.token ?? 'none' },
     ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),
@@ -709,13 +715,34 @@ async function showStream (client: Client, name: string, terminal: Terminal, out
       baseHeight,
       formatTime(baseTimestamp),
       archived === true ? 'archived' : sealed ? 'sealed' : 'open',
-      shards.map(shard => nodeInTable(shard.peerId, output)).join('\n')
+      describeHolders({ number, archived, shards }, count, output)
     ])
   }
   await output.write(`${facts.toString()}\n\n${segments.toString()}\n`)
   if (info.segments.length === SEGMENTS_SHOWN) {
     output.note(`These are the newest ${SEGMENTS_SHOWN} segments. --json lists all`)
   }
+}
+
+/** Lists the nodes that should have a segment, and marks those that don't have it or don't answer. */
+function describeHolders (
+  { number, archived, shards }: Pick<StreamInfo['segments'][number], 'number' | 'archived' | 'shards'>,
+  count: CopyCount | undefined,
+  output: Output
+): string {
+  const remarkOn = (peer: string): string => {
+    if (count == null || count.shortSegments === 0 || archived === true) {
+      return ''
+    }
+    if (count.unanswered.includes(peer)) {
+      return ' (no answer)'
+    }
+    const ranges = count.nodes.find(({ peerId }) => peerId === peer)?.segments ?? []
+
+    return covers(ranges, { from: number, to: number + 1 }) ? '' : ' (incomplete)'
+  }
+
+  return shards.map(({ peerId }) => `${nodeInTable(peerId, output)}${remarkOn(peerId)}`).join('\n')
 }
 
 function settingsRows (

@@ -4,14 +4,17 @@ import { isStreamName } from '../../chain/index.js'
 import { addWithin } from '../../base/add-within.js'
 import { withDeadline } from '../../base/deadline.js'
 import { BusyError, DeadlineError } from '../../base/errors.js'
-import { isPlacedOn } from '../../placement/holders.js'
 import { distinct } from './distinct.js'
 import { KAFKA } from './errors.js'
+import { RecentCounts } from './recent-counts.js'
+import { replicasOf } from './replicas.js'
 import { splitAddress } from '../../node/listener.js'
 import { awaitPartitions, clusterOperations, partitionsIn, topicOperations } from './topic-access.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
 import type { Shard, StreamId } from '../../chain/index.js'
 import type { RequestOf, ResponseOf } from './apis.js'
+import type { NewestListed } from '../redundancy/protocol/redundancy.pb.js'
+import type { Replicas } from './replicas.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
@@ -39,6 +42,7 @@ type Runtime = Pick<
   | 'access'
   | 'catalog'
   | 'catalogStream'
+  | 'census'
   | 'clock'
   | 'shards'
   | 'directory'
@@ -58,6 +62,15 @@ type Broker = Required<ItemOf<ResponseOf<'Metadata'>['brokers']>>
 type TopicResponse = ItemOf<ResponseOf<'Metadata'>['topics']>
 type DescribedTopic = ItemOf<ResponseOf<'DescribeTopicPartitions'>['topics']>
 
+/** Partitions of a topic that a response describes. */
+interface FoundTopic {
+  readonly name: string
+  readonly all: readonly NamedStream[]
+  /** the index of the first described partition, and the described ones */
+  readonly from: number
+  readonly page: readonly NamedStream[]
+}
+
 export class Metadata {
   readonly handlers: Handlers<'Metadata' | 'DescribeCluster' | 'DescribeTopicPartitions'> = {
     Metadata: async (request, session) => await this.#metadata(request, session),
@@ -65,6 +78,7 @@ export class Metadata {
     DescribeTopicPartitions: async (request, session) => await this.#describePartitions(request, session)
   }
 
+  readonly counts: RecentCounts
   readonly #runtime: Runtime
   readonly #options: MetadataOptions
   readonly #problems = new Set<string>()
@@ -75,6 +89,7 @@ export class Metadata {
   constructor (runtime: Runtime, options: MetadataOptions) {
     this.#runtime = runtime
     this.#options = options
+    this.counts = new RecentCounts(runtime)
   }
 
   /** Returns the nodes that serve clients of this listener, by peer id. */
@@ -108,10 +123,19 @@ export class Metadata {
   }
 
   /** Returns the shards of a partition's newest segment, as far as this node knows. */
-  shardsOf ({ stream, genesis }: NamedStream): readonly Shard[] {
-    const { directory, shards } = this.#runtime
+  shardsOf (named: NamedStream): readonly Shard[] {
+    return this.#newestOf(named).shards
+  }
 
-    return (shards.tail(stream)?.descriptor ?? directory.cache.readTail(stream) ?? genesis.descriptor).shards
+  /** Returns a partition's newest segment. A count may know it before its announcement has reached this node. */
+  #newestOf ({ stream, genesis: { descriptor } }: NamedStream): Pick<NewestListed, 'shards' | 'replication'> {
+    const announced = this.#runtime.census.newestOf(stream)
+    const counted = this.counts.get(stream)?.newest
+    if (counted != null && counted.baseHeight >= (announced?.baseHeight ?? 0)) {
+      return counted
+    }
+
+    return announced ?? { shards: descriptor.shards, replication: descriptor.settings.replication }
   }
 
   /** Returns the ids by which Kafka clients know these nodes. */
@@ -152,11 +176,10 @@ export class Metadata {
       throw new BusyError('This node has not read the catalog of its cluster yet')
     }
     const denial = (code: number): number => isCurrent || code === KAFKA.invalidTopic ? code : KAFKA.leaderNotAvailable
-    const nodes = this.nodes(session.listener)
     const listed = isAll
       ? this.#visibleTopics(peer).map(name => ({ topicId: '', name }))
       : distinct(topics, ({ topicId, name }) => isTopicId(topicId) ? topicId : name ?? '')
-    const answers = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<TopicResponse> => {
+    const found = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<FoundTopic | TopicResponse> => {
       const first = isTopicId(id) ? topicById(catalog, id) : undefined
       const byId = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : undefined
       const topic = isTopicId(id) ? byId : name
@@ -169,14 +192,21 @@ export class Metadata {
         return { errorCode: denial(partitions), name: topic, topicId: id }
       }
 
+      return { name: topic, all: partitions, from: 0, page: partitions }
+    }))
+    await this.#countCopies(found)
+    const nodes = this.nodes(session.listener)
+    const answers = await Promise.all(found.map(async (topic): Promise<TopicResponse> => {
+      if (!isFound(topic)) {
+        return topic
+      }
+
       return {
-        name: topic,
-        topicId: topicId(partitions),
-        partitions: await Promise.all(
-          partitions.map(async (named, index) => await this.#partition(named, index, nodes, session))
-        ),
+        name: topic.name,
+        topicId: topicId(topic.all),
+        partitions: await this.#partitions(topic, nodes, session),
         topicAuthorizedOperations: includeTopicAuthorizedOperations
-          ? topicOperations(this.#runtime, peer, partitions[0]!)
+          ? topicOperations(this.#runtime, peer, topic.all[0]!)
           : undefined
       }
     }))
@@ -223,8 +253,7 @@ export class Metadata {
     if (cursor != null && (cursor.partitionIndex < 0 || (topics.length > 0 && !names.includes(cursor.topicName)))) {
       return { topics: names.map(name => ({ errorCode: KAFKA.invalidRequest, name })) }
     }
-    const nodes = this.nodes(session.listener)
-    const described: Array<Promise<DescribedTopic>> = []
+    const found: Array<FoundTopic | DescribedTopic> = []
     let left = Math.max(1, Math.min(responsePartitionLimit, PAGE_PARTITIONS_MAX))
     let nextCursor: typeof cursor = null
     for (const name of names.filter(name => name >= (cursor?.topicName ?? '')).sort()) {
@@ -234,25 +263,52 @@ export class Metadata {
       }
       const all = await this.#partitionsFor(name, false, session)
       if (typeof all === 'number') {
-        described.push(Promise.resolve({ errorCode: all, name }))
+        found.push({ errorCode: all, name })
         continue
       }
       const from = name === cursor?.topicName ? cursor.partitionIndex : 0
       const page = all.slice(from, from + left)
       left -= page.length
       nextCursor = from + page.length < all.length ? { topicName: name, partitionIndex: from + page.length } : null
-      const topicAuthorizedOperations = topicOperations(this.#runtime, session.peer, all[0]!)
-      described.push(
-        Promise.all(page.map(async (named, index) => ({
-          ...await this.#partition(named, from + index, nodes, session),
+      found.push({ name, all, from, page })
+    }
+    await this.#countCopies(found)
+    const nodes = this.nodes(session.listener)
+    const described = await Promise.all(found.map(async (topic): Promise<DescribedTopic> => {
+      if (!isFound(topic)) {
+        return topic
+      }
+      const partitions = await this.#partitions(topic, nodes, session)
+
+      return {
+        name: topic.name,
+        topicId: topicId(topic.all),
+        partitions: partitions.map(partition => ({
+          ...partition,
           errorCode: KAFKA.none,
           eligibleLeaderReplicas: [],
           lastKnownElr: []
-        }))).then(partitions => ({ name, topicId: topicId(all), partitions, topicAuthorizedOperations }))
-      )
-    }
+        })),
+        topicAuthorizedOperations: topicOperations(this.#runtime, session.peer, topic.all[0]!)
+      }
+    }))
 
-    return { topics: await Promise.all(described), nextCursor }
+    return { topics: described, nextCursor }
+  }
+
+  /** Counts the copies of all partitions of a response together. */
+  async #countCopies (topics: readonly object[]): Promise<void> {
+    await this.counts.refresh(topics.filter(isFound).flatMap(({ page }) => page.map(({ stream }) => stream)))
+  }
+
+  async #partitions (
+    { from, page }: FoundTopic,
+    nodes: ReadonlyMap<string, Broker>,
+    session: Session
+  ): Promise<Array<ItemOf<TopicResponse['partitions']>>> {
+    return await Promise.all(
+      page.map(async (named, index) => await this.#partition(named, from + index, nodes, session))
+    )
   }
 
   #visibleTopics (peer: string): string[] {
@@ -304,38 +360,32 @@ export class Metadata {
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
       )
     }
-    const replicas = this.replicasOf(named, leader == null ? undefined : master)
+    const { all, inSync } = this.replicasOf(named, leader == null ? undefined : master)
 
     return {
       errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
       partitionIndex,
       leaderId: leader ?? NO_LEADER,
-      replicaNodes: this.idsOf(replicas),
-      isrNodes: this.idsOf(replicas.filter(peer => this.#isUp(peer))),
-      offlineReplicas: this.idsOf(replicas.filter(peer => !this.#isUp(peer)))
+      replicaNodes: this.idsOf(all),
+      isrNodes: this.idsOf(inSync),
+      offlineReplicas: this.idsOf(all.filter(peer => !this.#isUp(peer)))
     }
   }
 
-  /**
-   * Returns the nodes of a partition's newest segment: as they were assigned, or else the leader first. One that was
-   * opened while nodes were down may have too few: those are then listed too, so that monitors see what is missing.
-   */
-  replicasOf (named: NamedStream, leader: string | undefined): string[] {
-    const { members, shards } = this.#runtime
-    const present = this.shardsOf(named)
-    const peers = present.map(({ peerId }) => peerId)
-    if (isPlacedOn(present, named.assigned?.peers)) {
-      return peers
-    }
-    const { replication } = (shards.tail(named.stream) ?? named.genesis).descriptor.settings
-    const down = peers.length < replication
-      ? members.all().map(({ peerId }) => peerId).filter(peer => !this.#isUp(peer))
-      : []
+  /** Describes the replicas of a partition by the last count of its copies. */
+  replicasOf (named: NamedStream, leader: string | undefined): Replicas {
+    const { members } = this.#runtime
+    const { shards, replication } = this.#newestOf(named)
 
-    return [...new Set([...leader == null ? [] : [leader], ...peers, ...down])].slice(
-      0,
-      Math.max(peers.length, replication)
-    )
+    return replicasOf({
+      shards,
+      replication,
+      assigned: named.assigned?.peers,
+      leader,
+      count: this.counts.get(named.stream),
+      members: members.all(),
+      isUp: peer => this.#isUp(peer)
+    })
   }
 
   #isUp (peer: string): boolean {
@@ -348,4 +398,8 @@ export class Metadata {
       this.#runtime.logger('kafka').error('%s', problem)
     }
   }
+}
+
+function isFound (topic: object): topic is FoundTopic {
+  return 'page' in topic
 }

@@ -1,15 +1,23 @@
-/** Assigns partitions to nodes. The catalog records an assignment, and the partition's master carries it out. */
+/**
+ * Assigns partitions to nodes. The catalog records an assignment, the partition's master continues it on those nodes,
+ * and they copy its earlier segments. A move is listed until they have them all.
+ */
+import { groupBy } from '../../base/group-by.js'
 import { inParallel } from '../../base/in-parallel.js'
-import { idToHash, SHARDS_MAX } from '../../chain/index.js'
-import { activeMembers, isPlacedOn } from '../../placement/holders.js'
+import { idToHash, namedBySeal, SHARDS_MAX } from '../../chain/index.js'
+import { activeMembers, areOnSameNodes } from '../../placement/holders.js'
+import { covers } from '../redundancy/count-copies.js'
 import { COMMAND_BYTES } from './config-admin.js'
 import { distinctPartitions } from './distinct.js'
 import { adminFailure, KAFKA, KafkaError } from './errors.js'
 import { allowedPartition, demandAdmin, isAdminOf } from './topic-access.js'
 import { allTopics, partitionOf, partitionsOf } from './topics.js'
+import type { Descriptor } from '../../chain/index.js'
+import type { Partition } from '../../client/partition.js'
 import type { NamedStream } from '../../cluster/catalog.js'
 import type { RequestOf, ResponseOf } from './apis.js'
 import type { Metadata } from './metadata.js'
+import type { Move } from './replicas.js'
 import type { GatewayRuntime } from './runtime.js'
 import type { ItemOf } from './schema.js'
 import type { Handlers, Session } from './session.js'
@@ -18,6 +26,8 @@ import type { Handlers, Session } from './session.js'
 const CONCURRENCY = 16
 /** how long a request waits for its moves, and how often it looks, in ms. Later ones are listed as in progress */
 const [MOVES_WAIT_MS, MOVES_EVERY_MS] = [5_000, 50]
+/** how many segments a cancellation looks back for the nodes that a partition had before its move */
+const LOOK_BACK_SEGMENTS = 1_024
 
 type Runtime = Pick<
   GatewayRuntime,
@@ -25,6 +35,13 @@ type Runtime = Pick<
 >
 type Request = RequestOf<'AlterPartitionReassignments'>
 type Asked = ItemOf<ItemOf<Request['topics']>['partitions']> & { readonly topic: string }
+
+/** Where a partition continues. */
+interface Layout {
+  /** its nodes, the preferred leader first; none if the cluster chooses them */
+  readonly peers: readonly string[]
+  readonly replication: number
+}
 
 /** Returns the peer ids of a partition's replicas. @throws {KafkaError} unless they are so many available nodes */
 export function peersOf (
@@ -54,7 +71,7 @@ export class Reassignments {
   }
 
   readonly #runtime: Runtime
-  readonly #metadata: Pick<Metadata, 'idsOf' | 'leaderOf' | 'replicasOf' | 'shardsOf'>
+  readonly #metadata: Pick<Metadata, 'counts' | 'idsOf' | 'leaderOf' | 'replicasOf' | 'shardsOf'>
 
   constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
@@ -62,16 +79,14 @@ export class Reassignments {
   }
 
   async #alter (request: Request, session: Session): Promise<ResponseOf<'AlterPartitionReassignments'>> {
-    const { clock } = this.#runtime
     const { topics, timeoutMs, allowReplicationFactorChange } = request
     const unseen = distinctPartitions<Omit<Asked, 'topic'>>(({ partitionIndex }) => partitionIndex)
-    const moves: Array<() => boolean> = []
+    const moved: NamedStream[] = []
     const responses = []
     for (const { name: topic, partitions } of topics) {
       const results = await inParallel(unseen(topic, partitions), CONCURRENCY, async ({ partitionIndex, replicas }) => {
         try {
-          const [named, peers] = await this.#assign({ topic, partitionIndex, replicas }, request, session)
-          moves.push(() => peers.length === 0 || isPlacedOn(this.#metadata.shardsOf(named), peers))
+          moved.push(await this.#assign({ topic, partitionIndex, replicas }, request, session))
           return { partitionIndex }
         } catch (err) {
           return { partitionIndex, ...adminFailure(err, KAFKA.invalidReplicaAssignment) }
@@ -79,47 +94,129 @@ export class Reassignments {
       })
       responses.push({ name: topic, partitions: results })
     }
-    const untilMs = clock.nowMs() + Math.min(timeoutMs / 2, MOVES_WAIT_MS)
-    while (!moves.every(isDone => isDone()) && clock.nowMs() < untilMs && !session.signal.aborted) {
-      await clock.delay(MOVES_EVERY_MS, session.signal)
-    }
+    await this.#awaitMoves(moved, Math.min(timeoutMs / 2, MOVES_WAIT_MS), session.signal)
 
     return { allowReplicationFactorChange, responses }
   }
 
-  /** Returns the partition and its new nodes; none if there is no move to wait for. */
+  /** Waits until the partitions are on their nodes, for a limited time. */
+  async #awaitMoves (partitions: readonly NamedStream[], waitMs: number, signal: AbortSignal): Promise<void> {
+    const { catalog, clock } = this.#runtime
+    const untilMs = clock.nowMs() + waitMs
+    let moving = partitions
+    while (moving.length > 0 && clock.nowMs() < untilMs && !signal.aborted) {
+      await this.#metadata.counts.recount(moving.map(({ stream }) => stream))
+      moving = moving.flatMap(({ stream }) => catalog.byStream(stream) ?? []).filter(named => !this.#hasArrived(named))
+      if (moving.length > 0) {
+        await clock.delay(MOVES_EVERY_MS, signal)
+      }
+    }
+  }
+
+  /** Returns true if a partition has no assignment, or if this node sees it on its assigned nodes. */
+  #hasArrived (named: NamedStream): boolean {
+    const { length } = named.assigned?.peers ?? []
+
+    return length === 0 || (length === this.#metadata.shardsOf(named).length && this.#moveOf(named) == null)
+  }
+
+  /** Begins or cancels the move of a partition, and returns the partition. */
   async #assign (
     { topic, partitionIndex: partition, replicas }: Asked,
     { allowReplicationFactorChange }: Request,
     { peer, signal }: Session
-  ): Promise<[NamedStream, string[]]> {
-    const { access, catalog, catalogStream, changeQuota, client, self } = this.#runtime
+  ): Promise<NamedStream> {
+    const { access, catalog, changeQuota, client, self } = this.#runtime
     const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
     if (typeof named === 'number') {
       throw new KafkaError(named, `${topic} has no partition ${partition}, or the client may not use it`)
     }
     const whole = partitionOf(catalog, topic, 0)!
-    const reported = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
-    const isSame = this.#metadata.idsOf(reported).join() === replicas?.join() && !this.#isMoving(named)
+    await this.#metadata.counts.recount([named.stream])
+    const { all, move } = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
+    const isSame = this.#metadata.idsOf(all).join() === replicas?.join() && move == null
     if (isSame && isAdminOf(this.#runtime, peer, whole) && !access.may(self, 'alter', { stream: whole.stream })) {
-      return [named, []] // tools repeat the present assignment, which needs no permission of the nodes
+      return named // tools repeat the present assignment, which needs no permission of the nodes
     }
     demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
-    const peers = replicas == null ? [] : peersOf(this.#runtime, replicas)
-    if (replicas == null && !this.#isMoving(named)) {
+    const peers = replicas == null ? undefined : peersOf(this.#runtime, replicas)
+    if (peers == null && move == null) {
       throw new KafkaError(KAFKA.noReassignmentInProgress, `Partition ${partition} of ${topic} is not being moved`)
     }
-    if (replicas != null && !allowReplicationFactorChange && peers.length !== this.#metadata.shardsOf(named).length) {
+    if (peers != null && !allowReplicationFactorChange && peers.length !== this.#metadata.shardsOf(named).length) {
       throw new KafkaError(KAFKA.invalidReplicationFactor, 'The request does not allow another number of replicas')
     }
     changeQuota.count(peer, named, topic, COMMAND_BYTES)
-    // first, because the stream may be locked, or exceed its quota
-    if (replicas != null) {
-      await (await client.openPartition(named.stream, { signal })).alter({ replication: peers.length }, { signal })
-    }
-    await catalogStream.submit({ shardsAssigned: { streamId: idToHash(named.stream), peers } })
+    const opened = await client.openPartition(named.stream, { signal })
+    const layout = peers == null
+      ? await this.#layoutBefore(named, opened, signal)
+      : { peers, replication: peers.length }
+    await this.#continueOn(layout, named, opened, signal)
 
-    return [named, peers]
+    return named
+  }
+
+  /**
+   * Records the nodes first, so that one seal gives the partition both its nodes and their number. If the partition
+   * refuses that number, as over its quota, it gets its previous assignment back.
+   */
+  async #continueOn (
+    { peers, replication }: Layout,
+    { stream, assigned }: NamedStream,
+    partition: Partition,
+    signal: AbortSignal
+  ): Promise<void> {
+    const assign = async (to: readonly string[]): Promise<void> => {
+      await this.#runtime.catalogStream.submit({ shardsAssigned: { streamId: idToHash(stream), peers: to } })
+    }
+
+    await partition.checkAlter({ replication }, signal)
+    await assign(peers)
+    try {
+      await partition.alter({ replication }, { signal })
+    } catch (err) {
+      await assign(assigned?.peers.filter(peer => this.#runtime.members.has(peer)) ?? [])
+      throw err
+    }
+  }
+
+  /**
+   * Returns the layout to which a canceled move returns: the replication that the partition had before, and its nodes
+   * of that time. If these nodes aren't all available with the records of that time, the cluster chooses the nodes.
+   */
+  async #layoutBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Layout> {
+    const { number, shards, master, settings: { replication } } = await this.#segmentBefore(named, partition, signal)
+    const count = this.#metadata.counts.get(named.stream)
+    const active = activeMembers(this.#runtime.members.all())
+    const from = Math.min(...count?.nodes.flatMap(({ segments }) => segments[0]?.from ?? []) ?? [])
+    const hasItsRecords = (peer: string): boolean =>
+      active.some(({ peerId }) => peerId === peer) &&
+      covers(count?.nodes.find(({ peerId }) => peerId === peer)?.segments ?? [], { from, to: number + 1 })
+    const peers = [...new Set([shards[master]!, ...shards].map(({ peerId }) => peerId))]
+
+    return { peers: peers.every(hasItsRecords) ? peers : [], replication }
+  }
+
+  /** Returns the last segment before a partition's move to its assigned nodes began. */
+  async #segmentBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Descriptor> {
+    const target = (named.assigned?.peers ?? []).map(peerId => ({ peerId }))
+    const newest = await partition.provenDescriptor(signal)
+    const inSync = this.#metadata.counts.get(named.stream)?.nodes.filter(node => node.hasNewest && node.hasHistory)
+    if (!areOnSameNodes(newest.shards, target) && areOnSameNodes(newest.shards, inSync ?? [])) {
+      return newest // it has not left its nodes yet
+    }
+
+    const from = Math.max(0, newest.number - LOOK_BACK_SEGMENTS)
+    const { descriptor: first } = await partition.provenSegment(signal, from)
+    const seals = from < newest.number ? await partition.seals(from, newest.number, signal) : []
+    const segments = [
+      first,
+      ...seals.flatMap(({ frameBytes }) => namedBySeal(named.stream, frameBytes)?.descriptor ?? [])
+    ]
+    // The stream may have left an assigned node again, because that node has failed.
+    const onTarget = segments.findLastIndex(({ shards }) => areOnSameNodes(shards, target))
+
+    return segments.slice(0, Math.max(0, onTarget)).findLast(({ shards }) => !areOnSameNodes(shards, target)) ?? newest
   }
 
   async #list (
@@ -132,33 +229,37 @@ export class Reassignments {
     }
     await catalogStream.catchUp() // another node may just have accepted a move
     const asked = topics && new Map(topics.map(({ name, partitionIndexes }) => [name, new Set(partitionIndexes)]))
-    const visible = allTopics(catalog).filter(({ stream }) => access.may(session.peer, 'find', { stream }))
-    const listed = await Promise.all(visible.map(async ({ name }) => {
-      const partitions = await Promise.all(
-        partitionsOf(catalog, name).map(async (named, partitionIndex) => {
-          if (named.assigned == null || (asked != null && asked.get(name)?.has(partitionIndex) !== true)) {
-            return []
-          }
-          await this.#metadata.leaderOf(named.stream, session) // finds its newest segment
-          const present = this.#metadata.idsOf(this.#metadata.shardsOf(named).map(({ peerId }) => peerId))
-          const wanted = this.#metadata.idsOf(named.assigned.peers)
-          const addingReplicas = wanted.filter(id => !present.includes(id))
-          const removingReplicas = present.filter(id => !wanted.includes(id))
-          const replicas = [...wanted, ...removingReplicas]
-          return this.#isMoving(named) ? { partitionIndex, replicas, addingReplicas, removingReplicas } : []
-        })
+    const assigned = allTopics(catalog)
+      .filter(({ stream }) => access.may(session.peer, 'find', { stream }))
+      .flatMap(({ name }) =>
+        partitionsOf(catalog, name).map((named, partitionIndex) => ({ name, named, partitionIndex }))
       )
-      return { name, partitions: partitions.flat() }
-    }))
+      .filter(({ named }) => (named.assigned?.peers.length ?? 0) > 0)
+      .filter(({ name, partitionIndex }) => asked == null || asked.get(name)?.has(partitionIndex) === true)
+    // the lookup of a leader finds the partition's newest segment
+    await Promise.all(assigned.map(async ({ named }) => await this.#metadata.leaderOf(named.stream, session)))
+    await this.#metadata.counts.recount(assigned.map(({ named }) => named.stream))
 
-    return { topics: listed.filter(({ partitions }) => partitions.length > 0) }
+    const moving = assigned.flatMap(({ name, named, partitionIndex }) => {
+      const { all, move } = this.#metadata.replicasOf(named, undefined)
+      if (move == null) {
+        return []
+      }
+      const replicas = this.#metadata.idsOf(all)
+      const addingReplicas = this.#metadata.idsOf(move.adding)
+      const removingReplicas = this.#metadata.idsOf(move.removing)
+      return { name, partition: { partitionIndex, replicas, addingReplicas, removingReplicas } }
+    })
+
+    return {
+      topics: [...groupBy(moving, ({ name }) => name)].map(([name, ofTopic]) => ({
+        name,
+        partitions: ofTopic.map(({ partition }) => partition)
+      }))
+    }
   }
 
-  /** Returns true if a partition has an assignment that still applies, and isn't on those nodes. */
-  #isMoving (named: NamedStream): boolean {
-    const [peers, shards] = [named.assigned?.peers ?? [], this.#metadata.shardsOf(named)]
-    const active = activeMembers(this.#runtime.members.all()).filter(({ peerId }) => peers.includes(peerId))
-
-    return peers.length === shards.length && active.length === peers.length && !isPlacedOn(shards, peers)
+  #moveOf (named: NamedStream): Move | undefined {
+    return this.#metadata.replicasOf(named, undefined).move
   }
 }

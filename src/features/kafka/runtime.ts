@@ -18,6 +18,7 @@ import type { CatalogWriter } from '../../cluster/catalog-writer.js'
 import type { Directory } from '../../directory/directory.js'
 import type { PasswordVault } from '../../node/password-vault.js'
 import type { CommittedPosition } from '../groups/rules/types.js'
+import type { CopyCensus } from '../redundancy/node/copy-census.js'
 import type { Assignments } from '../../node/services/stream-creator.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
 import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
@@ -73,6 +74,8 @@ export interface GatewayRuntime {
   readonly evictedProducers: Pick<EvictedProducers, 'recall'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache'>
+  /** counts the copies of partitions */
+  readonly census: Pick<CopyCensus, 'count' | 'newestOf'>
   /** the node's own client */
   readonly client: CoreClient
   readonly services: {

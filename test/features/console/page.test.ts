@@ -264,6 +264,7 @@ describe("the console's page", () => {
       )
     )
       .to.deep.equal([])
+    const count = { copies: 2, wanted: 2, segments: 5, shortSegments: 0 }
     const found = [
       ...problemsIn(
         [
@@ -282,7 +283,10 @@ describe("the console's page", () => {
           stream('masterless', { a: 'copy', b: 'copy' }),
           stream('damaged', { a: 'master', b: 'quarantined' }),
           stream('single', { a: 'master' }),
-          stream('copied', { a: 'master', b: 'copying' })
+          stream('copied', { a: 'master', b: 'copying' }),
+          { ...stream('raised', good.copies), count: { ...count, copies: 1, shortSegments: 4 } },
+          { ...stream('lopsided', good.copies), count: { ...count, zoneMajority: { zone: 'a', isAvoidable: true } } },
+          { ...stream('two zones', good.copies), count: { ...count, zoneMajority: { zone: 'a', isAvoidable: false } } }
         ],
         [
           group('paused', { paused: 'ten blocks failed', deadLetters: 1 }),
@@ -321,6 +325,8 @@ describe("the console's page", () => {
       ['Stream masterless has no master.', 'CatenaryQuorumLost'],
       ['Stream damaged has a damaged copy.', 'CatenaryShardQuarantined'],
       ['Stream single has too few copies.', 'CatenaryShortOfShards'],
+      ['Stream raised has segments with too few copies.', 'CatenaryTooFewCopies'],
+      ['Stream lopsided has a majority of its copies in zone a.', 'CatenaryZoneHasMajority'],
       ['Group paused on good is paused:', 'CatenaryGroupPaused'],
       ['Group late on good is 20 min behind.', 'CatenaryGroupBehind'],
       ['Group failed on good has 2 dead letters.', 'CatenaryGroupDeadLetters'],

@@ -133,7 +133,7 @@ describe("the console's worker", () => {
       const watch = new ClusterWatch({
         clock,
         cluster: 'ours',
-        client: { peers, listStreams: async () => [] },
+        client: { peers, listStreams: async () => [], countCopies: async () => [] },
         pool: new NodePool(clock, {
           isOpen: peerId => open.has(peerId),
           close: async peerId => {

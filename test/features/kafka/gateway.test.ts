@@ -55,7 +55,7 @@ describe('the Kafka gateway', () => {
       logger: () => log,
       meter: { gauge: () => {}, total: () => {} },
       members: { all: () => [] },
-      directory: { cache: { readTail: () => undefined } },
+      census: { count: async () => [], newestOf: () => undefined },
       positions: new Set(),
       services: { transaction: {} },
       events: new Events(),

@@ -28,7 +28,8 @@ async function errorsWith (listeners: readonly string[]): Promise<string[]> {
       kafkaDefaults: {}
     },
     shards: { isLocked: () => false, tail: () => undefined },
-    directory: { masterOf: () => undefined, cache: { readTail: () => undefined } },
+    directory: { masterOf: () => undefined },
+    census: { count: async () => [], newestOf: () => undefined },
     hub: { isUp: () => isUp },
     findMaster: async () => {
       isUp = true

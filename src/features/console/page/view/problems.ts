@@ -1,4 +1,5 @@
 /** What is wrong with the cluster, in a sentence each, by the same rules as the alerts. */
+import { groupBy } from '../../../../base/group-by.js'
 import { hashOf } from './address.js'
 import { counted, DAY_MS, duration, shortPeer, size } from './format.js'
 import type { GroupRow, Mark, PipelineRow } from '../messages.js'
@@ -98,6 +99,8 @@ export function problemsIn (
       ['has too few copies.', 'have too few copies.'],
       { isSevere: false, text: 'No other node has free disk space', runbook: 'CatenaryShortOfShards' }
     ),
+    ...ofSealedCopies(nodes, streams),
+    ...ofZones(streams),
     ...groups.flatMap(group =>
       ofGroup(group).map(problem => ({
         ...problem,
@@ -117,6 +120,39 @@ export function problemsIn (
       })
     )
   ].sort((a, b) => Number(b.isSevere) - Number(a.isSevere))
+}
+
+/** Reports the streams whose earlier segments lack copies. An unreachable node is reported on its own. */
+function ofSealedCopies (nodes: readonly NodeRow[], streams: readonly StreamRow[]): Problem[] {
+  if (nodes.some(({ state }) => state === 'unreachable')) {
+    return []
+  }
+
+  return ofStreams(
+    streams.filter(stream => (stream.count?.shortSegments ?? 0) > 0 && !hasTooFewCopies(stream, nodes.length)),
+    ['has segments with too few copies.', 'have segments with too few copies.'],
+    {
+      isSevere: false,
+      text: 'The nodes copy these segments, as far as they have free disk space',
+      runbook: 'CatenaryTooFewCopies'
+    }
+  )
+}
+
+function ofZones (streams: readonly StreamRow[]): Problem[] {
+  const lopsided = streams.filter(({ count }) => count?.zoneMajority?.isAvoidable === true)
+
+  return [...groupBy(lopsided, ({ count }) => count?.zoneMajority?.zone)].flatMap(([zone, ofZone]) => {
+    const where = zone === '' ? 'the zone without a name' : `zone ${zone}`
+    return ofStreams(ofZone, [
+      `has a majority of its copies in ${where}.`,
+      `have a majority of their copies in ${where}.`
+    ], {
+      isSevere: false,
+      text: 'A failure of that zone can stop writes. Copies move once nodes of the other zones are up and have space',
+      runbook: 'CatenaryZoneHasMajority'
+    })
+  })
 }
 
 function ofLevel (nodes: readonly NodeRow[]): Problem[] {

@@ -76,6 +76,7 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
   const blocksPerSecond = whole == null ? stream.blocksPerSecond : entry && totalOf(entry, row => row.blocksPerSecond)
   const copies = Math.min(
     replication,
+    ...entry?.parts.flatMap(({ count }) => count?.copies ?? []) ?? [],
     ...views.map(({ segments }) =>
       segments.at(-1)!.nodes.filter(peerId => cluster?.nodes.some(node => node.peerId === peerId) !== false).length ||
       replication

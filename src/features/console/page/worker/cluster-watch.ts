@@ -2,6 +2,7 @@
 import { AnySignal } from '../../../../base/abort.js'
 import { NotAllowedError } from '../../../../base/errors.js'
 import { HISTORY_EVERY_MS, METRICS_EVERY_MS } from '../../../../protocols/observe/intervals.js'
+import { CopyCounts } from './copy-counts.js'
 import { healthOf } from './health.js'
 import { overviewOf } from './overview.js'
 import { merged } from './series.js'
@@ -30,7 +31,7 @@ const WAIT_MS = 15_000
 const RETRY_MS = 2_000
 
 export interface ClusterWatchOptions {
-  readonly client: Pick<Client, 'listStreams' | 'peers'>
+  readonly client: Pick<Client, 'countCopies' | 'listStreams' | 'peers'>
   readonly connector: Pick<NodeConnector, 'history' | 'metrics' | 'watch'>
   readonly pool: NodePool
   /** the cluster's id */
@@ -68,6 +69,7 @@ export class ClusterWatch {
   readonly #options: ClusterWatchOptions
   readonly #nodes = new Map<string, WatchedNode>()
   readonly #rates = new WriteRates()
+  readonly #counts: CopyCounts
   #summaries: readonly StreamSummary[] = []
   /** height of the catalog as of which the streams were listed */
   #listedAsOf = 0
@@ -80,6 +82,7 @@ export class ClusterWatch {
 
   constructor (options: ClusterWatchOptions) {
     this.#options = options
+    this.#counts = new CopyCounts(options.client, options.clock)
   }
 
   get overview (): Overview | undefined {
@@ -131,9 +134,17 @@ export class ClusterWatch {
           this.#hasChanged = true
         }
         this.#send()
+        void this.#count(signal)
       }
     } finally {
       ended.abort(new Error('The page no longer follows the cluster'))
+    }
+  }
+
+  async #count (signal: AbortSignal): Promise<void> {
+    const streams = this.#overview?.streams.map(({ id }) => id) ?? []
+    if (await this.#counts.update(streams, this.#sent.outline, signal)) {
+      this.#hasChanged = true
     }
   }
 
@@ -151,15 +162,16 @@ export class ClusterWatch {
     const overview = this.#overview = overviewOf(
       nodes.map(node => this.#reportOf(node)),
       this.#summaries,
-      this.#overview
+      this.#overview,
+      this.#counts.byStream
     )
     const outline = JSON.stringify([
       overview.nodes.map((
         { peerId, name, state, connected, health }
       ) => [peerId, name, state, connected, health == null]),
       overview.streams.map((
-        { name, copies, isForked, blocksPerSecond }
-      ) => [name, copies, isForked, blocksPerSecond == null])
+        { name, copies, count, isForked, blocksPerSecond }
+      ) => [name, copies, isForked, blocksPerSecond == null, (count?.shortSegments ?? 0) > 0, count?.zoneMajority])
     ])
     this.#sent.isNewest = isDue || outline !== this.#sent.outline
     if (this.#sent.isNewest) {

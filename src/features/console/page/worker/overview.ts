@@ -4,6 +4,7 @@ import type { Recovery, Settings } from '../../../../chain/index.js'
 import type { NodeReport } from '../../../../client/admin/node-reports.js'
 import type { StreamSummary } from '../../../../protocols/admin/service.js'
 import type { NewestSegment, StreamSize } from '../../../../client/stream-size.js'
+import type { CopyCount } from '../../../redundancy/protocol/redundancy.pb.js'
 import type { Health } from './health.js'
 
 export type WatchedReport = NodeReport & { readonly health?: Health | undefined }
@@ -44,6 +45,8 @@ export interface StreamFacts extends StreamSize {
   readonly locked: { readonly end: number, readonly nodes: readonly string[], readonly isArchived: boolean } | undefined
 }
 
+export type CountedCopies = Pick<CopyCount, 'copies' | 'wanted' | 'segments' | 'shortSegments' | 'zoneMajority'>
+
 export interface StreamRow {
   readonly name: string
   readonly id: string
@@ -56,6 +59,8 @@ export interface StreamRow {
   /** how many copies there should be */
   readonly wanted: number | undefined
   readonly isForked: boolean
+  /** the copies of all its segments; undefined until they are counted */
+  readonly count?: CountedCopies | undefined
   /** the name of the whole stream, if this is one of its partitions */
   readonly whole?: string | undefined
   /** undefined if no node reports an open segment */
@@ -94,11 +99,15 @@ const FIRST_RATE_MS = 1_000
 /** the gap of a recovery has at least this many heights, which no stream gets between two samples */
 const GAP_HEIGHTS_MIN = 1e9
 
-/** @param before - the previous overview, for rates and for the copies of nodes that no longer answer */
+/**
+ * @param before - the previous overview, for rates and for the copies of nodes that no longer answer
+ * @param counts - by the id of the stream
+ */
 export function overviewOf (
   reports: readonly WatchedReport[],
   summaries: readonly StreamSummary[],
-  before: Overview | undefined
+  before: Overview | undefined,
+  counts: ReadonlyMap<string, CountedCopies> = new Map()
 ): Overview {
   const statuses = reports.flatMap(({ status }) => status ?? [])
   // the node that has read most of the catalog knows the members
@@ -185,6 +194,7 @@ export function overviewOf (
       copies: { ...Object.fromEntries(unreachable), ...copies.get(id) },
       wanted: wanted.get(id),
       isForked: forked.has(id),
+      count: counts.get(id),
       whole: wholes.get(id),
       open: sample && { number: sample.number, end: sample.end, bytes: sample.bytes }
     }

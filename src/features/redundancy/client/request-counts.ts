@@ -1,0 +1,63 @@
+import { COUNTED_MAX } from '../../../chain/pb/options.pb.js'
+import { CALL_TABLE } from '../../../client/options.js'
+import { custom, Options } from '../../../base/options.js'
+import { isHashId, kindOf } from '../../../chain/index.js'
+import { REDUNDANCY } from '../protocol/calls.js'
+import type { OptionTable } from '../../../base/options.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { CoreClient } from '../../../client/core-client.js'
+import type { CallOptions } from '../../../client/options.js'
+import type { CopyCount } from '../protocol/redundancy.pb.js'
+
+/** limit for a node's answer, in ms: it asks the others twice, and waits up to two seconds each time */
+const ANSWER_MS = 6_000
+
+export interface CountCopiesOptions extends CallOptions {
+  /** the ids of streams or partitions @default all that the client may find, and the catalog */
+  readonly streams?: readonly StreamId[] | undefined
+}
+
+const OPTIONS = new Options(
+  'countCopies',
+  {
+    ...CALL_TABLE,
+    streams: custom<readonly StreamId[]>(
+      'a list of ids of streams',
+      value => Array.isArray(value) && value.every(id => typeof id === 'string' && isHashId(id))
+    )
+  } satisfies OptionTable<CountCopiesOptions>
+)
+
+/** Lets any node count the copies of streams, a page at a time. */
+export async function requestCounts (
+  client: Pick<CoreClient, 'context' | 'listStreams'>,
+  options: CountCopiesOptions
+): Promise<CopyCount[]> {
+  const { calls, connector, router } = client.context
+  const { streams: asked, signal } = OPTIONS.of(options)
+  const streams = asked ?? await withoutCompanions(client, signal)
+  const counts: CopyCount[] = []
+
+  for (let from = 0; from === 0 || from < streams.length; from += COUNTED_MAX) {
+    const request = { streams: streams.slice(from, from + COUNTED_MAX), withCatalog: asked == null && from === 0 }
+    const page = await calls.run(signal, async signal =>
+      await router.call(
+        { anyNodeTo: 'count the copies' },
+        async (peer, signal) => await connector.dialer(REDUNDANCY).countCopies(peer, request, signal),
+        { signal, answerMs: ANSWER_MS }
+      ))
+    counts.push(...page)
+  }
+
+  return counts
+}
+
+/** Lists all streams except those with survivors, which count with the streams that they belong to. */
+async function withoutCompanions (
+  client: Pick<CoreClient, 'listStreams'>,
+  signal: AbortSignal | undefined
+): Promise<StreamId[]> {
+  const summaries = await client.listStreams({ signal })
+
+  return summaries.filter(({ name }) => kindOf(name).holds !== 'survivors').map(({ stream }) => stream)
+}

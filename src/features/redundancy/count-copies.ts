@@ -1,0 +1,214 @@
+/** Combines the inventories of nodes into the number of copies that a stream has. Pure. */
+import { isSameShard, majority } from '../../chain/index.js'
+import { activeMembers, shardsWanted } from '../../placement/holders.js'
+import { countByZone, zonesApart } from '../../placement/zones.js'
+import type { Shard, StreamId } from '../../chain/index.js'
+import type { PlacementMember } from '../../placement/holders.js'
+import type {
+  CopyCount,
+  NewestListed,
+  NodeCopies,
+  SegmentRange,
+  StreamInventory,
+  ZoneMajority
+} from './protocol/redundancy.pb.js'
+
+/** A node that has answered, with its present data directory and zone. */
+export interface Answer {
+  readonly node: Shard
+  /** undefined if the node knows no segment of the stream */
+  readonly inventory: StreamInventory | undefined
+}
+
+/** What the counting node knows of a stream, and what the nodes have answered. */
+export interface CountedStream {
+  readonly stream: StreamId
+  readonly name: string
+  /** its newest segment according to the directory, in case none of that segment's shards answers */
+  readonly newest: NewestListed
+  /** the number of its first segment that isn't archived */
+  readonly archivedBelow: number
+  readonly answers: readonly Answer[]
+}
+
+/** The segments that a node has. */
+interface Holder {
+  readonly node: Shard
+  readonly ranges: readonly SegmentRange[]
+}
+
+/** Consecutive segments that the same nodes have. */
+interface Run {
+  readonly segments: number
+  readonly nodes: readonly Shard[]
+}
+
+/** The combined answers about one chain of segments. */
+interface Survey {
+  readonly newest: NewestListed
+  /** the segments that nodes must store */
+  readonly needed: SegmentRange
+  readonly archivedSegments: number
+  readonly holders: readonly Holder[]
+  readonly hasMoved: boolean
+}
+
+/**
+ * Counts the copies of a stream.
+ *
+ * @param companion - the stream with the survivors of its compactions, if it has one. They need as many copies as the
+ * other records
+ */
+export function countCopies (
+  counted: CountedStream,
+  companion: CountedStream | undefined,
+  members: readonly PlacementMember[]
+): CopyCount {
+  const { stream, name, answers } = counted
+  const own = surveyOf(counted)
+  const survivors = companion && surveyOf(companion)
+  const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)]
+  const wanted = shardsWanted({ name, replication: own.newest.replication }, members)
+  const shortSegments = segmentsIn(runs.filter(({ nodes }) => nodes.length < wanted))
+  const silent = members.filter(({ peerId }) => answers.every(({ node }) => node.peerId !== peerId))
+
+  return {
+    stream,
+    name,
+    wanted,
+    copies: runs.reduce((fewest, { nodes }) => Math.min(fewest, nodes.length), members.length),
+    segments: segmentsIn(runs),
+    shortSegments,
+    archivedSegments: own.archivedSegments,
+    zoneMajority: zoneMajorityIn(runs, wanted, members),
+    nodes: own.holders.map(holder => nodeCopiesOf(holder, own, survivors)),
+    unanswered: shortSegments === 0 ? [] : silent.map(({ peerId }) => peerId),
+    hasMoved: own.hasMoved || survivors?.hasMoved === true,
+    newest: own.newest
+  }
+}
+
+/** Returns true if these ranges, which are ascending and apart, include all segments of another range. */
+export function covers (ranges: readonly SegmentRange[], { from, to }: SegmentRange): boolean {
+  return from >= to || ranges.some(range => range.from <= from && to <= range.to)
+}
+
+function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream): Survey {
+  const inventories = answers.flatMap(({ inventory }) => inventory ?? [])
+  // A recovery uses the numbers of lost segments again, but never their heights.
+  const newest = inventories.map(inventory => inventory.newest)
+    .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, announced)
+  const firstKept = Math.min(newest.number, Math.max(0, ...inventories.map(inventory => inventory.firstKept)))
+  const needed = { from: Math.max(firstKept, archivedBelow), to: newest.number + 1 }
+  const settledEnd = Math.max(0, ...inventories.map(inventory => inventory.settledEnd))
+  const last = { from: newest.number, to: needed.to }
+  // Shards need a moment to open a new segment, which has nothing yet that they could lack.
+  const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))
+
+  const holders = answers.map(({ node, inventory }): Holder => {
+    const { sealed = [], open = [] } = inventory ?? {}
+    const inSync = open.filter(({ end }) => end >= settledEnd).map(({ number }) => ({ from: number, to: number + 1 }))
+    const ranges = [...sealed, ...inSync]
+    if (isNew && newest.shards.some(shard => isSameShard(shard, node))) {
+      ranges.push(last)
+    }
+
+    return { node, ranges: mergedWithin(ranges, needed) }
+  })
+
+  return {
+    newest,
+    needed,
+    archivedSegments: needed.from - firstKept,
+    holders: holders.filter(({ ranges }) => ranges.length > 0),
+    hasMoved: inventories.some(({ hasMoved }) => hasMoved)
+  }
+}
+
+/** Cuts ranges to a limit, sorts them, and joins those that touch. */
+function mergedWithin (ranges: readonly SegmentRange[], limit: SegmentRange): SegmentRange[] {
+  const merged: Array<{ from: number, to: number }> = []
+  for (const range of ranges.toSorted((a, b) => a.from - b.from)) {
+    const from = Math.max(range.from, limit.from)
+    const to = Math.min(range.to, limit.to)
+    const previous = merged.at(-1)
+    if (previous != null && from <= previous.to) {
+      previous.to = Math.max(previous.to, to)
+    } else if (from < to) {
+      merged.push({ from, to })
+    }
+  }
+
+  return merged
+}
+
+/** Divides the needed segments at each number where a node's copies begin or end. */
+function runsOf ({ needed, holders }: Survey): Run[] {
+  const edges = holders.flatMap(({ node, ranges }) =>
+    ranges.flatMap(({ from, to }) => [{ at: from, node, has: true }, { at: to, node, has: false }])
+  )
+  const runs: Run[] = []
+  const nodes = new Set<Shard>()
+  let from = needed.from
+  const endRun = (to: number): void => {
+    if (from < to) {
+      runs.push({ segments: to - from, nodes: [...nodes] })
+      from = to
+    }
+  }
+
+  for (const { at, node, has } of edges.sort((a, b) => a.at - b.at)) {
+    endRun(at)
+    if (has) {
+      nodes.add(node)
+    } else {
+      nodes.delete(node)
+    }
+  }
+  endRun(needed.to)
+
+  return runs
+}
+
+function segmentsIn (runs: readonly Run[]): number {
+  return runs.reduce((sum, { segments }) => sum + segments, 0)
+}
+
+/** Returns the zone with a majority of the copies of the first such run. A single copy is no majority in this sense. */
+function zoneMajorityIn (
+  runs: readonly Run[],
+  wanted: number,
+  members: readonly PlacementMember[]
+): ZoneMajority | undefined {
+  const active = activeMembers(members)
+  if (wanted < 2 || countByZone(active).size < 2) {
+    return undefined
+  }
+
+  for (const { nodes } of runs) {
+    const zone = zoneWith(nodes, majority(Math.max(wanted, nodes.length)))
+    if (zone != null) {
+      const best = zonesApart(active).slice(0, wanted)
+      return { zone, isAvoidable: zoneWith(best, majority(wanted)) == null }
+    }
+  }
+
+  return undefined
+}
+
+/** Returns a zone that has at least so many of the nodes. */
+function zoneWith (nodes: readonly Shard[], count: number): string | undefined {
+  return [...countByZone(nodes)].find(([, inZone]) => inZone >= count)?.[0]
+}
+
+function nodeCopiesOf ({ node, ranges }: Holder, { newest, needed }: Survey, survivors?: Survey): NodeCopies {
+  const ofSurvivors = survivors?.holders.find(holder => holder.node.peerId === node.peerId)?.ranges ?? []
+  const hasSurvivors = survivors == null || covers(ofSurvivors, survivors.needed)
+
+  return {
+    peerId: node.peerId,
+    segments: ranges,
+    hasNewest: covers(ranges, { from: newest.number, to: needed.to }),
+    hasHistory: hasSurvivors && covers(ranges, { from: needed.from, to: newest.number })
+  }
+}

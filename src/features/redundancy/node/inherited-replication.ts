@@ -1,0 +1,86 @@
+/**
+ * Raises the replication of the streams in which groups and pipelines keep their state, after their stream has got more
+ * copies. Otherwise the records would survive the loss of a node, but not the progress of their consumers.
+ */
+import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
+import { SEAL_TIMEOUT_MS } from '../../../actors/shard/segment-owner.js'
+import { withTimeout } from '../../../base/deadline.js'
+import { kindOf } from '../../../chain/index.js'
+import { changeSettings } from '../../../node/services/stream-changes.js'
+import type { Allowance } from '../../../actors/lifecycle/change-rules.js'
+import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
+import type { Descriptor, StreamId } from '../../../chain/index.js'
+import type { Core } from '../../../node/feature.js'
+import type { CopyCensus } from './copy-census.js'
+
+const SCHEDULE = { everyMs: 2_000, concurrency: 4, retry: { firstMs: 2_000, maxMs: 60_000 } }
+
+export type InheritedReplicationOptions =
+  & Pick<Core, 'catalog' | 'client' | 'shards' | 'clock' | 'log'>
+  & { readonly census: Pick<CopyCensus, 'newestOf'> }
+
+export class InheritedReplication extends KeyedJob<StreamId> {
+  readonly #options: InheritedReplicationOptions
+
+  constructor (options: InheritedReplicationOptions) {
+    super('inherited replication', SCHEDULE, options)
+    this.#options = options
+  }
+
+  /** Returns the change that a shard may vote for without an admin's request. It rests on the parent's proven seals. */
+  async allowance (descriptor: Descriptor): Promise<Allowance> {
+    const { client, clock, log } = this.#options
+    const parent = this.#parentOf(descriptor)
+    if (parent == null) {
+      return {}
+    }
+
+    try {
+      const { settings: { replication } } = await withTimeout(clock, SEAL_TIMEOUT_MS, this.signal, async signal => {
+        const partition = await client.openPartition(parent, { signal })
+        return await partition.provenDescriptor(signal)
+      })
+      return replication > descriptor.settings.replication ? { change: { replication } } : {}
+    } catch (err) {
+      // an admin's request needs no allowance, so this must not fail the vote
+      log('could not read the replication that %s inherits: %e', descriptor.settings.name, err)
+      return {}
+    }
+  }
+
+  protected *due (): Iterable<StreamId> {
+    const { shards, census } = this.#options
+    for (const { stream, role, descriptor } of shards.owners) {
+      const parent = role === 'master' ? this.#parentOf(descriptor) : undefined
+      if (parent != null && (census.newestOf(parent)?.replication ?? 0) > descriptor.settings.replication) {
+        yield stream
+      }
+    }
+  }
+
+  protected async work (stream: StreamId): Promise<WorkOutcome> {
+    const owner = this.#options.shards.tail(stream)
+    if (owner?.role !== 'master') {
+      return 'done'
+    }
+    const { change } = await this.allowance(owner.descriptor)
+    if (change == null) {
+      return 'unfinished'
+    }
+    await changeSettings(owner, change)
+
+    return 'done'
+  }
+
+  protected describe (stream: StreamId): string {
+    return `raise the replication of ${this.#options.catalog.nameOf(stream) ?? stream}`
+  }
+
+  /** Returns the stream whose group or pipeline keeps its state in this one; undefined for other streams. */
+  #parentOf ({ settings: { name } }: Descriptor): StreamId | undefined {
+    const kind = kindOf(name)
+    const parent = kind.holds === 'state' ? kind.parentOf(name) : undefined
+
+    return parent == null ? undefined : this.#options.catalog.byName(parent)?.stream
+  }
+}

@@ -32,6 +32,7 @@ export type LocalOptions =
       | 'kafkaSecret'
       | 'onLog'
       | 'repairBytesPerSecond'
+      | 'repairDelayMs'
       | 'trimDelayMs'
     >
   > &

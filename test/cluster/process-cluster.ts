@@ -4,11 +4,21 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { IS_WINDOWS } from '../../src/base/platform.js'
 import { startTestnet } from '../../src/cli/testnet.js'
+import { initCluster } from '../../src/node/cluster-file.js'
 import { Cluster } from './cluster.js'
 import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
 
 /** Starts nodes that V8 doesn't optimize: they live for seconds, and that takes a quarter of their CPU time. */
 const UNOPTIMIZED = IS_WINDOWS ? [] : ['sh', '-c', 'exec "$0" --no-opt "$@"']
+
+export interface ProcessOptions {
+  /** lets V8 optimize the nodes, for long runs @default false */
+  readonly isOptimized?: boolean
+  /** returns the zone of node `index` @default none */
+  readonly zone?: (index: number) => string
+  /** further options of `catenary node` @default none */
+  readonly settings?: readonly string[]
+}
 
 export class ProcessCluster extends Cluster<TestnetNode> {
   readonly #testnet: Testnet
@@ -18,12 +28,21 @@ export class ProcessCluster extends Cluster<TestnetNode> {
     this.#testnet = testnet
   }
 
-  static async start (nodes: number, { isOptimized = false } = {}): Promise<ProcessCluster> {
+  static async start (
+    nodes: number,
+    { isOptimized = false, zone, settings = [] }: ProcessOptions = {}
+  ): Promise<ProcessCluster> {
     const dir = await mkdtemp(join(tmpdir(), 'catenary-processes-'))
     try {
+      await initCluster(dir, { nodes, zone, open: true })
       return new ProcessCluster(
         dir,
-        await startTestnet({ nodes, data: dir, command: () => isOptimized ? [] : UNOPTIMIZED })
+        await startTestnet({
+          nodes,
+          data: dir,
+          settings: () => settings,
+          command: () => isOptimized ? [] : UNOPTIMIZED
+        })
       )
     } catch (err) {
       await rm(dir, { recursive: true, force: true })

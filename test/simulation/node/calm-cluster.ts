@@ -33,6 +33,9 @@ export interface CalmOptions {
   readonly moves?: boolean
   /** time waits for the threads that hash frames of 64 KiB and more @default false */
   readonly largeFrames?: boolean
+  /** the zones that the nodes get in turn @default none */
+  readonly zones?: readonly string[]
+  readonly nodeOptions?: World['nodeOptions']
 }
 
 export class CalmCluster implements World {
@@ -49,6 +52,7 @@ export class CalmCluster implements World {
   readonly losses = { values: new Set<string>(), lastMs: -Infinity }
   readonly trace: ((line: string) => void) | undefined
   readonly kafka: World['kafka']
+  readonly nodeOptions: World['nodeOptions']
   readonly operator: Client
   readonly cluster: ClusterFile
   readonly seed: number
@@ -61,8 +65,9 @@ export class CalmCluster implements World {
   #longestMs = 0
 
   constructor (seed: number, nodes: number, options: CalmOptions = {}) {
-    const { trace, catalogReplication, kafka, moves = true, largeFrames = false } = options
+    const { trace, catalogReplication, kafka, moves = true, largeFrames = false, zones = [''] } = options
     this.#threads = largeFrames ? new ThreadWork() : undefined
+    this.nodeOptions = options.nodeOptions
     this.seed = seed
     this.kafka = kafka
     this.trace = trace && (line => {
@@ -84,7 +89,12 @@ export class CalmCluster implements World {
       this.machines.push(this.newMachine())
     }
     this.cluster = clusterOf(
-      this.machines.map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: '', addresses: [] })),
+      this.machines.map(({ peerId, incarnation }, index) => ({
+        peerId,
+        incarnation,
+        zone: zones[index % zones.length]!,
+        addresses: []
+      })),
       1_700_000_000_000_000,
       { operators: [OPERATOR], open: true },
       '0'.repeat(32),

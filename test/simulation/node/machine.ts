@@ -225,7 +225,8 @@ export class Machine implements SimMachine {
         nodeOptions: {
           scrubPeriodMs: this.#world.broken.has('blind-scrubber') ? 0 : this.#world.profile.scrubPeriodMs,
           trimDelayMs: archive?.trimDelayMs ?? TRIM_DELAY_MS,
-          ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {})
+          ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {}),
+          ...this.#world.nodeOptions
         },
         maintenance: {
           ...archive?.maintenance,

@@ -12,6 +12,7 @@ import { must } from './violation.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { Session } from '../../../src/features/kafka/session.js'
 import type { Brokers } from '../../features/kafka/transactional-client.js'
+import type { CalmOptions } from './calm-cluster.js'
 import type { Machine } from './machine.js'
 
 export const GROUP = 'counters'
@@ -24,11 +25,14 @@ const REQUEST_TIMEOUT_MS = 7_000
 const PATIENCE_MS = 30_000
 
 export class RaceCluster extends CalmCluster implements Brokers {
-  readonly count = MACHINES
   #topics = 0
 
-  constructor (seed: number, trace?: (line: string) => void) {
-    super(seed, MACHINES, { trace, kafka: gatewayOf })
+  constructor (seed: number, trace?: (line: string) => void, options: CalmOptions & { readonly nodes?: number } = {}) {
+    super(seed, options.nodes ?? MACHINES, { ...options, trace, kafka: gatewayOf })
+  }
+
+  get count (): number {
+    return this.machines.length
   }
 
   /** the node that coordinates the transactions of `ID` */

@@ -1,4 +1,4 @@
-/** The parts of a node's Kafka gateway that transactions use, without sockets. */
+/** The parts of a node's Kafka gateway that the simulations use, without sockets. */
 import { encodeRecord, FrameBuilder, fromText } from '../../../src/chain/index.js'
 import { decodeRequest, encodeResponse } from '../../../src/features/kafka/codec.js'
 import { KAFKA, produceCode } from '../../../src/features/kafka/errors.js'
@@ -6,6 +6,7 @@ import { Fetch } from '../../../src/features/kafka/fetch.js'
 import { Groups } from '../../../src/features/kafka/groups/groups.js'
 import { Metadata } from '../../../src/features/kafka/metadata.js'
 import { Produce } from '../../../src/features/kafka/produce.js'
+import { Reassignments } from '../../../src/features/kafka/reassignments.js'
 import { RequestBudget } from '../../../src/features/kafka/request-budget.js'
 import { TopicAdmin } from '../../../src/features/kafka/topic-admin.js'
 import { Staging } from '../../../src/features/kafka/transactions/staging.js'
@@ -45,10 +46,8 @@ export class SimGateway {
   constructor (runtime: GatewayRuntime) {
     this.#runtime = runtime
     this.#staging = new Staging(runtime)
-    this.groups = new Groups(
-      runtime,
-      new Metadata(runtime, { listenersOf: () => ['node:9092'], create: async () => {} })
-    )
+    const metadata = new Metadata(runtime, { listenersOf: () => ['node:9092'], create: async () => {} })
+    this.groups = new Groups(runtime, metadata)
     this.producers = new TransactionalProducers(runtime, async () => {})
     runtime.services.transaction.offsetsCommitter = async request => {
       await this.groups.commitPending(request)
@@ -59,6 +58,8 @@ export class SimGateway {
       ...new Produce(runtime, { ...parts, written: counter, onError: () => {} }).handlers,
       ...new Fetch(runtime, { budget, sent: counter, nodes: { lost: new AbortController().signal } }).handlers,
       ...new TopicAdmin(runtime).handlers,
+      ...metadata.handlers,
+      ...new Reassignments(runtime, metadata).handlers,
       ...this.groups.handlers,
       ...this.producers.handlers
     }

@@ -5,6 +5,7 @@ import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/i
 import type { MemberList } from '../../../src/cluster/member-list.js'
 import type { NodeCore } from '../../../src/node/node-core.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
+import type { RuntimeOptions } from '../../../src/node/options.js'
 import type { Feature } from '../../../src/node/feature.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { DiskStorage } from '../../../src/storage/disk-storage.js'
@@ -173,6 +174,8 @@ export interface World {
   readonly trace: ((line: string) => void) | undefined
   /** returns what serves Kafka clients on a node @default nothing */
   readonly kafka?: ((life: Life) => Feature) | undefined
+  /** options of all nodes that replace those of the profile */
+  readonly nodeOptions?: Partial<RuntimeOptions> | undefined
   /** Returns what a node needs for an archive. @default it has none */
   archiveOf?(machine: SimMachine, life: Life): NodeArchiveParts
   /** Something threw that must not. */

@@ -1,0 +1,141 @@
+import { expect } from 'chai'
+import { QuotaError } from '../../../src/base/errors.js'
+import { companionName, groupStreamName } from '../../../src/chain/index.js'
+import { failureOf } from '../../cluster/eventually.js'
+import { CopiesCluster, distinct, SLOW_COPIES } from './copies-cluster.js'
+import { peerIdOf } from './keys.js'
+import type { Stream } from '../../../src/api/surface.js'
+
+describe('a stream that gets another replication', () => {
+  let cluster: CopiesCluster
+
+  afterEach(() => {
+    cluster.end()
+  })
+
+  const alter = async (stream: Stream, replication: number): Promise<void> => {
+    await cluster.until(stream.alter({ replication }))
+  }
+  const copiesOnDisks = async ({ id }: Pick<Stream, 'id'>): Promise<number[]> =>
+    distinct((await cluster.holdersOf(id)).map(({ length }) => length))
+  const countedCopies = async (stream: Stream): Promise<number> => (await cluster.countOf(stream)).copies
+
+  it('reports one copy until its sealed segments have three, and then survives the loss of their first node', async () => {
+    cluster = await CopiesCluster.start(3, { nodeOptions: SLOW_COPIES })
+    const stream = await cluster.create('orders', { replication: 1 })
+    await cluster.fill(stream, 35)
+    const [first] = cluster.shardsOf(stream.id)
+
+    await alter(stream, 3)
+    expect(await cluster.countOf(stream)).to.include({ wanted: 3, copies: 1, segments: 5, shortSegments: 4 })
+    await cluster.pass(1_000)
+    const obstacles = await cluster.until(cluster.operator.cluster.stopObstacles(first!.peerId))
+    expect(distinct(obstacles.map(({ reason, stream }) => `${reason} ${stream}`))).to.deep.equal(['last-copy orders'])
+
+    await cluster.comesTo(3, async () => await countedCopies(stream))
+    expect(await copiesOnDisks(stream)).to.deep.equal([3])
+    expect(await cluster.until(cluster.operator.cluster.stopObstacles(first!.peerId))).to.deep.equal([])
+    first!.leave()
+    expect(await cluster.recordsOf(stream)).to.equal(35)
+  })
+
+  it('gets its copies also from nodes that have never had a shard of it', async () => {
+    cluster = await CopiesCluster.start(8)
+    const stream = await cluster.create('orders', { replication: 1 })
+    await cluster.fill(stream, 120)
+
+    await alter(stream, 3)
+    await cluster.comesTo(3, async () => await countedCopies(stream))
+    const holders = await cluster.holdersOf(stream.id)
+    expect(holders.map(({ length }) => length)).to.deep.equal(Array.from({ length: 14 }, () => 3))
+    expect(new Set(holders.flat()).size).to.equal(8)
+  })
+
+  it('deletes the surplus copies after it was lowered, and makes them again after the next raise', async () => {
+    cluster = await CopiesCluster.start(6)
+    const stream = await cluster.create('orders', { replication: 2 })
+    await cluster.fill(stream, 60)
+
+    for (const replication of [5, 1, 4]) {
+      await alter(stream, replication)
+      await cluster.comesTo([replication], async () => await copiesOnDisks(stream))
+      expect(await cluster.countOf(stream)).to.include({ wanted: replication, copies: replication, shortSegments: 0 })
+      expect(await cluster.recordsOf(stream)).to.equal(60)
+    }
+  })
+
+  it('catches up on a node that was down during the change', async () => {
+    cluster = await CopiesCluster.start(3)
+    const stream = await cluster.create('orders', { replication: 1 })
+    await cluster.fill(stream, 35)
+    const away = cluster.machines.find(machine => !cluster.shardsOf(stream.id).includes(machine))!
+    away.die(true)
+
+    await alter(stream, 3)
+    await cluster.comesTo(2, async () => await countedCopies(stream))
+    expect((await cluster.countOf(stream)).unanswered).to.deep.equal([away.peerId])
+    away.start(cluster.cluster)
+    await cluster.comesTo([3], async () => await copiesOnDisks(stream))
+  })
+
+  it('copies its survivors', async () => {
+    cluster = await CopiesCluster.start(3, { nodeOptions: SLOW_COPIES })
+    const stream = await cluster.create('prices', { replication: 1, compact: {} })
+    await cluster.fill(stream, 30)
+    await cluster.until(stream.compact())
+    const [first] = cluster.shardsOf(stream.id)
+    const companion = await cluster.until(cluster.operator.openPartition(companionName('prices')))
+
+    await alter(stream, 3)
+    expect(await cluster.countOf(stream)).to.include({ wanted: 3, copies: 1 })
+    await cluster.comesTo(3, async () => await countedCopies(stream))
+    expect(await copiesOnDisks(companion)).to.deep.equal([3])
+    first!.leave()
+    expect(await cluster.recordsOf(stream)).to.equal(30)
+  })
+
+  it('passes a raise on to the stream of its group', async () => {
+    cluster = await CopiesCluster.start(3)
+    const stream = await cluster.create('orders', { replication: 1 })
+    await cluster.until(stream.group('billing').create())
+    const ofGroup = await cluster.until(cluster.operator.openPartition(groupStreamName('orders', 'billing')))
+
+    await alter(stream, 3)
+    await cluster.comesTo([3], async () => await copiesOnDisks(ofGroup))
+    expect(cluster.shardsOf(ofGroup.id)).to.have.length(3)
+  })
+
+  it('is refused a raise if the further copies of its sealed segments exceed the quota', async () => {
+    cluster = await CopiesCluster.start(3)
+    const tenant = peerIdOf(100)
+    await cluster.until(cluster.operator.access.revoke({ subject: '*', rights: ['create', 'admin'], streams: '*' }))
+    const quota = { roomBytes: 1024 * 1024 }
+    await cluster.until(
+      cluster.operator.access.grant({ subject: tenant, rights: ['create'], streams: 'tenant-*', quota })
+    )
+    const settings = { content: 'records', replication: 1, segmentBytes: 64 * 1024 } as const
+    const stream = await cluster.until(cluster.client(tenant).createStream('tenant-orders', settings))
+    await cluster.fill(stream, 75)
+
+    expect(await failureOf(alter(stream, 3))).to.be.instanceOf(QuotaError)
+    expect(await cluster.countOf(stream)).to.include({ wanted: 1, copies: 1 })
+  })
+
+  it('keeps a draining node until its sealed segments have the new number of copies elsewhere', async () => {
+    cluster = await CopiesCluster.start(4, { nodeOptions: SLOW_COPIES })
+    const stream = await cluster.create('orders', { replication: 1 })
+    await cluster.fill(stream, 35)
+    const [first] = cluster.shardsOf(stream.id)
+    const wantedCopies = async (): Promise<number[]> => {
+      const needed = await cluster.until(cluster.operator.cluster.needed(first!.peerId))
+      return distinct(needed.filter(({ name }) => name === 'orders').map(({ wanted }) => wanted))
+    }
+
+    await alter(stream, 3)
+    await cluster.until(cluster.operator.cluster.drain(first!.peerId))
+    expect(await wantedCopies()).to.deep.equal([3])
+    await cluster.comesTo([], wantedCopies)
+    first!.leave()
+    expect(await copiesOnDisks(stream)).to.deep.equal([3])
+  })
+})

@@ -178,7 +178,9 @@ export class Trimmer extends Job {
     }
   }
 
-  /** Deletes a quarantined file whose segment is no longer needed, or is complete here; returns false if there is none. */
+  /**
+   * Deletes a quarantined file whose segment is no longer needed, or is complete here; returns false if there is none.
+   */
   async #removeDamaged (): Promise<boolean> {
     const { storage, sealedSegments, segments, log } = this.#options
     const isSpare = ({ stream, segment, descriptor: { number } }: SegmentHeader): boolean =>

@@ -87,7 +87,10 @@ export async function trimBefore (
   return Uint8Array.from(sealOf(owner, SealReason.trimmed).successorBytes!)
 }
 
-/** Locks a stream on an admin's signed request, or on the order in the catalog. @throws {BusyError} as for `changeSettings` */
+/**
+ * Locks a stream on an admin's signed request, or on the order in the catalog. @throws {BusyError} as for
+ * `changeSettings`
+ */
 export async function lock (owner: SegmentOwner, request: Uint8Array | undefined): Promise<void> {
   await owner.seal(SealReason.locked, { request })
   sealOf(owner, SealReason.locked)

@@ -1,6 +1,7 @@
 /** A master's table has about 200 producers in segments of 64 KiB. These tests write with more than that. */
 import { expect } from 'chai'
 import { ProducerForgottenError } from '../../../src/base/errors.js'
+import { DeadLetters } from '../../../src/features/groups/client/dead-letters.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { UNCERTAIN_MS } from '../../../src/features/kafka/producers.js'
 import { batchOf } from '../../features/kafka/raw-client.js'
@@ -234,5 +235,30 @@ describe('a producer that the master has evicted', () => {
       await writer.close()
       expect(await values('orders')).to.deep.equal(['c'])
     })
+  })
+
+  itRuns('copies a dead letter once, although the member that has copied it died before its report', async () => {
+    const jobs = await cluster.operator.createStream('jobs', { content: 'records' })
+    const { height, token } = await jobs.append({ value: 'bad job' })
+    const source = await cluster.operator.openPartition(jobs.id)
+    const { context } = source
+    const copyAsNewMember = async (): Promise<void> => {
+      const { signal } = new AbortController()
+      const deadLetters = await DeadLetters.open({
+        group: 'workers',
+        source,
+        target: TOPIC,
+        streams: context.streams,
+        context,
+        list: async () => [{ height, token, deliveries: 5, reason: 'failed', timestamp: 0, isUncertain: false }],
+        settle: async () => {}
+      }, signal)
+      await deadLetters.copyAll(signal)
+    }
+
+    await copyAsNewMember()
+    await writeOthers()
+    await copyAsNewMember()
+    expect((await cluster.valuesOf(TOPIC)).filter(value => value !== '')).to.deep.equal(['bad job'])
   })
 })

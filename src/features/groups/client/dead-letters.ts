@@ -167,7 +167,13 @@ export class DeadLetters {
     let left = this.#certain(await this.#options.list(signal)).sort((a, b) => a.height - b.height)
     for (let row = 0; left.length > 0; row++) {
       const producerName = producerNameInSeries(pipelineProducerName(this.#name, this.#options.source.id), row)
-      const producer = { producerName, producer: pipelineProducerId(producerName), deadlineMs: DEADLINE_MS }
+      // many other producers may have written since an earlier member made a copy that it couldn't report
+      const producer = {
+        producerName,
+        producer: pipelineProducerId(producerName),
+        deadlineMs: DEADLINE_MS,
+        isSearched: true
+      }
       const refused: DeadLetter[] = []
       // the blocks are read again for each producer, because their data may have been erased meanwhile
       for await (const batch of this.#batchesOf(left, failures, signal)) {
@@ -257,9 +263,10 @@ export class DeadLetters {
 
   /** Returns false if the producer has passed the copy's sequence, and the target doesn't have this copy from it. */
   async #writeOne (producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
+    let { isSearched } = producer
     for (let follows = 0;;) {
       try {
-        await this.#write(producer, [copy], follows, signal)
+        await this.#write({ ...producer, isSearched }, [copy], follows, signal)
         return true
       } catch (err) {
         if (err instanceof SequenceTakenError || err instanceof TrimmedError) {
@@ -268,6 +275,8 @@ export class DeadLetters {
         if (err instanceof SequenceGapError) {
           follows = err.expected - 1
         } else if (err instanceof ProducerForgottenError) {
+          // Any earlier copy is in a trimmed part of the target, or too far back to be found.
+          isSearched = false
           follows = 0
         } else {
           throw err

@@ -82,6 +82,7 @@ describe('a reassignment of a partition with sealed segments', () => {
       expect(await described()).to.deep.equal({ replicas: [id, id - 1], inSync: [id - 1] })
       expect(await cluster.until(stream.table().get('7'))).to.include({ height: 7 })
       expect(await cluster.recordsOf(stream)).to.equal(60)
+      expect(await moves(), 'the reads have not waited for the move').to.have.length(1)
       await cluster.comesTo([], moves)
       await cluster.comesTo([`${id}`], holders)
     }

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
 import { QuotaError } from '../../../src/base/errors.js'
 import { companionName, groupStreamName } from '../../../src/chain/index.js'
+import { OPEN } from '../../../src/protocols/open/calls.js'
+import { dialCalls } from '../../../src/protocols/wire/calls.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { CopiesCluster, distinct, SLOW_COPIES } from './copies-cluster.js'
 import { peerIdOf } from './keys.js'
@@ -61,6 +63,23 @@ describe('a stream that gets another replication', () => {
       await cluster.comesTo([replication], async () => await copiesOnDisks(stream))
       expect(await cluster.countOf(stream)).to.include({ wanted: replication, copies: replication, shortSegments: 0 })
       expect(await cluster.recordsOf(stream)).to.equal(60)
+    }
+  })
+
+  // two such shards would be a majority that has forgotten the segment's seal, and could write another one
+  it("doesn't open a shard again whose copy was deleted, when a late request arrives", async () => {
+    cluster = await CopiesCluster.start(3)
+    const stream = await cluster.create('orders', { replication: 3 })
+    await cluster.fill(stream, 1)
+    await alter(stream, 1)
+    await cluster.comesTo([1], async () => await copiesOnDisks(stream))
+    const [holder] = (await cluster.holdersOf(stream.id)).flat()
+    const { open } = dialCalls(holder!.life!.host, OPEN)
+    const request = { segment: stream.id, openProof: { genesisBytes: stream.genesis, producersFrames: [] } }
+
+    for (const { peerId, life } of cluster.machines.filter(machine => machine !== holder)) {
+      await cluster.until(open({ peerId, addresses: [] }, request, new AbortController().signal))
+      expect([...life!.core!.owners].filter(({ segment }) => segment === stream.id)).to.have.length(0)
     }
   })
 

@@ -1,12 +1,13 @@
 /** Counts the copies of streams for the commands that show them, and describes the results. */
 import { systemClock } from '../base/clock.js'
-import { withTimeout } from '../base/deadline.js'
-import { CatenaryError } from '../base/errors.js'
+import { withDeadline } from '../base/deadline.js'
+import { CatenaryError, DeadlineError } from '../base/errors.js'
 import { compareNames } from '../chain/index.js'
 import { groupBy } from '../base/group-by.js'
 import { formatCount } from './sizes.js'
 import { wrapped } from './table.js'
 import type { Client, CopyCount } from '../api/surface.js'
+import type { Clock } from '../base/clock.js'
 
 /** limit for the count, in ms: these commands are needed most when the cluster is in trouble */
 const COUNT_TIMEOUT_MS = 8_000
@@ -19,15 +20,17 @@ const NAMED_MAX = 10
  * @param streams - their ids; undefined for all streams and the catalog
  */
 export async function tryToCount (
-  client: Client,
+  client: Pick<Client, 'countCopies'>,
   streams: readonly string[] | undefined,
-  signal: AbortSignal
+  signal: AbortSignal,
+  clock: Pick<Clock, 'after'> = systemClock
 ): Promise<CopyCount[] | CatenaryError> {
+  const late = (): Error => new DeadlineError(`no node has counted them within ${COUNT_TIMEOUT_MS / 1000} s`)
   try {
-    return await withTimeout(
-      systemClock,
+    return await withDeadline(
+      clock,
       COUNT_TIMEOUT_MS,
-      signal,
+      { signal, late },
       async signal => await client.countCopies({ streams, signal })
     )
   } catch (err) {
@@ -53,7 +56,7 @@ export function describeCopies (count: CopyCount): string {
     parts.push(`too few in ${shortSegments} of ${formatCount(segments, 'segment')}`)
   }
   if (zoneMajority != null) {
-    parts.push(`a majority in ${zoneWords(zoneMajority.zone)}`)
+    parts.push(`${mayBeHalf(count) ? 'at least half' : 'a majority'} in ${zoneWords(zoneMajority.zone)}`)
   }
   if (archivedSegments > 0) {
     parts.push(`${formatCount(archivedSegments, 'segment')} in the archive`)
@@ -68,7 +71,7 @@ export function describeRisks (counts: readonly CopyCount[]): string[] {
   const short = atRisk.filter(({ shortSegments }) => shortSegments > 0)
   const lopsided = atRisk.filter(({ zoneMajority }) => zoneMajority != null)
   const paragraphs = short.length === 0 ? [] : [describeShort(short)]
-  for (const ofZone of groupBy(lopsided, ({ zoneMajority }) => JSON.stringify(zoneMajority)).values()) {
+  for (const ofZone of groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()) {
     paragraphs.push(describeMajority(ofZone))
   }
 
@@ -84,19 +87,23 @@ function describeShort (short: readonly CopyCount[]): string {
   return ['These streams have too few copies on the nodes that are up:', ...lines].join('\n')
 }
 
-/** Describes streams that have the same `zoneMajority`. */
+/** Describes streams that have the same `zoneMajority`, and the same result of `mayBeHalf`. */
 function describeMajority (streams: readonly CopyCount[]): string {
   const { zone, isAvoidable } = streams[0]!.zoneMajority!
   const names = streams.slice(0, NAMED_MAX).map(({ name }) => name).join(', ')
   const more = streams.length > NAMED_MAX ? ' and more' : ''
   const advice = isAvoidable
     ? 'Unless a stream is assigned to its nodes, its copies move once nodes of the other zones are up and have space.'
-    : 'To avoid that, add nodes in further zones, or raise the replication to 3.'
+    : 'To avoid that, use an odd replication and at least three zones, and add nodes to the smaller zones.'
+  const copies = `of the copies of ${formatCount(streams.length, 'stream')}`
+  const share = mayBeHalf(streams[0]!) ? `At least half ${copies} are` : `A majority ${copies} is`
 
-  return wrapped(
-    `A majority of the copies of ${formatCount(streams.length, 'stream')} is in ${zoneWords(zone)}: ${names}${more}. ` +
-      `The failure of that zone can stop them. ${advice}`
-  )
+  return wrapped(`${share} in ${zoneWords(zone)}: ${names}${more}. The failure of that zone can stop them. ${advice}`)
+}
+
+/** Returns true for an even number of copies, of which a reported zone may have exactly half. */
+function mayBeHalf ({ wanted }: CopyCount): boolean {
+  return wanted % 2 === 0
 }
 
 function zoneWords (zone: string): string {

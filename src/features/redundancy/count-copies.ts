@@ -1,5 +1,5 @@
 /** Combines the inventories of nodes into the number of copies that a stream has. Pure. */
-import { isSameShard, majority } from '../../chain/index.js'
+import { isSameShard } from '../../chain/index.js'
 import { activeMembers, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
 import type { Shard, StreamId } from '../../chain/index.js'
@@ -174,7 +174,10 @@ function segmentsIn (runs: readonly Run[]): number {
   return runs.reduce((sum, { segments }) => sum + segments, 0)
 }
 
-/** Returns the zone with a majority of the copies of the first such run. A single copy is no majority in this sense. */
+/**
+ * Returns the zone with at least half of the copies of the first such run, so that the other zones have no majority.
+ * A single copy doesn't count, because no placement could avoid it.
+ */
 function zoneMajorityIn (
   runs: readonly Run[],
   wanted: number,
@@ -185,11 +188,13 @@ function zoneMajorityIn (
     return undefined
   }
 
+  const tooMany = Math.max(2, Math.ceil(wanted / 2))
   for (const { nodes } of runs) {
-    const zone = zoneWith(nodes, majority(Math.max(wanted, nodes.length)))
+    const surplus = Math.max(0, nodes.length - wanted)
+    const zone = zoneWith(nodes, tooMany + surplus)
     if (zone != null) {
       const best = zonesApart(active).slice(0, wanted)
-      return { zone, isAvoidable: zoneWith(best, majority(wanted)) == null }
+      return { zone, isAvoidable: zoneWith(best, tooMany) == null }
     }
   }
 

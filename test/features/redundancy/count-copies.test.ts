@@ -102,6 +102,19 @@ describe('the count of copies', () => {
     expect(countCopies(stream, undefined, oneZone).zoneMajority).to.equal(undefined)
     expect(count({ a1: {}, b1: {} }).zoneMajority).to.equal(undefined)
   })
+
+  it('names a zone that has half of the copies, because the others are no majority', () => {
+    const newest = { ...NEWEST, shards: ['a1', 'b1', 'b2', 'c1'].map(node), replication: 4 }
+    const stream = counted({ a1: { newest }, b1: { newest }, b2: { newest }, c1: { newest } }, { newest })
+    const fourZones = [...MEMBERS, node('d1')]
+
+    expect(countCopies(stream, undefined, MEMBERS).zoneMajority).to.deep.equal({ zone: 'b', isAvoidable: false })
+    expect(countCopies(stream, undefined, fourZones).zoneMajority).to.deep.equal({ zone: 'b', isAvoidable: true })
+  })
+
+  it('names no zone whose second copy is a surplus one', () => {
+    expect(count({ a1: {}, a2: {}, b1: {}, c1: {} }).zoneMajority).to.equal(undefined)
+  })
 })
 
 describe("Kafka's replicas in sync", () => {

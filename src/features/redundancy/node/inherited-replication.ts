@@ -1,6 +1,7 @@
 /**
  * Raises the replication of the streams in which groups and pipelines keep their state, after their stream has got more
- * copies. Otherwise the records would survive the loss of a node, but not the progress of their consumers.
+ * copies. Otherwise the records would survive the loss of a node, but not the progress of their consumers. It also
+ * raises a companion that has missed the change: a locked stream has no master that could pass the change on.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { SEAL_TIMEOUT_MS } from '../../../actors/shard/segment-owner.js'
@@ -76,11 +77,15 @@ export class InheritedReplication extends KeyedJob<StreamId> {
     return `raise the replication of ${this.#options.catalog.nameOf(stream) ?? stream}`
   }
 
-  /** Returns the stream whose group or pipeline keeps its state in this one; undefined for other streams. */
+  /** Returns the stream that has its survivors, or the state of a group or pipeline, in the described stream. */
   #parentOf ({ settings: { name } }: Descriptor): StreamId | undefined {
+    const { catalog } = this.#options
     const kind = kindOf(name)
+    if (kind.holds === 'survivors') {
+      return catalog.byName(name)?.genesis.companionOf
+    }
     const parent = kind.holds === 'state' ? kind.parentOf(name) : undefined
 
-    return parent == null ? undefined : this.#options.catalog.byName(parent)?.stream
+    return parent == null ? undefined : catalog.byName(parent)?.stream
   }
 }

@@ -7,6 +7,7 @@ import { failureOf } from '../../cluster/eventually.js'
 import { CopiesCluster, distinct, SLOW_COPIES } from './copies-cluster.js'
 import { peerIdOf } from './keys.js'
 import type { Stream } from '../../../src/api/surface.js'
+import type { Machine } from './machine.js'
 
 describe('a stream that gets another replication', () => {
   let cluster: CopiesCluster
@@ -111,6 +112,40 @@ describe('a stream that gets another replication', () => {
     expect(await copiesOnDisks(companion)).to.deep.equal([3])
     first!.leave()
     expect(await cluster.recordsOf(stream)).to.equal(30)
+  })
+
+  /** Raises a compacted stream while the only node with its survivors is down. Returns that node. */
+  const raiseWithoutSurvivors = async (stream: Stream): Promise<Machine> => {
+    await cluster.fill(stream, 15)
+    await cluster.until(stream.compact())
+    const companion = await cluster.until(cluster.operator.openPartition(companionName(stream.name)))
+    const [away] = cluster.shardsOf(companion.id)
+    expect(cluster.shardsOf(stream.id)).to.not.include(away)
+    away!.die(true)
+    await alter(stream, 3)
+
+    return away!
+  }
+
+  it('gets a copy from a node that was down, although another node still lists its trimmed segments', async () => {
+    cluster = await CopiesCluster.start(5, { catalogReplication: 5 })
+    const stream = await cluster.create('p0', { replication: 1, compact: {} })
+    const away = await raiseWithoutSurvivors(stream)
+
+    away.start(cluster.cluster)
+    await cluster.comesTo([3], async () => await copiesOnDisks(stream))
+  })
+
+  it('passes a raise on to its survivors after it was locked', async () => {
+    cluster = await CopiesCluster.start(5, { catalogReplication: 5 })
+    const stream = await cluster.create('p0', { replication: 1, compact: {} })
+    const away = await raiseWithoutSurvivors(stream)
+    await cluster.until(stream.lock())
+
+    away.start(cluster.cluster)
+    await cluster.comesTo(3, async () => await countedCopies(stream))
+    away.leave()
+    expect(await cluster.recordsOf(stream)).to.equal(15)
   })
 
   it('passes a raise on to the stream of its group', async () => {

@@ -1,6 +1,7 @@
 /**
  * Lets a yamux stream report the bytes of a frame while that is still arriving. Yamux delivers whole frames only, and a
- * frame can be as large as the stream's window, so on a slow link a stream would seem silent for seconds.
+ * frame can be as large as the stream's window, so on a slow link a stream would seem silent for seconds
+ * (findings/yamux-ignores-message-size.sh).
  */
 import { DISCARDED_EVENT, PROGRESS_EVENT } from '../../protocols/wire/channel.js'
 import { withPrivateMembers } from './private-members.js'

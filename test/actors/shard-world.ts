@@ -417,6 +417,7 @@ export class ShardWorld {
         archivedBelow: () => 0,
         listsOf: () => undefined,
         predatesRestore: () => false,
+        isLockOrdered: () => false,
         removedAt: () => undefined
       },
       members: {

@@ -35,6 +35,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       archivedBelow: () => 0,
       listsOf: () => undefined,
       predatesRestore: () => false,
+      isLockOrdered: () => false,
       removedAt: () => undefined
     }
     const catchUp = async (): Promise<void> => {

@@ -54,7 +54,14 @@ export interface NodeDirectoryServiceOptions {
   readonly sealHistory: Pick<SealHistory, 'list' | 'between' | 'archived'>
   readonly catalog: Pick<
     CatalogActor,
-    'byNameOrAlias' | 'byStream' | 'partitionsOf' | 'listsOf' | 'removedAt' | 'archivedBelow' | 'predatesRestore'
+    | 'byNameOrAlias'
+    | 'byStream'
+    | 'partitionsOf'
+    | 'listsOf'
+    | 'removedAt'
+    | 'archivedBelow'
+    | 'predatesRestore'
+    | 'isLockOrdered'
   >
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
@@ -91,13 +98,24 @@ export class NodeDirectoryService implements DirectoryService {
     if ('name' in request.key && this.#idsOf(request.key.name).length === 0) {
       throw unfinished(request.key.name)
     }
-    const answer = await this.#lookup(stream, request, peer)
+    const answer = this.#withoutFormerMaster(await this.#lookup(stream, request, peer))
     if (stream == null) {
       await this.#checkFound(answer.stream, request, peer)
     }
     const partitions = 'name' in request.key ? this.#idsOf(request.key.name) : []
 
     return { ...answer, cluster: this.#options.cluster, ...partitions.length > 1 ? { partitions } : {} }
+  }
+
+  /**
+   * Removes the master from an answer that rests on announcements, if an admin has locked the stream. A lock is never
+   * announced, and without a master the client asks the stream's own shards.
+   */
+  #withoutFormerMaster (answer: LookupAnswer): LookupAnswer {
+    const { catalog, shards } = this.#options
+    const isHearsay = shards.owner(answer.tail.segment) == null
+
+    return isHearsay && catalog.isLockOrdered(answer.stream) ? { ...answer, master: undefined } : answer
   }
 
   async confirmName ({ name, stream: expected, partitions = 1 }: NamedStream, peer: string): Promise<StreamId[]> {

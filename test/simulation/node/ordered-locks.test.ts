@@ -52,6 +52,18 @@ describe('the lock of a stream with partitions', () => {
     expect(await locked()).to.deep.equal(Array(PARTITIONS).fill(true))
   })
 
+  it('is reported to a new client right after the creation, also by nodes without a shard', async () => {
+    await cluster.until(stream.lock())
+    await cluster.pass(500)
+
+    for (const { life } of cluster.machines) {
+      const { partitions } = await cluster.until(
+        life!.core!.client().openStream('orders').then(async own => await own.info())
+      )
+      expect(partitions.map(partition => partition.locked)).to.deep.equal(Array(PARTITIONS).fill(true))
+    }
+  })
+
   it('leaves the others open if one partition is locked alone, or if the caller is no admin', async () => {
     const first = await cluster.until(cluster.operator.openStream('orders/0'))
     await cluster.until(first.lock())

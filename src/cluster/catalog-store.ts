@@ -100,7 +100,7 @@ export class CatalogStore {
 
   /** Returns true if the block is the first of a segment: the only gaps between data blocks are those of seals. */
   #isBehindSeal (height: Height): boolean {
-    return this.state.end > 0 && height > this.state.end
+    return height > this.state.end
   }
 
   /** Saves blocks. They are durable when it resolves: only then may the node act on them. @throws {StorageError} */

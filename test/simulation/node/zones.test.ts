@@ -1,5 +1,7 @@
 import { expect } from 'chai'
+import { decodeState } from '../../../src/cluster/state/catalog-state.js'
 import { CopiesCluster, distinct } from './copies-cluster.js'
+import { stateOf } from './health.js'
 import type { StreamId } from '../../../src/chain/index.js'
 import type { Machine } from './machine.js'
 
@@ -76,6 +78,20 @@ describe('a cluster in three zones', () => {
     // the shards of the last segment keep their copies
     await cluster.comesTo(['111', '111', '211'], async () => (await cluster.holdersOf(stream.id)).map(sharesOf))
     expect(await cluster.countOf(stream)).to.include({ copies: 3 }).and.to.not.have.property('zoneMajority')
+  })
+
+  it('keeps a snapshot for joining nodes if the catalog has moved before its first command', async () => {
+    // the catalog is founded on the first three nodes, so it moves to zone c immediately
+    cluster = await CopiesCluster.start(4, { zones: ['a', 'a', 'b', 'c'] })
+    const [catalog] = await cluster.until(cluster.operator.countCopies())
+    expect(catalog!.newest).to.include({ number: 1, baseHeight: 1 })
+    await cluster.create('orders')
+
+    const snapshotEndOn = async ({ disk }: Machine): Promise<number | undefined> => {
+      const snapshot = await (await stateOf(disk))!.getValue('catalog/snapshot')
+      return snapshot && decodeState(snapshot).end
+    }
+    await cluster.comesTo([0, 0, 0, 0], async () => await Promise.all(cluster.machines.map(snapshotEndOn)))
   })
 
   it('places five copies 2 + 2 + 1, for streams, partitions and the catalog', async () => {

@@ -129,6 +129,7 @@ describe('a node that has copied only the first segment of a stream from removed
           archivedBelow: () => 0,
           byStream: () => ORDERS,
           listsOf: () => undefined,
+          isLockOrdered: () => false,
           removedAt: (peer: string) => peer === 'old' ? 7 : undefined
         },
         members: { all: () => [shard('new')] },

@@ -128,7 +128,14 @@ describe('a reassignment of a partition with sealed segments', () => {
     await reassign([1, 2, 3])
     cluster.machines[2]!.die(true)
     await cluster.pass(60_000)
-    expect(await moves()).to.deep.equal([{ replicas: [1, 2, 3, 5], addingReplicas: [3], removingReplicas: [5] }])
+    // a hash decides which of the other two nodes stands in
+    const spare = cluster.machines.indexOf(cluster.shardsOf(stream.id).at(-1)!) + 1
+    expect(spare).to.be.oneOf([4, 5])
+    expect(await moves()).to.deep.equal([{
+      replicas: [1, 2, 3, spare],
+      addingReplicas: [3],
+      removingReplicas: [spare]
+    }])
 
     expect(await reassign(null)).to.equal(KAFKA.none)
     await cluster.comesTo({ replicas: [1], inSync: [1] }, described)

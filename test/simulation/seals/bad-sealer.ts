@@ -351,6 +351,7 @@ class BadSealer {
       catalog: {
         removedAt: () => this.#fault === 'hasty-voter' ? 0 : undefined,
         partitionCount: () => PARTITIONS,
+        isLockOrdered: () => false,
         recoveryKeys: RECOVERY_KEYS
       },
       catalogStream: { catchUp: async () => {} },

@@ -508,7 +508,8 @@ describe('a search for missing segments', () => {
 
     isUp = true
     await clock.advance(6_000)
-    expect(asked).to.deep.equal([other])
+    // once because it is no longer cut off, and once because the check had failed
+    expect(asked).to.deep.equal([other, other])
     expect(log.lines).to.have.length(1)
   })
 

@@ -183,18 +183,27 @@ export class Reassignments {
   /**
    * Returns the layout to which a canceled move returns: the replication that the partition had before, and its nodes
    * of that time. If these nodes aren't all available with the records of that time, the cluster chooses the nodes.
+   *
+   * If only nodes that are down may lack those records, the move may have ended long ago. The partition then keeps its
+   * replication, so that a cancellation never deletes copies on which an operator relies.
    */
   async #layoutBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Layout> {
     const { number, shards, master, settings: { replication } } = await this.#segmentBefore(named, partition, signal)
-    const count = this.#metadata.counts.get(named.stream)
-    const active = activeMembers(this.#runtime.members.all())
-    const from = Math.min(...count?.nodes.flatMap(({ segments }) => segments[0]?.from ?? []) ?? [])
-    const hasItsRecords = (peer: string): boolean =>
-      active.some(({ peerId }) => peerId === peer) &&
-      covers(count?.nodes.find(({ peerId }) => peerId === peer)?.segments ?? [], { from, to: number + 1 })
-    const peers = [...new Set([shards[master]!, ...shards].map(({ peerId }) => peerId))]
+    const { self, hub, members } = this.#runtime
+    const nodes = this.#metadata.counts.get(named.stream)?.nodes ?? []
+    const from = Math.min(...nodes.flatMap(({ segments }) => segments[0]?.from ?? []))
+    const hasEarlierRecords = (peer: string): boolean =>
+      covers(nodes.find(({ peerId }) => peerId === peer)?.segments ?? [], { from, to: number + 1 })
+    const assigned = named.assigned?.peers ?? []
+    if (assigned.filter(peer => peer === self || hub.isUp(peer)).every(hasEarlierRecords)) {
+      return { peers: [], replication: Math.max(replication, assigned.length) }
+    }
 
-    return { peers: peers.every(hasItsRecords) ? peers : [], replication }
+    const active = activeMembers(members.all()).map(({ peerId }) => peerId)
+    const peers = [...new Set([shards[master]!, ...shards].map(({ peerId }) => peerId))]
+    const canReturn = peers.every(peer => active.includes(peer) && hasEarlierRecords(peer))
+
+    return { peers: canReturn ? peers : [], replication }
   }
 
   /** Returns the last segment before a partition's move to its assigned nodes began. */

@@ -123,7 +123,7 @@ describe('a reassignment of a partition with sealed segments', () => {
     })
   }
 
-  it('stays listed while an added replica is down, and can then be canceled', async () => {
+  it('stays listed while an added replica is down, and keeps its copies if it is canceled then', async () => {
     await create([1])
     await reassign([1, 2, 3])
     cluster.machines[2]!.die(true)
@@ -138,7 +138,9 @@ describe('a reassignment of a partition with sealed segments', () => {
     }])
 
     expect(await reassign(null)).to.equal(KAFKA.none)
-    await cluster.comesTo({ replicas: [1], inSync: [1] }, described)
+    await cluster.comesTo([], moves)
+    await cluster.comesTo(['1,2'], holders)
+    expect((await cluster.until(stream.info())).settings.replication).to.equal(3)
   })
 
   it('keeps a draining node that has the only copy, although that belongs on another node by now', async () => {

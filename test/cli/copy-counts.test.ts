@@ -9,7 +9,7 @@ describe('the count of copies on the command line', () => {
   it('returns an error if no node answers in time, so that the command can show everything else', async () => {
     const clock = new ManualClock()
     const client: Pick<Client, 'countCopies'> = {
-      countCopies: async options => await unlessAborted(new Promise<never>(() => {}), options!.signal!)
+      countCopies: async options => await unlessAborted(new Promise<never>(() => {}), options!.signal)
     }
 
     const counting = tryToCount(client, undefined, new AbortController().signal, clock)

@@ -3,6 +3,7 @@ import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { patienceMs } from '../patience.js'
 import type { Client } from '../../src/api/surface.js'
 
 const KIB = 1024
@@ -125,7 +126,8 @@ describe('a quota', () => {
     })
     const stream = await alice.createStream('tight.a', small)
     const fill = async (): Promise<void> => {
-      const writer = stream.writer({ deadlineMs: 3_000 })
+      // the segments within the quota must fill before the deadline, or that is the error
+      const writer = stream.writer({ deadlineMs: patienceMs(3_000) })
       const failure = await failureOf((async () => {
         while (true) {
           if (!writer.write(Buffer.alloc(KIB))) {

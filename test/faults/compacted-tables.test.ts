@@ -64,15 +64,20 @@ describe('a compacted table', () => {
     expect(await failureOf(valuesOf(stream, { key: 'gone', from: a.height }))).to.be.instanceOf(MissedDeletesError)
   })
 
-  it('finds survivors in a companion on other nodes', async () => {
+  it('finds survivors while the companion follows a raised replication', async () => {
     const stream = await create({ replication: 1 })
     const { token } = await stream.table().put('a', '1')
     await stream.compact()
-    // the companion keeps its single copy until the next compaction, and two of three shards must agree
+    // the companion still has a single copy at first, while two of the stream's three shards must agree
     await stream.alter({ replication: 3 })
 
     expect((await stream.table().get('a'))?.token).to.equal(token)
-    expect((await (await client.openStream(`${stream.name}/compacted`)).info()).settings.replication).to.equal(1)
+    const companion = await client.openStream(`${stream.name}/compacted`)
+    await eventually(
+      'the companion has three replicas',
+      async () => (await companion.info()).settings.replication === 3
+    )
+    expect((await stream.table().get('a'))?.token).to.equal(token)
   })
 
   it("doesn't take a key for absent because a compaction has replaced its record during the search", async () => {

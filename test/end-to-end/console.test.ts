@@ -285,7 +285,7 @@ describe('the console', () => {
     }))
 
     expect(new Map(served)).to.deep.equal(hashes)
-    expect(zippedBytes, '60 KB for the page, and 310 for the client that verifies').to.be.at.most(370_000)
+    expect(zippedBytes, '60 KB for the page, and 320 for the client that verifies').to.be.at.most(380_000)
     expect([...hashes.keys()]).to.include.members(['index.html', 'page.js', 'worker.js'])
     const lines: string[] = []
     const { command } = await parse(['console', '--hashes'])

@@ -13,17 +13,27 @@ const SEEDS = 8
 const HASH = '00'.repeat(32)
 const MEMBERS = ['a', 'b', 'c'].map(letter => letter.repeat(32))
 
+interface Outcome {
+  readonly deadLetters: number[]
+  /** when each block was handled successfully, by height */
+  readonly handledMs: Map<number, number>
+  readonly doneMs: number
+  readonly backMs: number
+}
+
 /**
  * A group whose handlers depend on something that is unavailable for a while. Returns its dead letters, and when all
- * other blocks were done.
+ * other blocks were done. One more block is appended after the outage, and one at each of `appendsMs`.
  */
 function play (
   seed: number,
   order: GroupOrder,
   maxDeliveries: number,
   poison: readonly number[],
-  hasOutage = true
-): { readonly deadLetters: number[], readonly doneMs: number, readonly backMs: number } {
+  hasOutage = true,
+  appendsMs: readonly number[] = []
+): Outcome {
+  const handledMs = new Map<number, number>()
   const chance = { seed }
   const awayMs = randomInteger(chance, 0, 2_000)
   const backMs = awayMs + (hasOutage ? randomInteger(chance, 1_000, 30_000) : 0)
@@ -68,12 +78,17 @@ function play (
   let nowMs = 0
   for (; nowMs < 10 * 60_000 && (state.blocks > 0 || nowMs < backMs + 5_000); nowMs += STEP_MS) {
     happen({ type: 'tick', nowMs })
-    if (nowMs === Math.ceil(backMs / STEP_MS) * STEP_MS) {
+    if (nowMs === Math.ceil(backMs / STEP_MS) * STEP_MS || appendsMs.includes(nowMs)) {
       append(1) // there may be nothing else left that could succeed
     }
     if (random(chance) < 0.002) {
+      const end = state.knownEnd.height
       state = new GroupState({ type: 'snapshot', snapshot: snapshotOf(state) }, nowMs)
       takeOver(state, nowMs)
+      // the new coordinator reads the blocks that no member has got yet
+      if (state.knownEnd.height < end) {
+        append(end - state.knownEnd.height)
+      }
     }
     MEMBERS.forEach(session => {
       happen({ type: 'credit', session, blocks: 4 })
@@ -95,12 +110,13 @@ function play (
           leases: [{ lease, runs: runsOf([height]), how: 'failed', reason: 'no reason' }]
         })
       } else {
+        handledMs.set(height, nowMs)
         happen({ type: 'settle', id: 1, session, leases: [{ lease, runs: runsOf([height]), how: 'done', reason: '' }] })
       }
     }
   }
 
-  return { deadLetters: [...state.deadLetters.keys()], doneMs: nowMs, backMs }
+  return { deadLetters: [...state.deadLetters.keys()], handledMs, doneMs: nowMs, backMs }
 }
 
 describe('a group whose handlers fail for a while', () => {
@@ -121,6 +137,15 @@ describe('a group whose handlers fail for a while', () => {
       const { deadLetters, doneMs } = play(seed, 'key', 2 + seed % 3, poison, false)
       expect(deadLetters.sort((a, b) => a - b), `seed ${seed}`).to.deep.equal(poison)
       expect(doneMs, `seed ${seed}`).to.be.below(2 * 60_000)
+    }
+  })
+
+  it('delivers a new block of another key while two bad blocks in a row hold up their key', () => {
+    // the block that is appended after one minute has their key
+    const poison = [BLOCKS + 1 - 2 * KEYS, BLOCKS + 1 - KEYS]
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const { handledMs } = play(seed, 'key', 2 + seed % 3, poison, false, [60_000, 120_000])
+      expect(handledMs.get(BLOCKS + 2), `seed ${seed}`).to.be.within(120_000, 145_000)
     }
   })
 })

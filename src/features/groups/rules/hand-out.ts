@@ -112,11 +112,9 @@ function probe (work: Work, { lease: before }: Suspension): void {
       continue
     }
     let free = available(work, id, undefined, Infinity, true)
-    // a block that wasn't tried yet is the best test
-    if (
-      free.every(({ notBeforeMs }) => notBeforeMs > 0) && (!isFull(state) || defer(work)) &&
-      take(work, session, session.held + 1)
-    ) {
+    // a block that wasn't tried yet is the best test, unless it has to wait for an earlier one of its key
+    const hasUntried = firstOfKeys(state, free).some(isUntried)
+    if (!hasUntried && (!isFull(state) || defer(work)) && take(work, session, session.held + 1)) {
       free = available(work, id, undefined, Infinity, true)
     }
     if (free.length > 0) {
@@ -135,7 +133,8 @@ function probe (work: Work, { lease: before }: Suspension): void {
  * to being set aside, or else the one that has waited longest, so a different one each time.
  */
 function bestProbe (state: GroupState, spans: readonly Span[]): Span {
-  const oldest = spans.reduce((oldest, span) => span.notBeforeMs < oldest.notBeforeMs ? span : oldest)
+  const oldest = spans.find(isUntried) ??
+    spans.reduce((oldest, span) => span.notBeforeMs < oldest.notBeforeMs ? span : oldest)
   if (oldest.notBeforeMs === 0) {
     return oldest
   }
@@ -145,6 +144,11 @@ function bestProbe (state: GroupState, spans: readonly Span[]): Span {
     : spans.filter(span => setAside.key !== NO_KEY && state.keyOf(span, span.from) === setAside.key)
 
   return preferred[0] ?? oldest
+}
+
+/** A dead letter that has come back has no delay either, but it has failures. */
+function isUntried ({ notBeforeMs, failures }: Span): boolean {
+  return notBeforeMs === 0 && failures === 0
 }
 
 /** Leaves out blocks that follow another one of their key. */

@@ -179,7 +179,8 @@ export class Trimmer extends Job {
   }
 
   /**
-   * Deletes a quarantined file whose segment is no longer needed, or is complete here; returns false if there is none.
+   * Deletes a quarantined file whose segment is no longer needed, or is complete here. Returns false if no such
+   * file exists.
    */
   async #removeDamaged (): Promise<boolean> {
     const { storage, sealedSegments, segments, log } = this.#options

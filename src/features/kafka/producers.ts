@@ -123,7 +123,8 @@ export class Producers {
     }
     const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
     const inTable = [resumed, whole].find(isKnown)
-    const found = this.#recall(inTable == null ? [resumed, whole] : [inTable], owner, sequence === 0 ? timeMs : 0)
+    const candidates = inTable == null ? [resumed, whole] : [inTable]
+    const found = this.#recall(candidates, owner, sequence === 0 ? timeMs : 0)
     const recalled = found?.last
     const isNewEpoch = epoch > known
     const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && found == null

@@ -170,7 +170,7 @@ class WireAppendSession implements AppendSession {
     }
   }
 
-  /** Handles the node's report that bytes are moving. It excuses no more time than the pending frames can explain. */
+  /** Handles the node's report that bytes are moving. The size of the pending frames limits the extra time. */
   #noteProgress (): void {
     const { clock } = this.#channel
     const ms = Math.min(this.#excusableMs, clock.nowMs() - this.#progressMs)

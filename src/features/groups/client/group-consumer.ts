@@ -184,8 +184,8 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Ends the member behind `next` and `fetch`: it gets no more blocks. Fetched blocks that aren't settled in time are
-   * delivered again in halves, and a single one counts as failed: call `release()` to avoid that.
+   * Ends the member behind `next` and `fetch`, which stops its deliveries. Fetched blocks that aren't settled in time
+   * are delivered again in halves, and a single one counts as failed: call `release()` to avoid that.
    */
   async close (options?: CloseGroupOptions): Promise<void> {
     const { drainMs } = CLOSE_OPTIONS.of(options)

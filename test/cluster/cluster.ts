@@ -1,4 +1,4 @@
-/** What tests can do with every cluster, whether its nodes run in this process or in processes of their own. */
+/** What tests can do with every cluster, whether its nodes are simulated, in this process or in their own. */
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from '../../src/api/connect.js'
@@ -33,6 +33,15 @@ export abstract class Cluster<N = unknown> {
   /** Ends all nodes, before their files are deleted. */
   protected abstract stopNodes (): Promise<void>
 
+  protected async newClient (nodes: readonly PeerAddresses[], options: Partial<ConnectOptions>): Promise<Client> {
+    return await connect({ peers: nodes.flatMap(node => node.addresses), ...options })
+  }
+
+  /** Returns the hashes of a node's files of the segments with a number below `before`, by name. */
+  protected async dataFiles (index: number, stream: string, before: number): Promise<Map<string, string>> {
+    return await dataFiles(this.data(index), stream, before)
+  }
+
   get size (): number {
     return this.#members.length
   }
@@ -51,7 +60,7 @@ export abstract class Cluster<N = unknown> {
     indexes: readonly number[] = [...this.#members.keys()],
     options: Partial<ConnectOptions> = {}
   ): Promise<Client> {
-    const client = await connect({ peers: indexes.flatMap(index => this.#members[index]!.addresses), ...options })
+    const client = await this.newClient(indexes.map(index => this.#members[index]!), options)
     this.#clients.add(client)
 
     return client
@@ -99,7 +108,7 @@ export abstract class Cluster<N = unknown> {
     let difference = ''
     const alike = await eventually(`all nodes have the same sealed files of ${stream.name}`, async () => {
       const [first, ...others] = await Promise.all(
-        this.#members.map(async (_, index) => await dataFiles(this.data(index), stream.id, open))
+        this.#members.map(async (_, index) => await this.dataFiles(index, stream.id, open))
       )
       const expected = JSON.stringify([...first!])
       const index = others.findIndex(other => JSON.stringify([...other]) !== expected)

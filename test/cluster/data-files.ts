@@ -11,7 +11,7 @@ export async function dataFiles (data: string, stream: string, before: number): 
   const hashes = new Map<string, string>()
 
   for (const name of (await readdir(folder)).sort()) {
-    if (/\.(?:data|packed)$/.test(name) && Number(name.split('-')[0]) < before) {
+    if (isSegmentFile(name, before)) {
       hashes.set(name, await hashOfSegmentFile(join(folder, name)))
     }
   }
@@ -19,10 +19,18 @@ export async function dataFiles (data: string, stream: string, before: number): 
   return hashes
 }
 
+/** Returns true for the name of a data file or a packed file of a segment with a number below `before`. */
+export function isSegmentFile (name: string, before: number): boolean {
+  return /\.(?:data|packed)$/.test(name) && Number(name.split('-')[0]) < before
+}
+
 /** Returns the SHA-256 of a data file. Copies of a packed one differ, so that is of the data file that it replaces. */
 export async function hashOfSegmentFile (path: string): Promise<string> {
-  const file = await readFile(path)
+  return hashOfSegment(path, await readFile(path))
+}
 
+/** Returns `hashOfSegmentFile` of a file that was read already. */
+export function hashOfSegment (path: string, file: Buffer): string {
   return createHash('sha256').update(path.endsWith('.packed') ? asDataFile(file) : file).digest('hex')
 }
 

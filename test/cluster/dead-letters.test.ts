@@ -2,16 +2,16 @@ import { expect } from 'chai'
 import { frameBytesMax } from '../../src/chain/index.js'
 import { blockBytesMax } from '../../src/client/write/frame-size.js'
 import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 describe('dead letters', function () {
   this.timeout(120_000)
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(1)
+    cluster = await VirtualCluster.start(1)
     client = await cluster.connect()
   })
 

@@ -1,5 +1,7 @@
-import { setTimeout as delay } from 'node:timers/promises'
+import { systemClock } from '../../src/base/clock.js'
+import { printNodeLogs } from '../node-logs.js'
 import { patienceMs } from '../patience.js'
+import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
 
 /**
  * how often a condition of another process, or of files, is looked at: seldom where it takes long, since a look costs
@@ -8,7 +10,8 @@ import { patienceMs } from '../patience.js'
 const LOOK_EVERY_MS = { least: 10, most: 250, ofWaited: 0.1 }
 
 /**
- * Resolves with the first result that isn't undefined or false.
+ * Resolves with the first result that isn't undefined or false. While a virtual cluster runs, it waits on that
+ * cluster's clock.
  *
  * @throws after `timeoutMs`, or later on a busy machine, naming what was waited for
  */
@@ -17,18 +20,33 @@ export async function eventually<T> (
   look: () => T | Promise<T>,
   timeoutMs = 60_000
 ): Promise<Exclude<T, undefined | false>> {
-  const beganAt = performance.now()
+  const time = VirtualTime.current
+  if (time == null) {
+    return await poll(what, look, () => patienceMs(timeoutMs))
+  }
+
+  return await time.within(what, poll(what, look, () => timeoutMs), timeoutMs + WAIT_MS_MAX)
+}
+
+async function poll<T> (
+  what: string,
+  look: () => T | Promise<T>,
+  limitMs: () => number
+): Promise<Exclude<T, undefined | false>> {
+  const beganAt = systemClock.nowMs()
 
   while (true) {
     const result = await look()
     if (result !== undefined && result !== false) {
       return result as Exclude<T, undefined | false>
     }
-    const waitedMs = performance.now() - beganAt
-    if (waitedMs >= patienceMs(timeoutMs)) {
+    const waitedMs = systemClock.nowMs() - beganAt
+    if (waitedMs >= limitMs()) {
+      printNodeLogs()
       throw new Error(`not within ${Math.round(waitedMs)} ms: ${what}`)
     }
-    await delay(Math.min(LOOK_EVERY_MS.most, Math.max(LOOK_EVERY_MS.least, LOOK_EVERY_MS.ofWaited * waitedMs)))
+    const pauseMs = Math.max(LOOK_EVERY_MS.least, LOOK_EVERY_MS.ofWaited * waitedMs)
+    await systemClock.delay(Math.min(LOOK_EVERY_MS.most, pauseMs))
   }
 }
 

@@ -1,6 +1,6 @@
 /** Numbered lines, so that a lost, repeated or displaced one shows. */
-import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 import type { Stream, StreamBlock, Writer } from '../../src/api/surface.js'
 
 /** lines that a LineWriter writes before it waits for their acknowledgement */
@@ -82,7 +82,7 @@ export class LineWriter {
       await writeLines(this.#writer, this.written, this.written + LINES_A_TURN, bytes)
       this.written += LINES_A_TURN
       await this.#writer.flush()
-      await delay(PAUSE_MS)
+      await systemClock.delay(PAUSE_MS)
     }
   }
 }

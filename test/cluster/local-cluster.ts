@@ -8,6 +8,7 @@ import { CLUSTER_FILE, initCluster, readClusterFile } from '../../src/node/clust
 import { createNode } from '../../src/api/node/create-node.js'
 import { restoreCluster } from '../../src/features/backup/node/restore-cluster.js'
 import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
+import { keepLogLine } from '../node-logs.js'
 import { patienceMs } from '../patience.js'
 import { Cluster } from './cluster.js'
 import type { Client } from '../../src/api/surface.js'
@@ -125,6 +126,7 @@ export class LocalCluster extends Cluster<Node> {
   async startNode (index: number, options: Partial<NodeOptions> = {}): Promise<Node> {
     const { roomBytes, kafkaPorts, hasArchive, closed: _, zone: __, ...shared } = this.#options
     const kafka = kafkaPorts == null ? undefined : [`${kafkaPorts[index]}`]
+    const onLog = options.onLog ?? shared.onLog
     const node = await createNode({
       cluster: this.file,
       data: this.data(index),
@@ -132,7 +134,11 @@ export class LocalCluster extends Cluster<Node> {
       kafka,
       archive: hasArchive === true ? join(this.dir, 'archive') : undefined,
       ...shared,
-      ...options
+      ...options,
+      onLog: line => {
+        keepLogLine(`node ${index + 1}`, line)
+        onLog?.(line)
+      }
     })
     this.#nodes.set(index, node)
 

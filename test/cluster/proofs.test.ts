@@ -4,20 +4,20 @@ import { encodeProof, verifyProofFile } from '../../src/chain/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from './eventually.js'
 import { lineOf, writeLines } from './lines.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { AppendResult, Client, Stream } from '../../src/api/surface.js'
 
 const LINES = 4_000
 const PROVEN = 40
 
 describe('proofs', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
   let files: Uint8Array[]
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
     stream = await client.createStream('proven', { segmentBytes: 64 * 1024 })
   })

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
 import { SequenceTakenError } from '../../src/base/errors.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { AckedFrame, Client, Stream, StreamBlock, Writer } from '../../src/api/surface.js'
 
 const BLOCKS = 40
@@ -11,12 +11,12 @@ const BLOCK_BYTES = 600
 const cuts = fc.array(fc.integer({ min: 1, max: BLOCKS / 2 }), { minLength: 1, maxLength: BLOCKS })
 
 describe('a producer that repeats blocks that may have been written', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
     stream = await client.createStream('orders', { replication: 3, segmentBytes: 64 * 1024 })
   })

@@ -1,18 +1,18 @@
 import { expect } from 'chai'
 import { InvalidDescriptorError, NotAllowedError, StreamLockedError } from '../../src/base/errors.js'
 import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 
 const KiB = 1024
 
 describe('changed settings', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
     stream = await client.createStream('orders', { replication: 1, segmentBytes: 256 * KiB })
   })

@@ -7,7 +7,7 @@ import { Client } from '../../../src/api/surface.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
 import { Timeline } from '../timeline.js'
 import { Coverage } from './coverage.js'
-import { OPERATOR, peerIdOf, signerOf, verify } from './keys.js'
+import { CHEAP_KEYS, OPERATOR_NUMBER } from './keys.js'
 import { Machine } from './machine.js'
 import { MOVES, profileOf } from './profile.js'
 import { SimHost, SimNetwork } from './sim-network.js'
@@ -19,6 +19,7 @@ import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/i
 import type { Stream } from '../../../src/api/surface.js'
 import type { ClusterFile } from '../../../src/node/cluster-file.js'
 import type { Random } from '../../../src/replication/random.js'
+import type { Keys } from './keys.js'
 import type { Profile } from './profile.js'
 import type { BrokenNode, Life, NodeOutcome, SimMachine, World } from './world.js'
 
@@ -36,12 +37,19 @@ export interface CalmOptions {
   /** the zones that the nodes get in turn @default none */
   readonly zones?: readonly string[]
   readonly nodeOptions?: World['nodeOptions']
+  /** @default keys that cost nothing */
+  readonly keys?: Keys
+  /** only the operator has permissions @default false */
+  readonly closed?: boolean
+  /** @default a new timeline */
+  readonly timeline?: Timeline
 }
 
 export class CalmCluster implements World {
   readonly broken: ReadonlySet<BrokenNode> = new Set()
   readonly random: Random
-  readonly timeline = new Timeline()
+  readonly timeline: Timeline
+  readonly keys: Keys
   readonly coverage = new Coverage()
   readonly profile: Profile
   readonly network: SimNetwork
@@ -68,6 +76,9 @@ export class CalmCluster implements World {
     const { trace, catalogReplication, kafka, moves = true, largeFrames = false, zones = [''] } = options
     this.#threads = largeFrames ? new ThreadWork() : undefined
     this.nodeOptions = options.nodeOptions
+    this.timeline = options.timeline ?? new Timeline()
+    this.keys = options.keys ?? CHEAP_KEYS
+    const operator = this.keys.peerIdOf(OPERATOR_NUMBER)
     this.seed = seed
     this.kafka = kafka
     this.trace = trace && (line => {
@@ -96,14 +107,14 @@ export class CalmCluster implements World {
         addresses: []
       })),
       1_700_000_000_000_000,
-      { operators: [OPERATOR], open: true },
+      { operators: [operator], open: options.closed !== true },
       '0'.repeat(32),
       catalogReplication
     )
     this.machines.forEach(machine => {
       machine.start(this.cluster)
     })
-    this.operator = this.client(OPERATOR)
+    this.operator = this.client(operator)
   }
 
   get lives (): Life[] {
@@ -113,7 +124,7 @@ export class CalmCluster implements World {
   newMachine (): Machine {
     const index = this.machines.length
 
-    return new Machine(this, index, peerIdOf(index), String(index).padStart(32, '0'))
+    return new Machine(this, index, this.keys.peerIdOf(index), String(index).padStart(32, '0'))
   }
 
   add (machine: Machine, cluster: ClusterFile): void {
@@ -140,7 +151,7 @@ export class CalmCluster implements World {
     this.network.attach(host)
     this.#processes.push(process)
 
-    const client = new Client(wireConnector(signerOf(peerId), host, verify, async () => {}), {
+    const client = new Client(wireConnector(this.keys.signerOf(peerId), host, this.keys.verify, async () => {}), {
       peers: this.machines.map(machine => ({ peerId: machine.peerId, addresses: [] })),
       clock: process
     })

@@ -9,7 +9,7 @@ import { NodeState } from '../../../src/storage/database/node-state.js'
 import { SimContent, SimNews } from './directory-ports.js'
 import { DiskOfProcess, valuesOf } from './disk-of-process.js'
 import { journalOf } from './health.js'
-import { signerOf, verify } from './keys.js'
+import { CHEAP_KEYS } from './keys.js'
 import { SimDisk } from './sim-disk.js'
 import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
@@ -178,7 +178,7 @@ export class Machine implements SimMachine {
   }
 
   async #boot (life: Life, cluster: ClusterFile): Promise<void> {
-    const { network } = this.#world
+    const { network, keys = CHEAP_KEYS } = this.#world
     const { disk, host, process } = life
     const values = valuesOf(disk)
     if (await NodeState.open(values) == null) {
@@ -206,8 +206,8 @@ export class Machine implements SimMachine {
         cluster,
         members: life.members,
         storage,
-        signer: signerOf(this.peerId),
-        verify,
+        signer: keys.signerOf(this.peerId),
+        verify: keys.verify,
         clock: process,
         network: host,
         host: {
@@ -226,14 +226,15 @@ export class Machine implements SimMachine {
           scrubPeriodMs: this.#world.broken.has('blind-scrubber') ? 0 : this.#world.profile.scrubPeriodMs,
           trimDelayMs: archive?.trimDelayMs ?? TRIM_DELAY_MS,
           ...(this.#world.profile.moves ? { repairDelayMs: REPAIR_DELAY_MS, lostAfterMs: LOST_AFTER_MS } : {}),
-          ...this.#world.nodeOptions
+          ...this.#world.nodeOptions,
+          ...this.#world.nodeOptionsOf?.(this)
         },
         maintenance: {
           ...archive?.maintenance,
           ...(this.isLiar || this.#world.broken.has('trusted-clock') ? { clockApartMaxMs: Infinity } : {}),
           ...(this.#world.profile.moves ? { dropEveryMs: DROP_EVERY_MS } : {})
         },
-        logger: name => this.#logger(`${process.name} ${name}`)
+        logger: name => this.#world.loggerOf?.(this, name) ?? this.#logger(`${process.name} ${name}`)
       },
       [...nodeFeatures(archive?.store), ...this.#world.kafka == null ? [] : [this.#world.kafka(life)]],
       Client
@@ -244,6 +245,7 @@ export class Machine implements SimMachine {
       this.leave()
     }, () => {})
     await core.start()
+    life.hasStarted = true
   }
 
   #logger (name: string): Logger {

@@ -1,12 +1,15 @@
 import { createHook } from 'node:async_hooks'
 import { setImmediate as turn } from 'node:timers/promises'
 
-/** Tracks the hashing of large frames in other threads, so that time can wait for it. */
+/** the kinds of work that other threads do: the addon's, hashes, and calls of the file system */
+const THREADED = /^(?:catenary:|HASHREQUEST|FSREQ|FILEHANDLECLOSEREQ)/
+
+/** Tracks work in other threads, such as the hashing of large frames, so that time can wait for it. */
 export class ThreadWork {
   readonly #running = new Set<number>()
   readonly #hook = createHook({
     init: (id, type) => {
-      if (type.startsWith('catenary:') || type === 'HASHREQUEST') {
+      if (type !== 'PROMISE' && THREADED.test(type)) {
         this.#running.add(id)
       }
     },

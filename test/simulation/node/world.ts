@@ -12,6 +12,8 @@ import type { DiskStorage } from '../../../src/storage/disk-storage.js'
 import type { Timeline } from '../timeline.js'
 import type { Counted, Coverage } from './coverage.js'
 import type { Flip } from './disk-content.js'
+import type { Keys } from './keys.js'
+import type { Logger } from '../../../src/base/log.js'
 import type { Profile } from './profile.js'
 import type { SimContent, SimNews } from './directory-ports.js'
 import type { DiskOfProcess } from './disk-of-process.js'
@@ -30,6 +32,8 @@ export interface Life {
   readonly members: MemberList
   storage?: DiskStorage
   core?: NodeCore<Client>
+  /** true once the node serves requests */
+  hasStarted?: boolean
 }
 
 export interface SimMachine {
@@ -178,6 +182,12 @@ export interface World {
   readonly nodeOptions?: Partial<RuntimeOptions> | undefined
   /** Returns what a node needs for an archive. @default it has none */
   archiveOf?(machine: SimMachine, life: Life): NodeArchiveParts
+  /** @default keys that cost nothing */
+  readonly keys?: Keys
+  /** Returns the options of one node, which replace all others. @default none */
+  nodeOptionsOf?(machine: SimMachine): Partial<RuntimeOptions>
+  /** Returns the logger of a node's component. @default it writes to `trace` */
+  loggerOf?(machine: SimMachine, part: string): Logger
   /** Something threw that must not. */
   fail(err: unknown): void
 }

@@ -1,0 +1,271 @@
+/**
+ * A cluster of whole nodes on the simulator's clock, network and disks, with the interface of `LocalCluster`. Its keys
+ * are real, so proofs verify. A seed determines the whole run.
+ */
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { privateKeyToProtobuf } from '@libp2p/crypto/keys'
+import { Client } from '../../src/api/surface.js'
+import { wireConnector } from '../../src/client/wire-connector.js'
+import { partLogger } from '../../src/observe/log.js'
+import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
+import { keepLogLine } from '../node-logs.js'
+import { CalmCluster } from '../simulation/node/calm-cluster.js'
+import { OPERATOR_NUMBER } from '../simulation/node/keys.js'
+import { SimHost } from '../simulation/node/sim-network.js'
+import { SimProcess } from '../simulation/node/sim-process.js'
+import { SimBucket } from '../simulation/node/sim-store.js'
+import { Cluster } from './cluster.js'
+import { contains, hashOfSegment, isSegmentFile } from './data-files.js'
+import { eventually } from './eventually.js'
+import { SeededKeys } from './seeded-keys.js'
+import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
+import type { Ed25519PrivateKey } from '@libp2p/interface'
+import type { ConnectOptions } from '../../src/api/connect.js'
+import type { Node } from '../../src/api/node/create-node.js'
+import type { Logger } from '../../src/base/log.js'
+import type { ClusterFile } from '../../src/node/cluster-file.js'
+import type { RuntimeOptions } from '../../src/node/options.js'
+import type { PeerAddresses } from '../../src/protocols/directory/service.js'
+import type { Life, NodeArchiveParts, SimMachine, World } from '../simulation/node/world.js'
+
+/** the number of the first key of a client: nodes and the operator have lower numbers */
+const FIRST_CLIENT = 1000
+
+export type VirtualNodeOptions = Partial<
+  Pick<
+    RuntimeOptions,
+    | 'archiveBytesPerSecond'
+    | 'indexMemoryBytes'
+    | 'lostAfterMs'
+    | 'onLog'
+    | 'repairBytesPerSecond'
+    | 'repairDelayMs'
+    | 'roomBytes'
+    | 'scrubPeriodMs'
+    | 'trimDelayMs'
+  >
+>
+
+export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
+  /** room of node `index` */
+  readonly roomBytes?: (index: number) => number | undefined
+  /** failure domain of node `index` */
+  readonly zone?: (index: number) => string
+  /** gives all nodes the archive `bucket` @default false */
+  readonly hasArchive?: boolean
+  /** only the operator has permissions @default all clients have all permissions */
+  readonly closed?: boolean
+  /** returns what serves Kafka clients on a node, such as `gatewayOf` @default nothing */
+  readonly kafka?: World['kafka']
+  /** @default 1, or `CATENARY_TEST_SEED` */
+  readonly seed?: number
+}
+
+/** The simulated machines, whose nodes have the defaults of real nodes. */
+class Machines extends CalmCluster {
+  readonly bucket = new SimBucket(this)
+  /** the options that `startNode` has given to single nodes */
+  readonly ownOptions = new Map<SimMachine, VirtualNodeOptions>()
+  readonly #time: VirtualTime
+  readonly #options: VirtualOptions
+
+  constructor (time: VirtualTime, keys: SeededKeys, count: number, options: VirtualOptions) {
+    const { zone = () => '', closed, kafka } = options
+    const zones = Array.from({ length: count }, (_, index) => zone(index))
+    super(time.seed, count, { timeline: time.timeline, keys, zones, closed, kafka, moves: false })
+    this.#time = time
+    this.#options = options
+  }
+
+  nodeOptionsOf (machine: SimMachine): VirtualNodeOptions {
+    return {
+      scrubPeriodMs: undefined,
+      trimDelayMs: undefined,
+      ...this.#options,
+      roomBytes: this.#options.roomBytes?.(this.#indexOf(machine)),
+      ...this.ownOptions.get(machine)
+    }
+  }
+
+  archiveOf (machine: SimMachine, { process }: Life): NodeArchiveParts {
+    const { roomBytes, trimDelayMs } = this.nodeOptionsOf(machine)
+    const store = this.#options.hasArchive === true ? this.bucket.storeOf(process, machine.name) : undefined
+
+    return { store, roomBytes, trimDelayMs, maintenance: {} }
+  }
+
+  loggerOf (machine: SimMachine, part: string): Logger {
+    const { onLog } = this.nodeOptionsOf(machine)
+
+    return partLogger(part, unnamed => {
+      const core = machine.life?.core
+      const line = { ...unnamed, node: core?.name, message: core?.withNames(unnamed.message) ?? unnamed.message }
+      keepLogLine(`node ${this.#indexOf(machine) + 1}`, line)
+      onLog?.(line)
+    })
+  }
+
+  override fail (err: unknown): void {
+    this.#time.onFailure(err as Error)
+  }
+
+  #indexOf (machine: SimMachine): number {
+    return this.machines.findIndex(other => other === machine)
+  }
+}
+
+export class VirtualCluster extends Cluster<Node> {
+  readonly file: ClusterFile
+  readonly time: VirtualTime
+  /** the machines, their network and their bucket, for tests that disturb them */
+  readonly world: Machines
+  readonly #keys: SeededKeys
+  readonly #clientProcesses: SimProcess[] = []
+  #keysMade = 0
+  #isStopped = false
+
+  private constructor (time: VirtualTime, keys: SeededKeys, world: Machines) {
+    // only the operator's key is there, and what the test adds
+    super(mkdtempSync(join(tmpdir(), 'catenary-virtual-')), world.cluster.nodes)
+    this.file = world.cluster
+    this.time = time
+    this.world = world
+    this.#keys = keys
+    writeFileSync(join(this.dir, OPERATOR_KEY_FILE), privateKeyToProtobuf(keys.keyOf(OPERATOR_NUMBER)), { mode: 0o600 })
+  }
+
+  static async start (count: number, options: VirtualOptions = {}): Promise<VirtualCluster> {
+    const time = VirtualTime.use(options.seed)
+    const keys = new SeededKeys(time.clock.randomHex(8))
+    const cluster = new VirtualCluster(time, keys, new Machines(time, keys, count, options))
+    try {
+      await eventually('all nodes have started', () => cluster.world.machines.every(({ life }) => life?.hasStarted))
+    } catch (err) {
+      await cluster.stop()
+      throw err
+    }
+
+    return cluster
+  }
+
+  /** Returns the time of the nodes' wall clocks, in ms since 1970. */
+  now (): number {
+    return Math.floor(this.time.clock.nowMicros() / 1000)
+  }
+
+  /** Lets virtual time pass. */
+  async sleep (ms: number): Promise<void> {
+    await this.time.within('the end of a pause', this.time.clock.delay(ms), ms + WAIT_MS_MAX)
+  }
+
+  /** Returns a new key, which is the same in every run. */
+  newKey (): Ed25519PrivateKey {
+    return this.#keys.keyOf(FIRST_CLIENT + this.#keysMade++)
+  }
+
+  node (index: number): Node {
+    const core = this.world.machines[index]!.life!.core!
+    const { peerId, addresses, http, removed, unsupported } = core
+    const client = (): Client => {
+      const local = core.client()
+      this.time.calls.watch(local)
+      return local
+    }
+
+    return { peerId, addresses, http, removed, unsupported, client, stop: async () => await this.stopNode(index) }
+  }
+
+  async startNode (index: number, options: VirtualNodeOptions = {}): Promise<Node> {
+    const machine = this.world.machines[index]!
+    this.world.ownOptions.set(machine, options)
+    machine.start(this.file)
+    await eventually(`node ${index + 1} has started`, () => machine.life?.hasStarted)
+
+    return this.node(index)
+  }
+
+  async stopNode (index: number): Promise<void> {
+    const core = this.world.machines[index]!.life?.core
+    if (core != null) {
+      await this.time.within(`node ${index + 1} has stopped`, core.stop())
+    }
+    this.killNode(index)
+  }
+
+  /** Ends a node immediately, as SIGKILL does. */
+  killNode (index: number): void {
+    this.world.machines[index]!.die(true)
+  }
+
+  /** Returns the files of a node's data directory, by their paths in it. */
+  files (index: number): Map<string, Buffer> {
+    const { files } = this.world.machines[index]!.disk
+
+    return new Map([...files].map(([path, { memory, size }]) => [path, memory.subarray(0, size)]))
+  }
+
+  /** Returns the names of all files, database entries and archived objects that contain a text, also in packs. */
+  filesWith (text: string | Uint8Array): string[] {
+    const places = this.world.machines.flatMap(({ disk }, index) =>
+      [...this.files(index), ...disk.values].map(([path, data]) => ({ name: `node-${index + 1}/${path}`, data }))
+    )
+    for (const [key, { data }] of this.world.bucket.memory.objects) {
+      places.push({ name: `archive/${key}`, data })
+    }
+
+    return places.filter(({ data }) => contains(Buffer.from(data.buffer, data.byteOffset, data.length), text))
+      .map(({ name }) => name)
+  }
+
+  override async stop (): Promise<void> {
+    if (this.#isStopped) {
+      return
+    }
+    this.#isStopped = true
+    try {
+      await this.time.within('the clients and nodes have stopped', super.stop(), 2 * WAIT_MS_MAX)
+    } finally {
+      this.#clientProcesses.forEach(process => {
+        process.kill()
+      })
+      this.world.end()
+      await this.time.release()
+    }
+  }
+
+  protected override async newClient (
+    nodes: readonly PeerAddresses[],
+    { privateKey, keyFile, ...options }: Partial<ConnectOptions>
+  ): Promise<Client> {
+    const key = keyFile == null ? privateKey ?? this.newKey() : await loadKey(keyFile)
+    const signer = signerOf(key as Ed25519PrivateKey)
+    const { network, random, timeline } = this.world
+    const clock = new SimProcess(`client ${this.#clientProcesses.length}`, timeline, random, { offsetMicros: 0 })
+    this.#clientProcesses.push(clock)
+    const host = new SimHost(network, signer.peerId, clock)
+    const connector = wireConnector(signer, host, this.#keys.verify, async () => {
+      network.detach(host, true)
+    })
+    const peers = nodes.map(({ peerId, addresses }) => ({ peerId, addresses }))
+    const client = new Client(connector, { trustKeys: this.file.trustKeys, clock, ...options, peers })
+    this.time.calls.watch(client)
+
+    return client
+  }
+
+  protected override async dataFiles (index: number, stream: string, before: number): Promise<Map<string, string>> {
+    const files = [...this.files(index)]
+      .filter(([path]) => path.startsWith(`streams/${stream}/`) && isSegmentFile(basename(path), before))
+      .sort(([a], [b]) => a < b ? -1 : 1)
+
+    return new Map(files.map(([path, file]) => [basename(path), hashOfSegment(path, file)]))
+  }
+
+  protected async stopNodes (): Promise<void> {
+    await Promise.all([...this.world.machines.keys()].map(async index => {
+      await this.stopNode(index)
+    }))
+  }
+}

@@ -1,0 +1,41 @@
+/** Keeps the newest lines that the nodes of a test have logged, and prints them if the test fails. */
+import { systemClock } from '../src/base/clock.js'
+import type { LogLine } from '../src/observe/log-lines.js'
+
+/** enough for some elections of five nodes, and few enough to leave the failure itself visible */
+const LINES_MAX = 200
+
+let lines: string[] = []
+
+/** Keeps a line of a node in this process, unless it is for debugging. */
+export function keepLogLine (node: string, { level, part, message, stack }: LogLine): void {
+  if (level !== 'debug') {
+    const time = new Date(systemClock.nowMicros() / 1000).toISOString()
+    keepLogText(node, `${time} ${level} ${part}: ${stack == null ? message : `${message}\n${stack}`}`)
+  }
+}
+
+/** Keeps a line that a node has printed. */
+export function keepLogText (node: string, text: string): void {
+  lines.push(`${node}: ${text}`)
+  if (lines.length > LINES_MAX) {
+    lines.shift()
+  }
+}
+
+/** Prints the lines that were kept, and forgets them. */
+export function printNodeLogs (title = 'a wait that has timed out'): void {
+  if (lines.length > 0) {
+    console.error(`\nThe nodes' last ${lines.length} lines before ${title}:\n${lines.join('\n')}`)
+  }
+  lines = []
+}
+
+export const mochaHooks = {
+  afterEach (this: Mocha.Context) {
+    if (this.currentTest?.isFailed() === true) {
+      printNodeLogs(`the failure of "${this.currentTest.fullTitle()}"`)
+    }
+    lines = []
+  }
+}

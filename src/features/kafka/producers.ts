@@ -15,7 +15,7 @@ import { producerIdOf } from '../../chain/index.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Clock } from '../../base/clock.js'
-import type { Sequence, StreamId } from '../../chain/index.js'
+import type { Sequence, StreamId, Timestamp } from '../../chain/index.js'
 import type { EvictedProducers } from '../../node/services/evicted-producers.js'
 import type { LastBlock } from '../../replication/index.js'
 import type { BatchProducer } from './batch.js'
@@ -28,8 +28,10 @@ const SEQUENCES = 2 ** 31
 const RETRY_MS_MAX = 30_000
 /** how long a partition knows a producer after its last batch, in ms: Kafka's `producer.id.expiration.ms` */
 const PRODUCER_KNOWN_MS = 24 * 3_600_000
-/** how long a batch is refused that may repeat one that can't be found, in ms: clients give up a batch by then */
+/** how long a producer that can't be found waits before it may continue, in ms: clients give up a batch by then */
 export const UNCERTAIN_MS = 5 * 60_000
+/** a record's time that is further ahead of this node's clock isn't the time at which it was made, in ms */
+const CLOCK_SKEW_MS_MAX = 60_000
 
 /** A producer's last batch in a partition. */
 export interface LastBatch {
@@ -63,6 +65,12 @@ export interface Place {
   readonly peer: string
   readonly topic: string
   readonly partition: number
+}
+
+/** The sequence and the time of a batch's first record. */
+interface BatchStart {
+  readonly sequence: number
+  readonly timeMs: number
 }
 
 /** One epoch of a Kafka producer, with its name and id in Catenary. */
@@ -124,7 +132,7 @@ export class Producers {
     const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
     const inTable = [resumed, whole].find(isKnown)
     const candidates = inTable == null ? [resumed, whole] : [inTable]
-    const found = this.#recall(candidates, owner, sequence === 0 ? timeMs : 0)
+    const found = this.#recall(candidates, owner, { sequence, timeMs })
     const recalled = found?.last
     const isNewEpoch = epoch > known
     const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && found == null
@@ -140,26 +148,28 @@ export class Producers {
   /**
    * Returns the first of these identities that has written to the partition, with its last block.
    *
-   * @param bornMs - the producer can't have written before this time
-   * @throws {BusyError} if it may have written recently, to a part of the partition that can't be searched
+   * @throws {BusyError} if the batch may have been written to a part of the partition that can't be searched
    */
   #recall (
     identities: readonly Identity[],
     owner: SegmentOwner,
-    bornMs: number
+    batch: BatchStart
   ): { readonly identity: Identity, readonly last: LastBlock } | undefined {
     const nowMicros = this.#clock.nowMicros()
     const since = nowMicros - 1000 * PRODUCER_KNOWN_MS
-    let uncertainUntil = -Infinity
+    let unsearchedUntil: Timestamp | undefined
     for (const identity of identities) {
       const { last, unknownUntil } = this.#evicted.recall(owner, identity.producer, { since })
       if (last != null) {
         return { identity, last }
       }
-      uncertainUntil = unknownUntil ?? uncertainUntil
+      unsearchedUntil = unknownUntil ?? unsearchedUntil
     }
-    if (uncertainUntil >= Math.max(nowMicros - 1000 * UNCERTAIN_MS, 1000 * bornMs)) {
-      throw new BusyError('The partition was trimmed a moment ago, so it is unknown whether it had this batch')
+    if (unsearchedUntil != null && unsearchedUntil >= since && !isNewer(batch, unsearchedUntil, nowMicros)) {
+      throw new BusyError(
+        "The batch may repeat one in a part of the partition that was trimmed or can't be searched. " +
+          'If the batch is new, give its records the current time'
+      )
     }
 
     return undefined
@@ -218,6 +228,18 @@ export class Producers {
 
     return refused != null && refused.sequence < batch.sequence && this.#clock.nowMs() - refused.atMs < RETRY_MS_MAX
   }
+}
+
+/**
+ * Returns true if a batch was made after a time, so that it can't have been written before. Its record's time is the
+ * only evidence. A producer that has written before also has to wait until its earlier batches have expired.
+ */
+function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: Timestamp): boolean {
+  if (1000 * timeMs <= than || 1000 * (timeMs - CLOCK_SKEW_MS_MAX) > nowMicros) {
+    return false
+  }
+
+  return sequence === 0 || nowMicros - than > 1000 * UNCERTAIN_MS
 }
 
 /** The partition may not exist here yet, so it has no stream. */

@@ -11,6 +11,9 @@ import type { Stream } from '../../../src/api/surface.js'
 
 const TOPIC = 'payments'
 const OTHERS = 250
+const HOUR_MS = 3_600_000
+/** the nodes have noticed a step of their wall clocks after this time */
+const NOTICED_MS = 3_000
 /** the nodes have deleted a trimmed segment after this time */
 const DELETED_MS = 5_000
 
@@ -166,24 +169,59 @@ describe('a producer that the master has evicted', () => {
     expect(await values()).to.deep.equal([])
   })
 
-  itRuns('is refused for some minutes after a trim and a restart, while new producers are not', async () => {
-    const first = batch('first', 1, 0)
-    await send(first)
-    await send(batch('idle', 3, 0))
-    await writeOthers()
-    await topic.trim({ before: 'end' })
-    await cluster.sleep(DELETED_MS)
-    await restartAll()
+  describe('after a trim and a restart', () => {
+    /** Writes the batch and one of an idle producer, and lets the cluster lose all trace of both. */
+    async function forget (records: Buffer): Promise<void> {
+      await send(records)
+      await send(batch('idle', 3, 0))
+      await writeOthers()
+      await topic.trim({ before: 'end' })
+      await cluster.sleep(DELETED_MS)
+      await restartAll()
+      await send(batch('new', 2, 0))
+    }
 
-    await send(batch('new', 2, 0))
-    for (const records of [first, first, batch('next', 3, 1), batch('next', 3, 1)]) {
+    async function advanceWallClocks (ms: number): Promise<void> {
+      for (const { wall } of cluster.machines) {
+        wall.offsetMicros += 1000 * ms
+      }
+      await cluster.sleep(NOTICED_MS)
+    }
+
+    /** Sends a batch twice, because a producer that the partition doesn't know is always refused once. */
+    async function expectRefused (records: Buffer): Promise<void> {
+      expect(await sendOnce(records)).to.include({ errorCode: KAFKA.notEnoughReplicas })
       expect(await sendOnce(records)).to.include({ errorCode: KAFKA.notEnoughReplicas })
     }
-    for (const { wall } of cluster.machines) {
-      wall.offsetMicros += 1000 * UNCERTAIN_MS
+
+    itRuns('waits for some minutes with a new batch, while new producers do not', async () => {
+      await forget(batch('first', 1, 0))
+
+      await expectRefused(batch('next', 3, 1))
+      await advanceWallClocks(UNCERTAIN_MS)
+      await send(batch('next', 3, 1))
+      expect(await values()).to.deep.equal(['new', 'next'])
+    })
+
+    for (const sequence of [0, 7]) {
+      itRuns(`is still refused hours later with a repeat of sequence ${sequence}`, async () => {
+        const first = batch('first', 1, sequence)
+        await forget(first)
+
+        await expectRefused(first)
+        await advanceWallClocks(20 * HOUR_MS)
+        await expectRefused(first)
+        expect(await values()).to.deep.equal(['new'])
+      })
     }
-    await send(batch('next', 3, 1))
-    expect(await values()).to.deep.equal(['new', 'next'])
+
+    itRuns('is refused with a repeat whose record is dated in the future', async () => {
+      const first = batch('first', 1, 0, cluster.wallMs() + HOUR_MS / 2)
+      await forget(first)
+
+      await expectRefused(first)
+      expect(await values()).to.deep.equal(['new'])
+    })
   })
 
   describe('as a resumed native writer of several partitions', () => {

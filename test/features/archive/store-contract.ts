@@ -114,9 +114,13 @@ export function storeContract (open: (name: string) => ObjectStore, listedCount 
 
   it(`lists ${listedCount} objects once each`, async () => {
     const keys = Array.from({ length: listedCount }, (_, index) => `many/${index % 3}/${index}`).sort()
-    await inParallel(keys, 8, async key => {
-      await store.put(key, new Uint8Array(0))
-    })
+    const put = async (key: string): Promise<void> => await store.put(key, new Uint8Array(0))
+    // rclone 1.73 may refuse concurrent uploads below a new prefix. Catenary repeats such uploads, but a store doesn't
+    const firstKeys = ['many/0/0', 'many/1/1', 'many/2/2']
+    for (const key of firstKeys) {
+      await put(key)
+    }
+    await inParallel(keys.filter(key => !firstKeys.includes(key)), 8, put)
 
     expect(await keysIn(store, 'many/')).to.deep.equal(keys)
   })

@@ -1,11 +1,16 @@
 /** Keeps the newest lines that the nodes of a test have logged, and prints them if the test fails. */
+import { existsSync, readFileSync } from 'node:fs'
 import { systemClock } from '../src/base/clock.js'
 import type { LogLine } from '../src/observe/log-lines.js'
 
 /** enough for some elections of five nodes, and few enough to leave the failure itself visible */
 const LINES_MAX = 200
+/** of each node that is a process of its own */
+const FILE_LINES_MAX = 40
 
 let lines: string[] = []
+/** the log files of nodes that run in processes of their own, with the nodes' names */
+const files = new Map<string, string>()
 
 /** Keeps a line of a node in this process, unless it is for debugging. */
 export function keepLogLine (node: string, { level, part, message, stack }: LogLine): void {
@@ -15,8 +20,25 @@ export function keepLogLine (node: string, { level, part, message, stack }: LogL
   }
 }
 
-/** Keeps a line that a node has printed. */
-export function keepLogText (node: string, text: string): void {
+/** Includes the end of a node's log file, until the returned function is called, which keeps that end. */
+export function watchLogFile (node: string, path: string): () => void {
+  files.set(path, node)
+
+  return () => {
+    keepEndOf(node, path)
+    files.delete(path)
+  }
+}
+
+function keepEndOf (node: string, path: string): void {
+  if (existsSync(path)) {
+    for (const line of readFileSync(path, 'utf8').trimEnd().split('\n').slice(-FILE_LINES_MAX)) {
+      keepLogText(node, line)
+    }
+  }
+}
+
+function keepLogText (node: string, text: string): void {
   lines.push(`${node}: ${text}`)
   if (lines.length > LINES_MAX) {
     lines.shift()
@@ -25,6 +47,9 @@ export function keepLogText (node: string, text: string): void {
 
 /** Prints the lines that were kept, and forgets them. */
 export function printNodeLogs (title = 'a wait that has timed out'): void {
+  files.forEach((node, path) => {
+    keepEndOf(node, path)
+  })
   if (lines.length > 0) {
     console.error(`\nThe nodes' last ${lines.length} lines before ${title}:\n${lines.join('\n')}`)
   }

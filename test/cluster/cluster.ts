@@ -38,7 +38,7 @@ export abstract class Cluster<N = unknown> {
   }
 
   /** Returns the hashes of a node's files of the segments with a number below `before`, by name. */
-  protected async dataFiles (index: number, stream: string, before: number): Promise<Map<string, string>> {
+  async dataFiles (index: number, stream: string, before: number): Promise<Map<string, string>> {
     return await dataFiles(this.data(index), stream, before)
   }
 

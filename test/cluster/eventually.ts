@@ -20,18 +20,20 @@ export async function eventually<T> (
   look: () => T | Promise<T>,
   timeoutMs = 60_000
 ): Promise<Exclude<T, undefined | false>> {
+  const polling = poll(what, look, timeoutMs)
   const time = VirtualTime.current
   if (time == null) {
-    return await poll(what, look, () => patienceMs(timeoutMs))
+    return await polling
   }
 
-  return await time.within(what, poll(what, look, () => timeoutMs), timeoutMs + WAIT_MS_MAX)
+  // a look may hang as well
+  return await time.within(what, polling, timeoutMs + WAIT_MS_MAX)
 }
 
 async function poll<T> (
   what: string,
   look: () => T | Promise<T>,
-  limitMs: () => number
+  timeoutMs: number
 ): Promise<Exclude<T, undefined | false>> {
   const beganAt = systemClock.nowMs()
 
@@ -41,7 +43,7 @@ async function poll<T> (
       return result as Exclude<T, undefined | false>
     }
     const waitedMs = systemClock.nowMs() - beganAt
-    if (waitedMs >= limitMs()) {
+    if (waitedMs >= patienceMs(timeoutMs)) {
       printNodeLogs()
       throw new Error(`not within ${Math.round(waitedMs)} ms: ${what}`)
     }
@@ -67,7 +69,7 @@ export async function failureOf (promise: Promise<unknown>): Promise<Error> {
  */
 export async function refusalOf (call: () => Promise<unknown>): Promise<Error> {
   return await eventually(
-    'it is refused',
+    'the call is refused',
     async () => await call().then(() => undefined, (err: unknown) => err as Error)
   )
 }

@@ -2,16 +2,16 @@ import { expect } from 'chai'
 import { StreamLockedError, TailMismatchError } from '../../src/base/errors.js'
 import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 describe("a stream's life", () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
     stream = await client.createStream('orders')
   })
@@ -74,7 +74,7 @@ describe("a stream's life", () => {
       expect(await collect({ from: 2 })).to.deep.equal(all.slice(2))
       expect(await collect({ from: third.token })).to.deep.equal(all.slice(2))
       expect(await collect({ from: new Date(0) })).to.deep.equal(all)
-      expect(await collect({ from: new Date(Date.now() + 60_000) })).to.deep.equal([])
+      expect(await collect({ from: new Date(cluster.now() + 60_000) })).to.deep.equal([])
       expect(await collect({ from: 'end' })).to.deep.equal([])
       expect(await collect({ from: 1, until: 4 })).to.deep.equal(all.slice(1, 4))
       expect(await collect({ from: 1, limit: 2 })).to.deep.equal(all.slice(1, 3))

@@ -1,7 +1,5 @@
-import { randomBytes } from 'node:crypto'
-import { readdir, stat } from 'node:fs/promises'
-import { join } from 'node:path'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 import { PartitionsChangedError } from '../../src/base/errors.js'
 import { decodeGenesis, FrameBuilder, producerIdOf } from '../../src/chain/index.js'
 import { CatalogCommand } from '../../src/chain/pb/catalog.pb.js'
@@ -12,46 +10,41 @@ import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { GROUP } from '../../src/features/groups/protocol/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
 import { giveUpSignal } from '../patience.js'
-import { appendOf, startPeer } from './clients.js'
+import { appendOf } from './clients.js'
 import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { StreamId } from '../../src/chain/index.js'
 import type { Client, Group, Stream } from '../../src/api/surface.js'
 import type { StreamSettings } from '../../src/client/options.js'
 import type { AdminDialer } from '../../src/protocols/admin/calls.js'
 import type { DirectoryDialer } from '../../src/protocols/directory/calls.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
-import type { Network } from '../../src/protocols/wire/network.js'
-import type { Host } from '../../src/transport/host.js'
+import type { SimHost } from '../simulation/node/sim-network.js'
 import type { DialerOf } from '../../src/protocols/wire/calls.js'
 
 const MIB = 1024 * 1024
 const SMALL = { segmentBytes: 64 * 1024 }
 
 describe('partitions on nodes', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
-  let host: Host
-  let network: Network
+  let peer: SimHost
   let node: PeerAddresses
   let calls: AdminDialer & DirectoryDialer & DialerOf<typeof GROUP>
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
     await client.createStream('first', SMALL)
-    const peer = await startPeer()
-    host = peer.host
-    network = peer.network
+    peer = cluster.newPeer()
     node = cluster.file.nodes[0]!
     calls = {
-      ...dialCalls(peer.network, ADMIN),
-      ...dialCalls(peer.network, DIRECTORY),
-      ...dialCalls(peer.network, GROUP)
+      ...dialCalls(peer, ADMIN),
+      ...dialCalls(peer, DIRECTORY),
+      ...dialCalls(peer, GROUP)
     }
   })
   after(async () => {
-    await host.stop()
     await cluster.stop()
   })
 
@@ -59,7 +52,7 @@ describe('partitions on nodes', () => {
     const settings = { ...resolveSettings(name, { ...SMALL, ...more }, client.peerId), partitions }
     const { stream } = await calls.createStream(
       node,
-      { settings, nonce: randomBytes(16).toString('hex') },
+      { settings, nonce: systemClock.randomHex(16) },
       giveUpSignal()
     )
 
@@ -144,10 +137,10 @@ describe('partitions on nodes', () => {
   it('are sealed with the new count, and then reject new frames that were routed by the old one', async () => {
     const [first, second] = await create('fenced', 2)
     const append = async (sequence: number, partitions?: number): Promise<unknown> => {
-      const builder = new FrameBuilder({ producer: producerIdOf(host.libp2p.peerId.toString(), 'writer'), sequence })
+      const builder = new FrameBuilder({ producer: producerIdOf(peer.peerId, 'writer'), sequence })
       builder.add(Buffer.from('data'))
       const { master } = await calls.lookup(node, { key: { stream: second! }, limit: 1 }, giveUpSignal())
-      const session = await dialAppend(network, master!, giveUpSignal())
+      const session = await dialAppend(peer, master!, giveUpSignal())
       const request = { ...appendOf(second!, Buffer.from('')), producerName: 'writer', partitions }
 
       const result = await session.append({ ...request, frame: builder.finish(), follows: sequence - 1 })
@@ -219,16 +212,15 @@ describe('partitions on nodes', () => {
 
   it('begin with small segments, which a removed stream gives back until it is restored', async () => {
     const ids = await create('scratch', 2, { segmentBytes: 64 * MIB })
-    const sizes = async (): Promise<number[]> =>
-      await Promise.all(ids.map(async id => {
-        const folder = join(cluster.data(0), 'streams', id)
-        const name = (await readdir(folder).catch(() => [])).filter(name => name.endsWith('.data')).sort().at(-1)
-        return name == null ? 0 : (await stat(join(folder, name))).size / MIB
-      }))
+    const sizes = (): number[] =>
+      ids.map(id => {
+        const path = cluster.pathsOf(0, id, '.data').at(-1)
+        return path == null ? 0 : cluster.files(0).get(path)!.length / MIB
+      })
     const haveSizes = async (...expected: number[]): Promise<void> => {
       await eventually(
         `the open segments have ${expected.join()} MiB`,
-        async () => `${await sizes()}` === `${expected}`
+        () => `${sizes()}` === `${expected}`
       )
     }
     const second = await client.openStream(ids[1]!)

@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { IS_WINDOWS } from '../../src/base/platform.js'
 import { startTestnet } from '../../src/cli/testnet.js'
 import { initCluster } from '../../src/node/cluster-file.js'
+import { watchLogFile } from '../node-logs.js'
 import { Cluster } from './cluster.js'
 import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
 
@@ -22,10 +23,14 @@ export interface ProcessOptions {
 
 export class ProcessCluster extends Cluster<TestnetNode> {
   readonly #testnet: Testnet
+  readonly #stopWatchingLogs: ReadonlyArray<() => void>
 
   private constructor (dir: string, testnet: Testnet) {
     super(dir, testnet.nodes)
     this.#testnet = testnet
+    this.#stopWatchingLogs = testnet.nodes.map((_, index) =>
+      watchLogFile(`node ${index + 1}`, `${this.data(index)}.log`)
+    )
   }
 
   static async start (
@@ -73,5 +78,8 @@ export class ProcessCluster extends Cluster<TestnetNode> {
       await node.kill('SIGKILL')
     }))
     await this.#testnet.stop()
+    this.#stopWatchingLogs.forEach(stop => {
+      stop()
+    })
   }
 }

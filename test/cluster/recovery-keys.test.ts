@@ -3,14 +3,14 @@ import { decodeSeal, parseFrame } from '../../src/chain/index.js'
 import { signer } from '../chain/examples.js'
 import { giveUpSignal } from '../patience.js'
 import { eventually } from './eventually.js'
-import { LocalCluster } from './local-cluster.js'
+import { VirtualCluster } from './virtual-cluster.js'
 import type { Stream } from '../../src/api/surface.js'
 
 describe('recovery keys', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { closed: true })
+    cluster = await VirtualCluster.start(3, { closed: true })
   })
   after(async () => {
     await cluster.stop()

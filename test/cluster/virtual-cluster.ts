@@ -9,9 +9,10 @@ import { privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import { Client } from '../../src/api/surface.js'
 import { wireConnector } from '../../src/client/wire-connector.js'
 import { partLogger } from '../../src/observe/log.js'
-import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
+import { loadKey, OPERATOR_KEY_FILE, peerIdOf, signerOf } from '../../src/transport/keys.js'
 import { keepLogLine } from '../node-logs.js'
 import { CalmCluster } from '../simulation/node/calm-cluster.js'
+import { Content } from '../simulation/node/disk-content.js'
 import { OPERATOR_NUMBER } from '../simulation/node/keys.js'
 import { SimHost } from '../simulation/node/sim-network.js'
 import { SimProcess } from '../simulation/node/sim-process.js'
@@ -199,11 +200,29 @@ export class VirtualCluster extends Cluster<Node> {
     this.world.machines[index]!.die(true)
   }
 
-  /** Returns the files of a node's data directory, by their paths in it. */
+  /** Returns the files of a node's data directory, by their paths in it. The buffers are the files, not copies. */
   files (index: number): Map<string, Buffer> {
     const { files } = this.world.machines[index]!.disk
 
     return new Map([...files].map(([path, { memory, size }]) => [path, memory.subarray(0, size)]))
+  }
+
+  /** Returns the paths of a stream's files on a node that have this ending, in order. */
+  pathsOf (index: number, stream: string, ending = ''): string[] {
+    return [...this.files(index).keys()].filter(path => path.startsWith(`streams/${stream}/`) && path.endsWith(ending))
+      .sort()
+  }
+
+  /** Replaces a file of a node that is stopped. */
+  writeFile (index: number, path: string, data: Uint8Array): void {
+    const content = new Content()
+    content.write([data], 0, data.length)
+    this.world.machines[index]!.disk.files.set(path, content.copy())
+  }
+
+  /** Returns a peer that speaks the protocols itself: what it sends is up to the test. */
+  newPeer (): SimHost {
+    return new SimHost(this.world.network, peerIdOf(this.newKey()), this.time.clock)
   }
 
   /** Returns the names of all files, database entries and archived objects that contain a text, also in packs. */
@@ -255,12 +274,11 @@ export class VirtualCluster extends Cluster<Node> {
     return client
   }
 
-  protected override async dataFiles (index: number, stream: string, before: number): Promise<Map<string, string>> {
-    const files = [...this.files(index)]
-      .filter(([path]) => path.startsWith(`streams/${stream}/`) && isSegmentFile(basename(path), before))
-      .sort(([a], [b]) => a < b ? -1 : 1)
+  override async dataFiles (index: number, stream: string, before: number): Promise<Map<string, string>> {
+    const files = this.files(index)
+    const paths = this.pathsOf(index, stream).filter(path => isSegmentFile(basename(path), before))
 
-    return new Map(files.map(([path, file]) => [basename(path), hashOfSegment(path, file)]))
+    return new Map(paths.map(path => [basename(path), hashOfSegment(path, files.get(path)!)]))
   }
 
   protected async stopNodes (): Promise<void> {

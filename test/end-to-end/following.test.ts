@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { lineOf, writeLines } from '../cluster/lines.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SEGMENT_BYTES = 64 * 1024
@@ -12,12 +12,12 @@ const AHEAD_MS = 1_500
 const BEHIND = 50
 
 describe('following from a future position', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
     stream = await client.createStream('ledger', { replication: 3, segmentBytes: SEGMENT_BYTES })
   })

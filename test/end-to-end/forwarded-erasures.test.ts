@@ -5,7 +5,7 @@ import { toText } from '../../src/chain/index.js'
 import { commonStart, DELAY_MS } from '../../src/client/admin/erasures.js'
 import { ErasureForwarder } from '../../src/features/pipelines/client/erasure-forwarder.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { HeightRange } from '../../src/chain/index.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { ForwardedErasures } from '../../src/features/pipelines/client/erasure-forwarder.js'
@@ -15,8 +15,8 @@ const { signal } = new AbortController()
 
 describe('an erasure in the source of a pipeline', function () {
   this.timeout(120_000)
-  let near: LocalCluster
-  let far: LocalCluster
+  let near: VirtualCluster
+  let far: VirtualCluster
   let client: Client
   let farClient: Client
   let source: Stream
@@ -25,7 +25,7 @@ describe('an erasure in the source of a pipeline', function () {
   let count = 0
 
   before(async () => {
-    ;[near, far] = await Promise.all([LocalCluster.start(1), LocalCluster.start(1)])
+    ;[near, far] = await Promise.all([VirtualCluster.start(1), VirtualCluster.start(1)])
     ;[client, farClient] = await Promise.all([near.connect(), far.connect()])
   })
   after(async () => {
@@ -210,7 +210,7 @@ describe('an erasure in the source of a pipeline', function () {
     await source.erase([heights[0]!])
     source.erasures.list = async () => []
 
-    expect(await failureOf(source.erasures.gone({ signal: AbortSignal.timeout(1_000) }))).to.have.property(
+    expect(await failureOf(source.erasures.gone({ signal: systemClock.timeout(1_000) }))).to.have.property(
       'name',
       'TimeoutError'
     )

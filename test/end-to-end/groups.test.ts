@@ -7,20 +7,19 @@ import {
   TrimmedError
 } from '../../src/base/errors.js'
 import { encodeGroupBlock } from '../../src/features/groups/rules/codec.js'
-import { patientClock } from '../patient-clock.js'
 import { eventually } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Delivery, Group, Stream } from '../../src/api/surface.js'
 
 const BLOCKS = 200
 const text = ({ block }: Delivery): string => Buffer.from(block.record().value ?? block.data).toString()
 
 describe('a consumer group', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
   })
   after(async () => {
@@ -408,7 +407,7 @@ describe('a consumer group', () => {
 
   it('redelivers a block whose handler takes too long, unless that calls `working`', async () => {
     await filled('slow', 2)
-    const stream = await (await cluster.connect(undefined, { clock: patientClock })).openStream('slow')
+    const stream = await (await cluster.connect()).openStream('slow')
     const group = stream.group('billing', { from: 'start' })
     const ending = new AbortController()
     const tries: string[] = []
@@ -423,7 +422,7 @@ describe('a consumer group', () => {
         })
       } else {
         for (let n = 0; n < 6; n++) {
-          await patientClock.delay(100)
+          await cluster.sleep(100)
           delivery.working()
         }
         await delivery.ack()

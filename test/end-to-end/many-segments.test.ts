@@ -1,22 +1,21 @@
 import { expect } from 'chai'
-import { dataFiles } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { expectLines, lineOf, numberOf, writeLines } from '../cluster/lines.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream, StreamBlock, StreamInfo } from '../../src/api/surface.js'
 
 const LINES = 6_000
 const SEGMENT_BYTES = 64 * 1024
 
 describe('a stream of many segments', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
   let info: StreamInfo
   let blocks: StreamBlock[]
 
   before(async () => {
-    cluster = await LocalCluster.start(4)
+    cluster = await VirtualCluster.start(4)
     client = await cluster.connect()
     stream = await client.createStream('ledger', { replication: 3, segmentBytes: SEGMENT_BYTES })
   })
@@ -51,7 +50,7 @@ describe('a stream of many segments', () => {
     for (const { number, shards } of info.segments.slice(0, -1)) {
       await eventually(`segment ${number} is identical on its shards`, async () => {
         const files = await Promise.all(shards.map(async ({ peerId }) => {
-          const all = await dataFiles(cluster.data(cluster.indexOf(peerId)), stream.id, number + 1)
+          const all = await cluster.dataFiles(cluster.indexOf(peerId), stream.id, number + 1)
           return [...all].find(([name]) => Number.parseInt(name) === number)?.join()
         }))
         return files[0] != null && files.every(file => file === files[0])

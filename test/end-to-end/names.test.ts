@@ -1,18 +1,17 @@
-import { randomBytes } from 'node:crypto'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 import { resolveSettings } from '../../src/client/options.js'
 import { InvalidDescriptorError, StreamExistsError } from '../../src/base/errors.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'
 import { giveUpSignal } from '../patience.js'
-import { startPeer } from '../cluster/clients.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 
 describe('names of streams', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
   })
   after(async () => {
     await cluster.stop()
@@ -44,35 +43,31 @@ describe('names of streams', () => {
   })
 
   it('are returned again to the same call of the same client only', async () => {
-    const { host, network } = await startPeer()
-    try {
-      const request = {
-        settings: resolveSettings('again', {}, cluster.file.nodes[0]!.peerId),
-        nonce: randomBytes(16).toString('hex')
-      }
-      const create = async (index: number, nonce = request.nonce): Promise<string> => {
-        const { stream } = await dialCalls(network, ADMIN).createStream(cluster.file.nodes[index]!, {
-          ...request,
-          nonce
-        }, giveUpSignal())
-        return stream
-      }
-
-      const stream = await create(0)
-      expect(await create(1)).to.equal(stream)
-      const err = await create(2, randomBytes(16).toString('hex')).catch((err: unknown) => err)
-      expect(err).to.be.instanceOf(StreamExistsError)
-
-      const asId = {
-        settings: resolveSettings(stream, {}, cluster.file.nodes[0]!.peerId),
-        nonce: randomBytes(16).toString('hex')
-      }
-      const refused = await dialCalls(network, ADMIN).createStream(cluster.file.nodes[0]!, asId, giveUpSignal()).catch((
-        err: unknown
-      ) => err)
-      expect(refused, 'a name that is the id of another').to.be.instanceOf(InvalidDescriptorError)
-    } finally {
-      await host.stop()
+    const network = cluster.newPeer()
+    const request = {
+      settings: resolveSettings('again', {}, cluster.file.nodes[0]!.peerId),
+      nonce: systemClock.randomHex(16)
     }
+    const create = async (index: number, nonce = request.nonce): Promise<string> => {
+      const { stream } = await dialCalls(network, ADMIN).createStream(cluster.file.nodes[index]!, {
+        ...request,
+        nonce
+      }, giveUpSignal())
+      return stream
+    }
+
+    const stream = await create(0)
+    expect(await create(1)).to.equal(stream)
+    const err = await create(2, systemClock.randomHex(16)).catch((err: unknown) => err)
+    expect(err).to.be.instanceOf(StreamExistsError)
+
+    const asId = {
+      settings: resolveSettings(stream, {}, cluster.file.nodes[0]!.peerId),
+      nonce: systemClock.randomHex(16)
+    }
+    const refused = await dialCalls(network, ADMIN).createStream(cluster.file.nodes[0]!, asId, giveUpSignal()).catch((
+      err: unknown
+    ) => err)
+    expect(refused, 'a name that is the id of another').to.be.instanceOf(InvalidDescriptorError)
   })
 })

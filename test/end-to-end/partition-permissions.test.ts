@@ -2,18 +2,18 @@
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
 import { failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { GrantedRight } from '../../src/access/rules.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 
 const SETTINGS = { content: 'records', replication: 1, segmentBytes: 1 << 20, partitions: 2 } as const
 
 describe('partitions in a closed cluster', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let operator: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(1, { closed: true })
+    cluster = await VirtualCluster.start(1, { closed: true })
     operator = await cluster.operator()
     const orders = await operator.createStream('orders', SETTINGS)
     await orders.group('billing', { from: 'start', order: 'key' }).create()

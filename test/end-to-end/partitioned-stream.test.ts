@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { randomUUID } from 'node:crypto'
+import { systemClock } from '../../src/base/clock.js'
 import {
   BlockNotFoundError,
   InvalidArgumentError,
@@ -13,17 +13,17 @@ import { partitionOfKey } from '../../src/api/surface.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { byKey, collect, records } from '../cluster/keyed-records.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Delivery, Position, Read, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
 
 describe('a stream with partitions', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let admin: Client
   let made = 0
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     ;[client, admin] = await Promise.all([cluster.operator(), cluster.operator()])
   })
   after(async () => {
@@ -620,7 +620,7 @@ describe('a stream with partitions', () => {
       const stopping = new AbortController()
       const map = (block: StreamBlock): { key: string, value: string } => {
         mapped.push(block.text())
-        return { key: randomUUID(), value: block.text() }
+        return { key: systemClock.randomHex(16), value: block.text() }
       }
       await write(source, 0, 50)
       const piping = source.pipe(target, { name: 'fresh', map, signal: stopping.signal })

@@ -1,21 +1,20 @@
-import { setTimeout as delay } from 'node:timers/promises'
 import { expect } from 'chai'
 import { InvalidArgumentError, PipelineStoppedError, TooLargeError, TrimmedError } from '../../src/base/errors.js'
 import { systemClock } from '../../src/base/clock.js'
 import { BLOCK_BYTES_MAX, pipelineStreamName, PRODUCERS_MAX } from '../../src/chain/index.js'
 import { eventually } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { decodePipelineCheckpoint } from '../../src/features/pipelines/client/checkpoint.js'
 import type { Client, PipeOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const text = ({ data }: StreamBlock): string => Buffer.from(data).toString()
 
 describe('a pipeline', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.connect()
   })
   after(async () => {
@@ -182,7 +181,7 @@ describe('a pipeline', () => {
     const mapped: number[] = []
     const map = async (block: StreamBlock): Promise<Uint8Array> => {
       mapped.push(block.height)
-      await delay(10)
+      await cluster.sleep(10)
       return block.data
     }
     await write(source, 0, 300)
@@ -286,7 +285,7 @@ describe('a pipeline', () => {
   })
 
   it('copies between clusters', async () => {
-    const other = await LocalCluster.start(1)
+    const other = await VirtualCluster.start(1)
     try {
       const source = await client.createStream('g')
       const target = await (await other.connect()).createStream('g', { replication: 1 })

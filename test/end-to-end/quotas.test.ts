@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { patienceMs } from '../patience.js'
 import type { Client } from '../../src/api/surface.js'
 
@@ -10,13 +10,13 @@ const KIB = 1024
 
 describe('a quota', () => {
   const small = { segmentBytes: 64 * KIB, frameBytesMax: 4 * KIB, replication: 3 }
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let operator: Client
   let alice: Client
   let bob: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { closed: true })
+    cluster = await VirtualCluster.start(3, { closed: true })
     operator = await cluster.operator()
     alice = await cluster.connect()
     bob = await cluster.connect()

@@ -1,23 +1,21 @@
 /** A stream that is removed: refused immediately, restored as it was, deleted from all disks once the grace is over. */
-import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
 import { expect } from 'chai'
 import { NotAllowedError, StreamExistsError, StreamNotFoundError, StreamRemovedError } from '../../src/base/errors.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client } from '../../src/api/surface.js'
 
 const texts = (blocks: ReadonlyArray<{ readonly data: Uint8Array }>): string[] =>
   blocks.map(({ data }) => Buffer.from(data).toString())
 
 describe('a removed stream', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let operator: Client
   let alice: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { closed: true })
+    cluster = await VirtualCluster.start(3, { closed: true })
     operator = await cluster.operator()
     alice = await cluster.connect()
     await operator.access.grant({ subject: alice.peerId, rights: ['create'], streams: '*' })
@@ -27,10 +25,7 @@ describe('a removed stream', () => {
     await cluster.stop()
   })
 
-  const filesOf = async (stream: string): Promise<string[]> =>
-    (await Promise.all(
-      [0, 1, 2].map(async index => await readdir(join(cluster.data(index), 'streams', stream)).catch(() => []))
-    )).flat()
+  const filesOf = (stream: string): string[] => [0, 1, 2].flatMap(index => cluster.pathsOf(index, stream))
 
   it('rejects readers and writers, is not listed, and can be restored unchanged with its groups', async () => {
     const orders = await alice.createStream('orders')
@@ -89,7 +84,7 @@ describe('a removed stream', () => {
       writer.write(Buffer.alloc(1024))
     }
     await writer.close()
-    expect(await filesOf(gone.id)).to.have.length.at.least(3)
+    expect(filesOf(gone.id)).to.have.length.at.least(3)
 
     await cluster.stopNode(2)
     await gone.remove({ graceMs: 0 })
@@ -98,7 +93,7 @@ describe('a removed stream', () => {
       async () => (await refusalOf(async () => await gone.append('late')) as StreamRemovedError).until === 0
     )
     await cluster.startNode(2)
-    await eventually('no node has files of it', async () => (await filesOf(gone.id)).length === 0)
+    await eventually('no node has files of it', () => filesOf(gone.id).length === 0)
 
     expect(await failureOf(alice.undeleteStream(gone.id))).to.be.instanceOf(StreamNotFoundError)
     expect(

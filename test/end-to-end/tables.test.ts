@@ -1,7 +1,6 @@
 /** Reads by key, compare-and-set and tables, against real nodes. */
-import { readdir, readFile, writeFile } from 'node:fs/promises'
-import { join } from 'node:path'
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 import {
   BusyError,
   ClosedError,
@@ -21,7 +20,7 @@ import { Client, json, partitionOfKey, StreamBlock } from '../../src/api/surface
 import { verifySignature } from '../../src/transport/signatures.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf, refusalOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand, Sink } from '../cluster/run-command.js'
 import { untilReady } from '../features/tables/until-ready.js'
 import { patienceMs } from '../patience.js'
@@ -37,13 +36,13 @@ const SMALL = { keyIndex: true, segmentBytes: SEGMENT_BYTES }
 const TWINS = ['key-8337', 'key-15029'] as const
 
 describe('keys', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let count = 0
   const others: Client[] = []
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { closed: true })
+    cluster = await VirtualCluster.start(3, { closed: true })
     client = await cluster.operator()
   })
   after(async () => {
@@ -61,9 +60,6 @@ describe('keys', () => {
   const roll = async (stream: Stream): Promise<void> => {
     await stream.alter({ segmentBytes: stream.settings.segmentBytes + 4096 })
   }
-  const keyFilesOf = async ({ id }: Stream): Promise<string[]> =>
-    (await readdir(cluster.dir, { recursive: true })).filter(name => name.includes(id) && name.endsWith('.keys'))
-      .map(name => join(cluster.dir, name))
   const findAt = async (peerId: string, { id }: Stream, key: string, to: number): Promise<FindAnswer> =>
     await client.context.connector.dialer(FIND).find(
       client.context.metadata.peer(peerId),
@@ -77,7 +73,7 @@ describe('keys', () => {
         fresh: false,
         isForwarded: false
       },
-      AbortSignal.timeout(patienceMs())
+      systemClock.timeout(patienceMs())
     )
 
   /** Returns a client whose connector is changed, and the nodes that it has blamed. */
@@ -151,17 +147,18 @@ describe('keys', () => {
         )
       const files = await eventually('the node has its files', async () => {
         await heightsAt()
-        const own = (await keyFilesOf(stream)).filter(file => file.startsWith(cluster.data(0))).sort()
+        const own = cluster.pathsOf(0, stream.id, '.keys')
         return own.length === 3 && own
       })
-      const intact = await Promise.all(files.map(async file => await readFile(file)))
+      const read = (): Buffer[] => files.map(file => Buffer.from(cluster.files(0).get(file)!))
+      const intact = read()
       await cluster.stopNode(0)
-      await writeFile(files[0]!, Buffer.from(intact[0]!).fill(0, intact[0]!.length - 16))
-      await writeFile(files[1]!, intact[2]!)
+      cluster.writeFile(0, files[0]!, Buffer.from(intact[0]!).fill(0, intact[0]!.length - 16))
+      cluster.writeFile(0, files[1]!, intact[2]!)
       await cluster.startNode(0)
 
       expect(await heightsAt()).to.deep.equal(acks.map(({ height }) => height))
-      expect(await Promise.all(files.map(async file => await readFile(file)))).to.deep.equal(intact)
+      expect(read()).to.deep.equal(intact)
     })
 
     it('continues beyond the limits of one answer, and follows', async () => {
@@ -586,7 +583,7 @@ describe('keys', () => {
         await alice.context.connector.dialer(FIND).find(
           cluster.file.nodes[0]!,
           { ...request, isForwarded },
-          AbortSignal.timeout(60_000)
+          systemClock.timeout(60_000)
         )
       await eventually(
         'her quota is used up',

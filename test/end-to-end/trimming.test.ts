@@ -1,23 +1,22 @@
-import { readdir } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename } from 'node:path'
 import { expect } from 'chai'
 import { InvalidArgumentError, StreamLockedError, TailMismatchError, TrimmedError } from '../../src/base/errors.js'
 import { verifyProof, verifySignature } from '../../src/api/index.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const KiB = 1024
 const TRIM_DELAY_MS = 300
 
 describe('trimming', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let stream: Stream
   const blocks: Array<Pick<StreamBlock, 'token' | 'height'>> = []
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { trimDelayMs: TRIM_DELAY_MS })
+    cluster = await VirtualCluster.start(3, { trimDelayMs: TRIM_DELAY_MS })
     client = await cluster.connect()
     stream = await client.createStream('orders', { segmentBytes: 64 * KiB })
     await fill(40)
@@ -41,13 +40,12 @@ describe('trimming', () => {
     }
     return found
   }
-  const files = async (index: number): Promise<string[]> =>
-    (await readdir(join(cluster.data(index), 'streams', stream.id))).filter(name => name.endsWith('.data')).sort()
+  const files = (index: number): string[] => cluster.pathsOf(index, stream.id, '.data').map(path => basename(path))
 
   it('deletes whole segments before a position, and returns the new start to readers of deleted blocks', async () => {
     const proof = await stream.prove({ height: blocks[0]!.height })
     const before = blocks[30]!
-    expect(await failureOf(stream.trim({ before: new Date(Date.now() + 2 * 24 * 60 * 60_000) }))).to.be.instanceOf(
+    expect(await failureOf(stream.trim({ before: new Date(cluster.now() + 2 * 24 * 60 * 60_000) }))).to.be.instanceOf(
       InvalidArgumentError
     )
     const from = await stream.trim({ before: before.token })
@@ -76,7 +74,7 @@ describe('trimming', () => {
     for (const index of [0, 1, 2]) {
       await eventually(
         `node ${index} has removed what was trimmed`,
-        async () => Number.parseInt((await files(index))[0]!) === first
+        () => Number.parseInt(files(index)[0]!) === first
       )
     }
 
@@ -106,12 +104,12 @@ describe('trimming', () => {
   })
 
   it('is not undone by a restart of nodes', async () => {
-    const before = await files(0)
+    const before = files(0)
     await cluster.stopNode(0)
     await cluster.startNode(0)
     await stream.append('after the start')
 
-    expect((await files(0))[0]).to.equal(before[0])
+    expect(files(0)[0]).to.equal(before[0])
     const { segments: [first] } = await stream.info()
     expect((await collect({ from: 'start', fresh: true }))[0]!.token).to.equal(
       blocks.find(({ height }) => height >= first!.baseHeight)!.token

@@ -5,7 +5,7 @@ import { Client } from '../../src/api/surface.js'
 import { collect } from '../client/support.js'
 import { countUnderFaults } from '../cluster/contended-counter.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { untilReady } from '../features/tables/until-ready.js'
@@ -16,12 +16,12 @@ import type { Stream, StreamOptions, StreamSettings } from '../../src/api/surfac
 import type { CallsByName } from '../client/changed-connector.js'
 
 describe('a compacted table', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let count = 0
 
   before(async () => {
-    cluster = await LocalCluster.start(3)
+    cluster = await VirtualCluster.start(3)
     client = await cluster.operator()
   })
   after(async () => {
@@ -186,7 +186,7 @@ describe('a compacted table', () => {
 
 describe('a table that was recovered', () => {
   it('resets a resumed watch that has records which were lost', async () => {
-    const cluster = await LocalCluster.start(3)
+    const cluster = await VirtualCluster.start(3)
     try {
       const operator = await cluster.operator()
       const stream = await operator.createStream('prices', { keyIndex: true, replication: 1 })

@@ -7,7 +7,7 @@ import { CATALOG_SEGMENT_BYTES } from '../../src/node/cluster-file.js'
 import { folder, proveInLog, publish } from '../../src/features/publish/index.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
@@ -16,7 +16,7 @@ const MIB = 1024 * KIB
 const SEGMENT_BYTES = 64 * KIB
 
 describe('a compaction', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let logged: string[]
 
@@ -41,7 +41,7 @@ describe('a compaction', () => {
 
   beforeEach(async () => {
     logged = []
-    cluster = await LocalCluster.start(1, { closed: true, onLog: ({ message }) => logged.push(message) })
+    cluster = await VirtualCluster.start(1, { closed: true, onLog: ({ message }) => logged.push(message) })
     client = await cluster.operator()
   })
   afterEach(async () => {

@@ -6,16 +6,16 @@ import { TrimmedError } from '../../../src/base/errors.js'
 import { folder, proveInLog, publish, verifyLog } from '../../../src/features/publish/index.js'
 import { rejection } from '../../client/support.js'
 import { eventually } from '../../cluster/eventually.js'
-import { LocalCluster } from '../../cluster/local-cluster.js'
+import { VirtualCluster } from '../../cluster/virtual-cluster.js'
 import { dyingFiles } from './published-files.js'
 import type { Checkpoint } from '../../../src/features/publish/index.js'
 
 describe('the log of a trimmed stream', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let directory: string
 
   before(async () => {
-    cluster = await LocalCluster.start(1, { trimDelayMs: 1 })
+    cluster = await VirtualCluster.start(1, { trimDelayMs: 1 })
     directory = await mkdtemp(join(tmpdir(), 'catenary-trimmed-'))
   })
   after(async () => {

@@ -45,17 +45,22 @@ if (targets.length === 0) {
 
 const folder = await mkdtemp(join(tmpdir(), 'catenary-fuzz-'))
 try {
-  const native = args.native > 0 ? await sanitized(folder) : { why: 'as asked' }
+  const native = args.native > 0 ? await sanitized(folder) : undefined
+  if (native != null && 'why' in native) {
+    throw new Error(`Could not build the addon with sanitizers: ${native.why}. Pass --native 0 to leave it out`)
+  }
   const seconds = args.minutes * 60
-  const nativeSeconds = 'why' in native ? 0 : seconds * args.native
+  const nativeSeconds = seconds * args.native
   const { inputs, findings, next } = await fuzz((seconds - nativeSeconds) * 1000)
   console.log(`${inputs} inputs for ${targets.length} decoders, ${findings.length} findings; the next seed is ${next}`)
   for (const { target, seed, input, what } of findings) {
     console.log(`\n${target}, seed ${seed}: ${what}\n${input.toString('hex')}`)
   }
 
-  const outcome = 'why' in native ? undefined : await native.run(nativeSeconds, next)
-  console.log(outcome == null ? `the native code was left out: ${(native as { why: string }).why}` : outcome.text)
+  const outcome = await native?.run(nativeSeconds, next)
+  if (outcome != null) {
+    console.log(outcome.text)
+  }
   process.exitCode = findings.length === 0 && outcome?.failed !== true ? 0 : 1
 } finally {
   await rm(folder, { recursive: true, force: true })

@@ -21,7 +21,7 @@ import type { Random } from '../../src/replication/random.js'
 
 const texts = Array.from({ length: 12 }, (_, index) => Buffer.from('text'.repeat(index)))
 const timed = eventsOf(12, index => TIME_MS - index % 3 * 100)
-const FRAMES: ReadonlyArray<readonly [Content, Uint8Array]> = [
+export const FRAMES: ReadonlyArray<readonly [Content, Uint8Array]> = [
   ['records', placed(unplaced(timed))],
   ['records', placed(unplaced(eventsOf(7), { producer, sequence: 5 }), unplaced(timed.slice(0, 2)))],
   ['bytes', placed(unplaced(texts))],
@@ -153,7 +153,7 @@ function unless<T> (kind: abstract new(...args: never[]) => Error, call: () => T
 }
 
 /** Copies bytes into an allocation of exactly their length, beyond which a sanitizer notices any access. */
-function alone (bytes: Uint8Array): Buffer {
+export function alone (bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length)
   copy.set(bytes)
 

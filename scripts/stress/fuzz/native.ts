@@ -1,61 +1,147 @@
-/** Input that is nearly right, in memory of its own length, for the native code. Run by `sanitized.ts`. */
+/**
+ * Gives the native code input that is nearly valid, and compares its results with those of its twins in TypeScript.
+ * `sanitized.ts` runs this file, with the duration in seconds and the first seed as its arguments.
+ */
 import '../../../src/base/polyfill.js'
+import { deepStrictEqual, rejects, strictEqual } from 'node:assert'
+import portableCrc from 'crc-32/crc32c.js'
 import { addon } from '../../../src/base/addon.js'
+import { crc32c } from '../../../src/base/crc32c.js'
+import { PREFIX_WORDS } from '../../../src/chain/index.js'
 import { nativeChain, nativePacks } from '../../../src/chain/native.js'
 import { pureChain } from '../../../src/chain/pure-chain.js'
 import { nativeBatches, parseBatch, toFramesEach, toFramesNatively } from '../../../src/features/kafka/batch.js'
 import { decompressRecords } from '../../../src/features/kafka/compression.js'
 import { KafkaError } from '../../../src/features/kafka/errors.js'
+import { randomInteger } from '../../../src/replication/random.js'
+import { finishIndex } from '../../../src/storage/segments/finish-index.js'
 import { nativeIndex } from '../../../src/storage/segments/native.js'
 import { mutated } from '../../../test/fuzz/mutate.js'
 import { TARGETS } from '../../../test/fuzz/targets.js'
-import { compareTwins } from '../../../test/fuzz/twins.js'
+import { alone, compareTwins, FRAMES } from '../../../test/fuzz/twins.js'
 import { LIBRDKAFKA_BATCHES } from '../../../test/features/kafka/librdkafka-batches.js'
 import type { Content, Frame } from '../../../src/chain/index.js'
+import type { FrameChain } from '../../../src/chain/native.js'
+import type { Random } from '../../../src/replication/random.js'
+
+const HASH_BYTES = 32
+/** where a frame's header has the number of its blocks */
+const COUNT_AT = 12
+const INDEXED_BLOCKS_MAX = 200
+/** an index has an ordinal and a prefix for each block */
+const ORDINAL_BYTES = 4
+const PREFIX_BYTES = 8
+/** a checksum treats long input differently, so some inputs are repeated up to this length */
+const CHECKSUMMED_BYTES_MAX = 32 * 1024
+
+/** The addon also has the variants of `link` that other processors use. */
+type NativeChain = Required<FrameChain> & Record<'linkEach' | 'linkInLanes', FrameChain['link']>
+
+if (nativeChain == null || nativeIndex == null) {
+  throw new Error(`The addon has no ${Object.keys(addon).length === 0 ? 'part at all' : 'chain or no index'}`)
+}
+const chain = nativeChain as NativeChain
+const index = nativeIndex
+const gzipBatch = parseBatch(Buffer.from(LIBRDKAFKA_BATCHES.gzip, 'hex'))
+const kafkaRecords = Buffer.from(decompressRecords(gzipBatch.codec, gzipBatch.records))
+const frameSamples = [...TARGETS.find(({ name }) => name === 'frames')!.samples, ...FRAMES.map(([, frames]) => frames)]
 
 const [seconds, firstSeed] = process.argv.slice(2).map(Number) as [number, number]
-if (nativeChain == null || nativeIndex == null) {
-  throw new Error(`the addon has no ${Object.keys(addon).length === 0 ? 'part at all' : 'chain or no index'}`)
-}
-
-const { codec, records: packed } = parseBatch(Buffer.from(LIBRDKAFKA_BATCHES.gzip, 'hex'))
-const kafkaRecords = Buffer.from(decompressRecords(codec, packed))
-const { samples } = TARGETS.find(({ name }) => name === 'frames')!
 const endsAtMs = performance.now() + seconds * 1000
 const valid = new Map<string, number>()
 let inputs = 0
 for (let seed = firstSeed; performance.now() < endsAtMs; seed++) {
-  const frame = mutated(samples, { seed })
-  // what is read beyond its end is beyond an allocation, where the sanitizer looks
-  const alone = Buffer.allocUnsafeSlow(frame.length)
-  alone.set(frame)
-  const isBody = nativeChain.isBody(alone)
-  if (isBody !== pureChain.isBody(alone)) {
-    throw new Error(`seed ${seed}: the native chain returns ${isBody}, the other one doesn't: ${frame.toString('hex')}`)
-  }
-  if (isBody) {
-    const count = alone.readUInt32LE(12)
-    const [found, expected] = [Buffer.alloc(32), Buffer.alloc(32)]
-    nativeChain.link(alone, found, new Uint32Array(2 * count), Buffer.allocUnsafeSlow(32 * count))
-    pureChain.link(alone, expected)
-    if (!found.equals(expected)) {
-      throw new Error(`seed ${seed}: the native chain computes other hashes for ${frame.toString('hex')}`)
-    }
-  }
-  nativeBatches?.toBatch(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length))
-  nativeBatches?.toBatches(alone, seed % 2 === 0, Buffer.allocUnsafeSlow(alone.length), new Uint32Array(2))
-  compareBatches(seed)
-  for (const kind of nativePacks == null ? [] : compareTwins(seed)) {
+  const kinds = await compareAll(seed).catch((cause: unknown) => {
+    throw new Error(`The native code differs from its twin with seed ${seed}`, { cause })
+  })
+  for (const kind of kinds) {
     valid.set(kind, (valid.get(kind) ?? 0) + 1)
   }
   inputs++
 }
+console.log(`${inputs} inputs of each kind for the native code under sanitizers, nothing found`)
+console.log(`valid among them: ${[...valid].map(([kind, count]) => `${count} ${kind}`).join(', ')}`)
+
+/** Tries one input of each kind, and returns the kinds whose input was valid. */
+async function compareAll (seed: number): Promise<string[]> {
+  const random = { seed }
+  const frame = alone(mutated(frameSamples, random))
+  const kinds = nativePacks == null ? [] : compareTwins(seed)
+  if (await compareChains(frame)) {
+    kinds.push('chains')
+  }
+  nativeBatches?.toBatch(frame, seed % 2 === 0, Buffer.allocUnsafeSlow(frame.length))
+  nativeBatches?.toBatches(frame, seed % 2 === 0, Buffer.allocUnsafeSlow(frame.length), new Uint32Array(2))
+  compareTrees(frame)
+  compareChecksums(frame, random)
+  compareBatches(seed)
+  await compareIndexes(random)
+
+  return kinds
+}
+
+/** Returns true if the frame's blocks match its header. */
+async function compareChains (frame: Buffer): Promise<boolean> {
+  const isBody = chain.isBody(frame)
+  strictEqual(isBody, pureChain.isBody(frame))
+  if (!isBody) {
+    return false
+  }
+  const count = frame.readUInt32LE(COUNT_AT)
+  const outputsOf = async (link: (...outputs: LinkOutputs) => boolean | Promise<boolean>): Promise<LinkOutputs> => {
+    const outputs = linkOutputs(count)
+    await link(...outputs)
+    return outputs
+  }
+  const expected = await outputsOf((...outputs) => pureChain.link(frame, ...outputs))
+  for (const link of [chain.link, chain.linkEach, chain.linkInLanes]) {
+    deepStrictEqual(await outputsOf((...outputs) => link(frame, ...outputs)), expected)
+  }
+  deepStrictEqual(
+    await outputsOf(async (last, prefixes, hashes, leaves) =>
+      await chain.linkLater(frame, last, prefixes, leaves, hashes)
+    ),
+    expected
+  )
+  const keysOf = (twin: FrameChain): Int32Array | undefined => {
+    const keys = new Int32Array(count)
+    return twin.keys(frame, keys) ? keys : undefined
+  }
+  deepStrictEqual(keysOf(chain), keysOf(pureChain))
+
+  return true
+}
+
+type LinkOutputs = [lastHash: Buffer, prefixes: Uint32Array, hashes: Buffer, leaves: Buffer]
+
+function linkOutputs (count: number): LinkOutputs {
+  const hashes = (count: number): Buffer => alone(Buffer.alloc(count * HASH_BYTES))
+
+  return [hashes(1), new Uint32Array(count * PREFIX_WORDS), hashes(count), hashes(count)]
+}
+
+function compareTrees (bytes: Buffer): void {
+  const row = alone(bytes.subarray(0, bytes.length - bytes.length % (2 * HASH_BYTES)))
+  for (const call of ['treeLeaves', 'treeNodes'] as const) {
+    const hashesOf = (twin: FrameChain): Buffer | undefined => {
+      const hashes = alone(Buffer.alloc(call === 'treeLeaves' ? row.length : row.length / 2))
+      return twin[call](row, hashes) ? hashes : undefined
+    }
+    deepStrictEqual(hashesOf(chain), hashesOf(pureChain))
+  }
+}
+
+function compareChecksums (sample: Buffer, random: Random): void {
+  const length = randomInteger(random, 0, CHECKSUMMED_BYTES_MAX)
+  const bytes = alone(sample.length === 0 ? sample : Buffer.alloc(length, sample))
+  const before = randomInteger(random, 0, 2 ** 31)
+
+  strictEqual(crc32c(bytes, before), portableCrc.buf(bytes, before) >>> 0)
+}
 
 /** What the addon makes of a batch's records must be what the code in TypeScript does, or nothing. */
 function compareBatches (seed: number): void {
-  const changed = mutated([kafkaRecords], { seed })
-  const records = Buffer.allocUnsafeSlow(changed.length)
-  records.set(changed)
+  const records = alone(mutated([kafkaRecords], { seed }))
   const content: Content = seed % 4 === 0 ? 'bytes' : 'records'
   const batch = { count: 1 + seed % 3, codec: 0, baseTime: seed % 5 === 0 ? -1 : 1_700_000_000_000, records }
   const options = { content, frameBytesMax: seed % 7 === 0 ? 2048 : 65_536, sequence: 0 }
@@ -70,12 +156,25 @@ function compareBatches (seed: number): void {
       throw err
     }
   }
-  if (found != null && found !== expected) {
-    throw new Error(`seed ${seed}: the native code reads other records from ${records.toString('hex')}`)
+  if (found != null) {
+    strictEqual(found, expected)
   }
 }
 
-console.log(
-  `${inputs} inputs of each kind for the native code under AddressSanitizer and UndefinedBehaviorSanitizer, nothing found`
-)
-console.log(`valid among them: ${[...valid].map(([kind, count]) => `${count} ${kind}`).join(', ')}`)
+/** The prefixes share a random number of their first bits, as those of an attacker could. Some indexes are too short. */
+async function compareIndexes (random: Random): Promise<void> {
+  const blocks = randomInteger(random, 0, INDEXED_BLOCKS_MAX)
+  const variety = 2 ** randomInteger(random, 0, 33)
+  const prefixes = Uint32Array.from({ length: blocks * PREFIX_WORDS }, () => randomInteger(random, 0, variety))
+  const orderAt = HASH_BYTES + randomInteger(random, 0, 8)
+  const sortedAt = orderAt + blocks * ORDINAL_BYTES
+  const length = sortedAt + blocks * PREFIX_BYTES
+  const finish = async (bytes: Buffer): Promise<void> => await index.finish(prefixes, bytes, orderAt, sortedAt, 0)
+
+  const found = alone(Buffer.alloc(length))
+  const expected = Buffer.alloc(length)
+  await finish(found)
+  finishIndex(prefixes, expected, orderAt, sortedAt, 0)
+  deepStrictEqual(found, expected)
+  await rejects(finish(alone(Buffer.alloc(randomInteger(random, 0, length)))), TypeError)
+}

@@ -1,13 +1,18 @@
 // Runs the tests that are built, each file in a process that runs no other meanwhile, several processes side by side.
 //
-//   node scripts/build/test.js [--faults | --long | --checkout] [--all-tools] [OPTION OF MOCHA ...]
+//   node scripts/build/test.js [--faults | --long | --checkout] [OPTION ...] [FILE.test.js ...]
 //
 // The folder of a test decides which command runs it, with a few exceptions: see SUITES. The run ends with a list of
-// what skipped tests lack. With --all-tools, a test fails if it lacks a tool that can be installed.
+// what skipped tests lack. Options that aren't listed here are passed to Mocha.
+//
+//   --all-tools      A test fails if it lacks a tool that can be installed.
+//   --part=K/N       Runs only every Nth file, starting with the Kth.
+//   --repeat-failed  In the slow suites, a file that has failed runs once more, alone. If it passes then, the run
+//                    prints FLAKY with the first failure, and succeeds. Tests on virtual time never run again.
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { availableParallelism, tmpdir } from 'node:os'
-import { join, sep } from 'node:path'
+import { join, relative, resolve, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
@@ -38,6 +43,9 @@ const SUITES = {
 const LONGEST = [...SUITES['--faults'], 'docs', 'features', 'cluster', 'cli', 'actors', 'client', 'storage']
 /** These files need the whole machine, so they run alone, after the others. */
 const ALONE = ['faults/large-cluster.test.ts']
+/** A file that imports one of these runs on virtual time. Its failures can be replayed, so none of them is luck. */
+const VIRTUAL = /from '[^']*(virtual-cluster|virtual-time|\/simulation\/|\/sequences\/)/
+const VIRTUAL_FOLDERS = ['simulation', 'model']
 /** the limit of one test in these suites. `.mocharc.json` has that of all others */
 const SLOW_TIMEOUT_MS = 600_000
 /** tests with real nodes wait more than they work */
@@ -58,57 +66,133 @@ const V8 = [
   '--max-semi-space-size=32'
 ]
 
-const args = process.argv.slice(2).filter(arg => arg !== '--all-tools')
+const args = process.argv.slice(2)
 const suite = SUITES[args[0]]
-const folderOf = file => file.split('/')[0]
-const suiteWith = name => Object.values(SUITES).find(names => names.includes(name))
-const rank = file => (LONGEST.indexOf(folderOf(file)) + LONGEST.length + 1) % (LONGEST.length + 1)
-// found by their sources, because the build output of a deleted test remains
-const files = readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
-  .filter(file => file.endsWith('.test.ts'))
-  .filter(file => (suiteWith(file) ?? suiteWith(folderOf(file))) === suite)
-  .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
+const isOwnOption = arg => arg in SUITES || /^--(all-tools|repeat-failed|part=.*)$/.test(arg)
+const isFile = arg => /\.test\.m?js$/.test(arg)
+const mochaOptions = args.filter(arg => !isOwnOption(arg) && !isFile(arg))
+const mayRepeat = args.includes('--repeat-failed')
+if (mayRepeat && !['--faults', '--long'].includes(args[0])) {
+  refuse('--repeat-failed needs --faults or --long: the other tests must pass at the first attempt')
+}
+
+function refuse (message) {
+  console.error(message)
+  process.exit(2)
+}
+
+/** Returns the compiled files of the suite, in the order in which they should begin. */
+function filesOfSuite () {
+  const folderOf = file => file.split('/')[0]
+  const suiteWith = name => Object.values(SUITES).find(names => names.includes(name))
+  const rank = file => (LONGEST.indexOf(folderOf(file)) + LONGEST.length + 1) % (LONGEST.length + 1)
+
+  // found by their sources, because the build output of a deleted test remains
+  return readdirSync(join(root, 'test'), { recursive: true }).map(file => file.replaceAll(sep, '/'))
+    .filter(file => file.endsWith('.test.ts'))
+    .filter(file => (suiteWith(file) ?? suiteWith(folderOf(file))) === suite)
+    .sort((one, other) => rank(one) - rank(other) || (one < other ? -1 : 1))
+    .map(compiled)
+}
+
+function compiled (source) {
+  return join(root, 'dist/test', source.replace(/ts$/, 'js'))
+}
+
+/** Returns the files that `--part` selects, or all of them without that option. */
+function partOf (files) {
+  const option = args.find(arg => arg.startsWith('--part=')) ?? '--part=1/1'
+  const [part, parts] = /^--part=(\d+)\/(\d+)$/.exec(option)?.slice(1).map(Number) ?? []
+  if (!(part >= 1 && part <= parts)) {
+    refuse(`${option} is invalid. Write --part=2/3 for the second of three parts`)
+  }
+
+  return files.filter((_, index) => index % parts === part - 1)
+}
+
+const files = partOf(args.some(isFile) ? args.filter(isFile).map(file => resolve(file)) : filesOfSuite())
 
 const folder = mkdtempSync(join(tmpdir(), 'catenary-test-'))
 /** test/needs.ts adds a line for each test that it skips */
 const skips = join(folder, 'skips')
 writeFileSync(skips, '')
+/** the reporter adds a line for each failure */
+const failuresFile = join(folder, 'failures')
 const env = {
   ...process.env,
   // Catenary and other programs keep their files there, and not in the user's home directory
   ...Object.fromEntries(['CACHE', 'CONFIG', 'DATA'].map(kind => [`XDG_${kind}_HOME`, join(folder, kind)])),
   CATENARY_TEST_SKIPS: skips,
+  CATENARY_TEST_FAILURES: failuresFile,
   // from Node.js 22 on, the many processes of the tests then compile their code only once
   NODE_COMPILE_CACHE: join(folder, 'code'),
-  ...process.argv.includes('--all-tools') ? { CATENARY_TEST_ALL_TOOLS: '1' } : {}
+  ...args.includes('--all-tools') ? { CATENARY_TEST_ALL_TOOLS: '1' } : {}
 }
 
-/** Runs mocha, and returns its exit code. */
+const linesOf = file => readFileSync(file, 'utf8').split('\n').slice(0, -1)
+
+/** Runs Mocha. Returns whether it has passed, and with `--repeat-failed` also the failures. */
 function run (selected) {
+  writeFileSync(failuresFile, '')
   const { status, error } = spawnSync(process.execPath, [
     ...V8,
     join(root, 'node_modules/mocha/bin/mocha.js'),
     '--parallel',
-    '--jobs',
-    PROCESSES,
+    ...mochaOptions.some(option => option.startsWith('--jobs')) ? [] : ['--jobs', PROCESSES],
     ...suite == null ? [] : ['--timeout', SLOW_TIMEOUT_MS],
-    ...args.slice(suite == null ? 0 : 1),
-    ...selected.map(file => join('dist/test', file.replace(/ts$/, 'js')))
+    ...mayRepeat ? ['--reporter', join(root, 'scripts/build/noting-reporter.cjs')] : [],
+    ...mochaOptions,
+    ...selected
   ], { cwd: root, env, stdio: 'inherit' })
   if (error != null) {
     throw error
   }
 
-  return status ?? 1
+  return { hasPassed: status === 0, failures: linesOf(failuresFile).map(line => JSON.parse(line)) }
 }
 
-const turns = [
-  files.filter(file => !ALONE.includes(file)),
-  ...files.filter(file => ALONE.includes(file)).map(file => [file])
-]
-process.exitCode = Math.max(...turns.map(run))
+/** A failure outside of any file has no file to repeat. */
+function isRepeatable (file) {
+  if (file == null) {
+    return false
+  }
+  const [folder] = relative(join(root, 'dist/test'), file).split(sep)
 
-const missing = readFileSync(skips, 'utf8').split('\n').slice(0, -1).sort()
+  return !VIRTUAL_FOLDERS.includes(folder) && !VIRTUAL.test(readFileSync(file, 'utf8'))
+}
+
+/** Runs files side by side, and repeats those that may be repeated. Returns true if all have passed in the end. */
+function passes (selected) {
+  const { hasPassed, failures } = run(selected)
+  if (hasPassed) {
+    return true
+  }
+  const failed = [...new Set(failures.map(({ file }) => file))]
+  if (failed.length === 0 || !failed.every(isRepeatable)) {
+    return false
+  }
+  for (const file of failed) {
+    console.log(`Running ${relative(root, file)} once more, alone`)
+    if (!run([file]).hasPassed) {
+      return false
+    }
+    for (const { title, error } of failures.filter(failure => failure.file === file)) {
+      console.log(`FLAKY ${relative(root, file)}: ${title}\n${error}\n`)
+    }
+  }
+
+  return true
+}
+
+const alone = ALONE.map(compiled)
+const turns = [
+  files.filter(file => !alone.includes(file)),
+  ...files.filter(file => alone.includes(file)).map(file => [file])
+]
+const results = turns.filter(turn => turn.length > 0).map(passes)
+process.exitCode = results.includes(false) ? 1 : 0
+
+const missing = linesOf(skips).sort()
 rmSync(folder, { recursive: true })
 for (const need of new Set(missing)) {
   const count = missing.filter(line => line === need).length

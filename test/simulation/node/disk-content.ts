@@ -69,7 +69,7 @@ export class Content {
   truncate (size: number): void {
     if (size < this.size) {
       this.touch(size, this.size - size)
-      this.memory.fill(0, size, this.size)
+      this.memory.fill(0, size, Math.max(size, Math.min(this.size, this.#usedEnd)))
       this.#usedEnd = Math.min(this.#usedEnd, size)
     }
     this.writtenEnd = Math.min(this.writtenEnd, size)
@@ -80,10 +80,19 @@ export class Content {
     for (let page = Math.floor(at / PAGE_BYTES); page * PAGE_BYTES < at + bytes; page++) {
       if (!this.dirty.has(page)) {
         const from = page * PAGE_BYTES
-        const isEmpty = from >= this.#usedEnd && from + PAGE_BYTES <= this.memory.length
-        this.dirty.set(page, isEmpty ? EMPTY_PAGE : Buffer.from(this.memory.subarray(from, from + PAGE_BYTES)))
+        const before = this.#isEmpty(from) ? EMPTY_PAGE : Buffer.from(this.memory.subarray(from, from + PAGE_BYTES))
+        this.dirty.set(page, before)
       }
     }
+  }
+
+  /** Returns true if the page at an offset has only zeros, such as those that nodes write ahead of their data. */
+  #isEmpty (from: number): boolean {
+    if (from + PAGE_BYTES > this.memory.length) {
+      return false
+    }
+
+    return from >= this.#usedEnd || EMPTY_PAGE.compare(this.memory, from, from + PAGE_BYTES) === 0
   }
 
   /** Flips a bit of it, on the disk and in the cache: a process that has the file mapped sees it immediately. */

@@ -32,7 +32,8 @@ export function watchLogFile (node: string, path: string): () => void {
 
 function keepEndOf (node: string, path: string): void {
   if (existsSync(path)) {
-    for (const line of readFileSync(path, 'utf8').trimEnd().split('\n').slice(-FILE_LINES_MAX)) {
+    const logged = readFileSync(path, 'utf8').split('\n').filter(line => line !== '')
+    for (const line of logged.slice(-FILE_LINES_MAX)) {
       keepLogText(node, line)
     }
   }
@@ -45,21 +46,32 @@ function keepLogText (node: string, text: string): void {
   }
 }
 
-/** Prints the lines that were kept, and forgets them. */
-export function printNodeLogs (title = 'a wait that has timed out'): void {
+/** Returns the lines that were kept, and forgets them. */
+function takeLines (): string {
   files.forEach((node, path) => {
     keepEndOf(node, path)
   })
-  if (lines.length > 0) {
-    console.error(`\nThe nodes' last ${lines.length} lines before ${title}:\n${lines.join('\n')}`)
+
+  return lines.splice(0).join('\n')
+}
+
+/** Returns the error of a wait that has timed out. Its cause has the logs, so mocha also prints them for a hook. */
+export function timeoutError (message: string): Error {
+  const logs = takeLines()
+  if (logs === '') {
+    return new Error(message)
   }
-  lines = []
+
+  return new Error(message, { cause: { message: '', stack: `The nodes have logged:\n${logs}` } })
 }
 
 export const mochaHooks = {
   afterEach (this: Mocha.Context) {
     if (this.currentTest?.isFailed() === true) {
-      printNodeLogs(`the failure of "${this.currentTest.fullTitle()}"`)
+      const logs = takeLines()
+      if (logs !== '') {
+        console.error(`\n"${this.currentTest.fullTitle()}" has failed. The nodes have logged:\n${logs}`)
+      }
     }
     lines = []
   }

@@ -1,5 +1,5 @@
 import { systemClock } from '../../src/base/clock.js'
-import { printNodeLogs } from '../node-logs.js'
+import { timeoutError } from '../node-logs.js'
 import { patienceMs } from '../patience.js'
 import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
 
@@ -13,7 +13,7 @@ const LOOK_EVERY_MS = { least: 10, most: 250, ofWaited: 0.1 }
  * Resolves with the first result that isn't undefined or false. While a virtual cluster runs, it waits on that
  * cluster's clock.
  *
- * @throws after `timeoutMs`, or later on a busy machine, naming what was waited for
+ * @throws after `timeoutMs`, or later on a busy machine, naming what was waited for, with the nodes' logs
  */
 export async function eventually<T> (
   what: string,
@@ -27,7 +27,7 @@ export async function eventually<T> (
   }
 
   // a look may hang as well
-  return await time.within(what, polling, timeoutMs + WAIT_MS_MAX)
+  return await time.within(what, polling, Math.max(WAIT_MS_MAX, 2 * timeoutMs))
 }
 
 async function poll<T> (
@@ -44,8 +44,8 @@ async function poll<T> (
     }
     const waitedMs = systemClock.nowMs() - beganAt
     if (waitedMs >= patienceMs(timeoutMs)) {
-      printNodeLogs()
-      throw new Error(`not within ${Math.round(waitedMs)} ms: ${what}`)
+      const failure = `not within ${Math.round(waitedMs)} ms: ${what}`
+      throw timeoutError(VirtualTime.current == null ? failure : `${failure}\n${VirtualTime.current.replay}`)
     }
     const pauseMs = Math.max(LOOK_EVERY_MS.least, LOOK_EVERY_MS.ofWaited * waitedMs)
     await systemClock.delay(Math.min(LOOK_EVERY_MS.most, pauseMs))

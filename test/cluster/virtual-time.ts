@@ -4,6 +4,7 @@
  */
 import { setImmediate as turn } from 'node:timers/promises'
 import { systemClock } from '../../src/base/clock.js'
+import { timeoutError } from '../node-logs.js'
 import { TEST_SEED } from '../seeds.js'
 import { SimProcess } from '../simulation/node/sim-process.js'
 import { ThreadWork } from '../simulation/node/thread-work.js'
@@ -16,6 +17,9 @@ export const WAIT_MS_MAX = 120_000
 /** Mocha and Node.js get a turn of the event loop after this many events, or this much virtual time. */
 const TURN = { events: 64, ms: 20 }
 const REAL_CLOCK = { ...systemClock }
+
+/** the time that the running test has used last, even if the test has stopped its cluster */
+let used: VirtualTime | undefined
 
 export class VirtualTime {
   /** defined while a virtual cluster runs: clusters that run together share their time */
@@ -52,6 +56,7 @@ export class VirtualTime {
   static use (seed = TEST_SEED, beginMs = 0): VirtualTime {
     VirtualTime.current ??= new VirtualTime(seed, beginMs)
     VirtualTime.current.#users++
+    used = VirtualTime.current
 
     return VirtualTime.current
   }
@@ -97,7 +102,7 @@ export class VirtualTime {
   #hang (what: string, limitMs: number): Error {
     const calls = this.calls.describe().map(call => `  still waiting for ${call}`)
 
-    return new Error([`not within ${limitMs} ms of virtual time: ${what}`, ...calls, this.replay].join('\n'))
+    return timeoutError([`not within ${limitMs} ms of virtual time: ${what}`, ...calls, this.replay].join('\n'))
   }
 
   async #run (): Promise<void> {
@@ -128,21 +133,21 @@ export class VirtualTime {
     }
     if (this.#waits === 0 && this.timeline.nowMs > this.#deadlineMs) {
       this.renew()
-      this.onFailure(this.#hang('the test goes on', WAIT_MS_MAX))
+      this.onFailure(this.#hang('the next step of the test', WAIT_MS_MAX))
     }
   }
 }
 
 export const mochaHooks = {
   beforeEach () {
-    VirtualTime.current?.renew()
+    used = VirtualTime.current
+    used?.renew()
   },
 
   afterEach (this: Mocha.Context) {
-    const time = VirtualTime.current
-    if (time != null && this.currentTest?.isFailed() === true) {
-      console.error(`\n"${this.currentTest.fullTitle()}" has failed on virtual time. ${time.replay}`)
+    if (used != null && this.currentTest?.isFailed() === true) {
+      console.error(`\n"${this.currentTest.fullTitle()}" has failed on virtual time. ${used.replay}`)
     }
-    time?.renew()
+    used?.renew()
   }
 }

@@ -33,6 +33,9 @@ export interface AcceptorOptions {
   readonly log: Logger
 }
 
+/** What the gateway needs of an acceptor. */
+export type Accepting = Pick<Acceptor, 'start' | 'close' | 'stop'>
+
 export class Acceptor {
   readonly #options: AcceptorOptions
   readonly #server = createServer(socket => {

@@ -1,5 +1,6 @@
 /** Compresses record batches as a producer does, and decompresses those of a response. */
 import { gzipSync } from 'node:zlib'
+import { snappyCompressor } from 'hysnappy'
 import { crc32c } from '../../../src/base/crc32c.js'
 import { Codec, compressZstd } from '../../../src/chain/codecs.js'
 import { recodeBatch } from '../../../src/features/kafka/batch.js'
@@ -17,9 +18,12 @@ function withRecords (batch: Buffer, codec: Codec, records: Uint8Array): Buffer 
   return changed
 }
 
-/** Returns a plain batch with a codec other than snappy. */
+/** Returns a plain batch with a codec. */
 export function compressed (batch: Buffer, codec: Codec): Buffer {
   const records = batch.subarray(HEADER_BYTES)
+  if (codec === Codec.snappy) {
+    return withRecords(batch, codec, snappyCompressor()(records))
+  }
   if (codec === Codec.none || codec === Codec.gzip) {
     return withRecords(batch, codec, codec === Codec.none ? records : gzipSync(records))
   }

@@ -166,7 +166,7 @@ export class SimHost implements Network, Endpoint {
   }
 
   async open (peer: PeerAddresses, protocol: string, messageBytesMax: number, signal: AbortSignal): Promise<Channel> {
-    const stream = await this.#openStream(peer.peerId, protocol, signal)
+    const stream = await this.openStream(peer.peerId, protocol, signal)
 
     return new Channel(stream as unknown as Stream, {
       peer: { peerId: peer.peerId, isNode: true },
@@ -176,7 +176,7 @@ export class SimHost implements Network, Endpoint {
     })
   }
 
-  async #openStream (peerId: string, protocol: string, signal: AbortSignal): Promise<SimStream> {
+  async openStream (peerId: string, protocol: string, signal: AbortSignal): Promise<SimStream> {
     signal.throwIfAborted()
 
     return await new Promise<SimStream>((resolve, reject) => {

@@ -1,0 +1,110 @@
+/** TCP sockets on the simulated network, and the whole Kafka gateway behind them. */
+import { Duplex } from 'node:stream'
+import { gatewayFeature } from '../../../src/features/kafka/feature.js'
+import { KafkaGateway } from '../../../src/features/kafka/gateway.js'
+import { parseListener } from '../../../src/node/listener.js'
+import type { Socket } from 'node:net'
+import type { Accepting, AcceptorOptions } from '../../../src/features/kafka/acceptor.js'
+import type { Feature } from '../../../src/node/feature.js'
+import type { SimHost } from './sim-network.js'
+import type { SimStream } from './sim-stream.js'
+import type { Life } from './world.js'
+
+/** The simulated network has protocols instead of ports. */
+const KAFKA_PORT = '/tcp/9092'
+const LISTENER = parseListener('127.0.0.1:9092', undefined)
+
+/** As much of a socket as the gateway and its clients use. `end` closes it in order, and `destroy` resets it. */
+class SimSocket extends Duplex {
+  readonly remoteAddress = '127.0.0.1'
+  readonly #stream: SimStream
+  #onDrain: (() => void) | undefined
+
+  constructor (stream: SimStream) {
+    super({ allowHalfOpen: false })
+    this.#stream = stream
+    stream.addEventListener('message', ({ data }) => this.push(data))
+    stream.addEventListener('end', () => this.push(null))
+    stream.addEventListener('drain', () => {
+      const onDrain = this.#onDrain
+      this.#onDrain = undefined
+      onDrain?.()
+    })
+    stream.addEventListener('close', ({ error }) => {
+      if (error != null) {
+        this.destroy(error)
+      }
+    })
+  }
+
+  override _read (): void {}
+
+  override _writev (chunks: Array<{ chunk: Buffer }>, done: () => void): void {
+    if (this.#stream.send(Buffer.concat(chunks.map(({ chunk }) => chunk)))) {
+      done()
+    } else {
+      this.#onDrain = done
+    }
+  }
+
+  override _final (done: (err?: Error) => void): void {
+    this.#stream.close().then(() => done(), done)
+  }
+
+  override _destroy (err: Error | null, done: (err: Error | null) => void): void {
+    this.#stream.abort(new Error('The socket was destroyed'))
+    done(err)
+  }
+
+  destroySoon (): void {
+    this.end(() => this.destroy())
+  }
+
+  setNoDelay (): void {}
+
+  /** No simulation lasts until an idle connection is closed. */
+  setTimeout (): void {}
+}
+
+function socketOf (stream: SimStream): Socket {
+  return new SimSocket(stream) as unknown as Socket
+}
+
+/** Accepts the simulated connections of a node. They count as private, so clients can log in. */
+class SimAcceptor implements Accepting {
+  readonly #host: SimHost
+  readonly #options: AcceptorOptions
+
+  constructor (host: SimHost, options: AcceptorOptions) {
+    this.#host = host
+    this.#options = options
+  }
+
+  async start (): Promise<void> {
+    await this.#host.protocols.handle(KAFKA_PORT, stream => {
+      this.#options.onAccepted?.()
+      this.#options.onConnection(socketOf(stream as unknown as SimStream), true)
+    })
+  }
+
+  close (): void {
+    void this.#host.protocols.unhandle(KAFKA_PORT)
+  }
+
+  async stop (): Promise<void> {}
+}
+
+/** Returns the Kafka gateway of a simulated node, with the code that serves real connections. */
+export function gatewayWithSockets ({ host }: Life): Feature {
+  const createAcceptor = (options: AcceptorOptions): Accepting => new SimAcceptor(host, options)
+
+  return gatewayFeature(
+    [LISTENER.advertised],
+    runtime => new KafkaGateway(runtime, { listeners: [LISTENER], createAcceptor })
+  )
+}
+
+/** Connects to a node's Kafka gateway. @throws {ClosedError} if the node is down, or doesn't listen yet */
+export async function connectToGateway (from: SimHost, peerId: string): Promise<Socket> {
+  return socketOf(await from.openStream(peerId, KAFKA_PORT, new AbortController().signal))
+}

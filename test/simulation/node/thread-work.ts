@@ -7,6 +7,7 @@ const THREADED = /^(?:catenary:|HASHREQUEST|FSREQ|FILEHANDLECLOSEREQ)/
 /** Tracks work in other threads, such as the hashing of large frames, so that time can wait for it. */
 export class ThreadWork {
   readonly #running = new Set<number>()
+  #onIdle = (): void => {}
   readonly #hook = createHook({
     init: (id, type) => {
       if (type !== 'PROMISE' && THREADED.test(type)) {
@@ -14,7 +15,9 @@ export class ThreadWork {
       }
     },
     after: id => {
-      this.#running.delete(id)
+      if (this.#running.delete(id) && !this.isBusy) {
+        this.#onIdle()
+      }
     }
   }).enable()
 
@@ -24,7 +27,10 @@ export class ThreadWork {
 
   async finished (): Promise<void> {
     while (this.isBusy) {
-      await turn()
+      await new Promise<void>(resolve => {
+        this.#onIdle = resolve
+      })
+      await turn() // the result may start more work
     }
   }
 

@@ -200,6 +200,11 @@ export class VirtualCluster extends Cluster<Node> {
     this.world.machines[index]!.die(true)
   }
 
+  /** @throws always, so that no test searches an empty directory and finds nothing wrong */
+  override data (): never {
+    throw new Error('A virtual node has no data directory. Use files(), pathsOf() or filesWith() of its cluster')
+  }
+
   /** Returns the files of a node's data directory, by their paths in it. The buffers are the files, not copies. */
   files (index: number): Map<string, Buffer> {
     const { files } = this.world.machines[index]!.disk

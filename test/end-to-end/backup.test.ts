@@ -26,7 +26,7 @@ import { makeKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.j
 import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { addOffsets } from '../features/kafka/add-offsets.js'
 import type { FileHandle } from 'node:fs/promises'
@@ -39,7 +39,7 @@ const SIGNAL = new AbortController().signal
 
 describe('a backup of a cluster', () => {
   let folder: string
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let orders: Stream
   const written: string[] = []
@@ -60,7 +60,7 @@ describe('a backup of a cluster', () => {
 
   before(async () => {
     folder = await mkdtemp(join(tmpdir(), 'catenary-backup-'))
-    cluster = await LocalCluster.start(3, { closed: true })
+    cluster = await VirtualCluster.start(3, { closed: true })
     client = await cluster.connect(undefined, {
       keyFile: join(cluster.dir, OPERATOR_KEY_FILE),
       deadlineMs: 300_000

@@ -3,23 +3,22 @@ import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { ANONYMOUS } from '../../src/features/kafka/anonymous.js'
 import { KAFKA } from '../../src/features/kafka/errors.js'
-import { freePorts } from '../../src/node/free-ports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
-import { RawClient, recordsOf } from '../features/kafka/raw-client.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { recordsOf } from '../features/kafka/raw-client.js'
+import { connectKafka } from '../features/kafka/virtual-brokers.js'
+import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 
 const LARGE = 'x'.repeat(900_000)
 const quota = { bytesPerSecond: 5_000 }
 
 describe('a quota for reads', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let operator: Client
-  let port: number
 
   before(async () => {
-    ;[port] = await freePorts(1) as [number]
-    cluster = await LocalCluster.start(1, { closed: true, kafkaPorts: [port] })
+    cluster = await VirtualCluster.start(1, { closed: true, kafka: gatewayWithSockets })
     operator = await cluster.operator()
     for (const [name, partitions] of [['prices', 1], ['spread', 2]] as const) {
       const stream = await operator.createStream(name, { compact: true, partitions })
@@ -61,7 +60,7 @@ describe('a quota for reads', () => {
 
   it('counts the survivors that a Kafka consumer fetches', async () => {
     await operator.access.grant({ subject: ANONYMOUS, rights: ['read'], streams: 'prices', quota })
-    const kafka = await RawClient.connect(port)
+    const kafka = await connectKafka(cluster)
     const fetch = async (): Promise<number | undefined> => {
       const topics = [{ topic: 'prices', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1 }] }]
       const { responses } = await kafka.ask('Fetch', 4, { maxWaitMs: 0, maxBytes: 1, topics })

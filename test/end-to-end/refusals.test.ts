@@ -9,22 +9,22 @@ import {
 import { idToHash } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
 import { KAFKA } from '../../src/features/kafka/errors.js'
-import { freePorts } from '../../src/node/free-ports.js'
 import { failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import { RawClient } from '../features/kafka/raw-client.js'
+import { connectKafka } from '../features/kafka/virtual-brokers.js'
+import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import type { RawClient } from '../features/kafka/raw-client.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 describe('a refused command', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let kafka: RawClient
 
   before(async () => {
-    const [port] = await freePorts(1) as [number]
-    cluster = await LocalCluster.start(1, { kafkaPorts: [port] })
-    kafka = await RawClient.connect(port)
+    cluster = await VirtualCluster.start(1, { kafka: gatewayWithSockets })
+    kafka = await connectKafka(cluster)
     client = await cluster.operator()
   })
   after(async () => {

@@ -19,19 +19,21 @@ import { KAFKA } from '../../src/features/kafka/errors.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import { brokersAt, TransactionalClient } from '../features/kafka/transactional-client.js'
+import { TransactionalClient } from '../features/kafka/transactional-client.js'
 import { callMaster } from '../../src/features/transactions/client/transactions.js'
 import { streamNameOfGroup } from '../../src/features/kafka/groups/group-streams.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../../src/features/transactions/rules/coordinator-streams.js'
+import { virtualBrokers } from '../features/kafka/virtual-brokers.js'
+import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import type { Decisions } from '../../src/features/transactions/protocol/transaction.pb.js'
 import type { Client, Delivery, Stream, StreamSettings, Transaction } from '../../src/api/surface.js'
 
 describe('transactions', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
-  let ports: number[]
   const producers: TransactionalClient[] = []
 
   const create = async (name: string, settings: StreamSettings = {}): Promise<Stream> =>
@@ -42,7 +44,7 @@ describe('transactions', () => {
     cluster.indexOf(await eventually('it has a master', async () => (await stream.info()).master?.peerId))
   /** Returns a producer that has its epoch. */
   const producer = async (id: string, timeoutMs?: number): Promise<TransactionalClient> => {
-    const made = new TransactionalClient(brokersAt(ports), id)
+    const made = new TransactionalClient(virtualBrokers(cluster), id)
     producers.push(made)
     expect(await made.init({ timeoutMs })).to.equal(KAFKA.none)
     return made
@@ -59,8 +61,7 @@ describe('transactions', () => {
   }
 
   before(async () => {
-    ports = await freePorts(3)
-    cluster = await LocalCluster.start(3, { kafkaPorts: ports })
+    cluster = await VirtualCluster.start(3, { kafka: gatewayWithSockets })
     client = await cluster.operator()
   })
   afterEach(() => {
@@ -477,7 +478,7 @@ describe('transactions', () => {
       const stream = await create('checked', { segmentBytes: 8 * 1024 * 1024 })
       const one = await producer('checker')
       const initAs = async (id: string, timeoutMs?: number): Promise<number> => {
-        const other = new TransactionalClient(brokersAt(ports), id)
+        const other = new TransactionalClient(virtualBrokers(cluster), id)
         producers.push(other)
         return await other.init({ timeoutMs })
       }
@@ -642,24 +643,6 @@ describe('transactions', () => {
       expect(await one.end('commit')).to.equal(KAFKA.none)
       expect([await valuesOf(kept), await client.transactions.list()]).to.deep.equal([['2'], []])
     })
-
-    it('work with KafkaJS', async () => {
-      const stream = await create('kafkajs')
-      const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: kafkajs.logLevel.NOTHING })
-      const one = kafka.producer({ transactionalId: 'kafkajs', idempotent: true, maxInFlightRequests: 1 })
-      await one.connect()
-      try {
-        for (const outcome of ['abort', 'commit'] as const) {
-          const transaction = await one.transaction()
-          await transaction.send({ topic: 'kafkajs', messages: [{ value: outcome }] })
-          await transaction[outcome]()
-        }
-      } finally {
-        await one.disconnect()
-      }
-
-      expect(await valuesOf(stream)).to.deep.equal(['commit'])
-    })
   })
 
   describe('of a client with few permissions', () => {
@@ -694,5 +677,37 @@ describe('transactions', () => {
       expect(await failureOf(write('second'))).to.be.instanceOf(QuotaError).that.includes({ subject: user.peerId })
       expect((await valuesOf(metered)).map(value => value.trim())).to.deep.equal(['first'])
     })
+  })
+})
+
+describe('transactions on real nodes', () => {
+  let cluster: LocalCluster
+  let ports: number[]
+
+  before(async () => {
+    ports = await freePorts(3)
+    cluster = await LocalCluster.start(3, { kafkaPorts: ports })
+  })
+  after(async () => {
+    await cluster.stop()
+  })
+
+  it('work with KafkaJS', async () => {
+    const client = await cluster.operator()
+    const stream = await client.createStream('kafkajs', { content: 'records', segmentBytes: 64 * 1024 })
+    const kafka = new kafkajs.Kafka({ brokers: [`127.0.0.1:${ports[0]}`], logLevel: kafkajs.logLevel.NOTHING })
+    const one = kafka.producer({ transactionalId: 'kafkajs', idempotent: true, maxInFlightRequests: 1 })
+    await one.connect()
+    try {
+      for (const outcome of ['abort', 'commit'] as const) {
+        const transaction = await one.transaction()
+        await transaction.send({ topic: 'kafkajs', messages: [{ value: outcome }] })
+        await transaction[outcome]()
+      }
+    } finally {
+      await one.disconnect()
+    }
+
+    expect((await collect(stream.stream({ fresh: true }))).map(block => block.text())).to.deep.equal(['commit'])
   })
 })

@@ -14,7 +14,7 @@ import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
 import { flipBit, segmentFilesOf } from '../features/backup/damage.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { byKey } from '../cluster/keyed-records.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
@@ -29,7 +29,7 @@ async function blocksOf (stream: Stream, from?: number): Promise<unknown[]> {
 }
 
 describe('a restore in a living cluster', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let client: Client
   let folder: string
 
@@ -56,7 +56,7 @@ describe('a restore in a living cluster', () => {
   }
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { closed: true })
+    cluster = await VirtualCluster.start(3, { closed: true })
     client = await cluster.operator()
   })
   beforeEach(async () => {
@@ -95,7 +95,7 @@ describe('a restore in a living cluster', () => {
       .and.include('restored 1 stream as').and.include('backed up the result as run 2')
 
     expect(await blocksOf(restored)).to.deep.equal(kept.toSpliced(12, 1))
-    expect(await filesWith(cluster.dir, 'orders 12 ')).to.deep.equal([])
+    expect(cluster.filesWith('orders 12 ')).to.deep.equal([])
     expect(await filesWith(folder, 'orders 12 ')).to.deep.equal([])
     const proof = await restored.prove(kept.at(-1)![2])
     expect(await verifyProof(proof, verifySignature, { stream: orders.id })).to.include({ stream: orders.id })
@@ -334,7 +334,7 @@ describe('a restore in a living cluster', () => {
     const people = await create('people', 3)
     await people.erase([(await people.poll())[1]!.token])
     await backup(client, folder)
-    const other = await LocalCluster.start(1)
+    const other = await VirtualCluster.start(1)
     try {
       const operator = await other.operator()
       expect(await failureOf(restore(operator, folder))).to.be.instanceOf(InvalidArgumentError)

@@ -1,12 +1,14 @@
-/** What Kafka's admin clients rely on, on real nodes. `npm run check -- kafka` compares much more with Kafka. */
+/** What Kafka's admin clients rely on, on whole nodes. `npm run check -- kafka` compares much more with Kafka. */
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import { InvalidArgumentError } from '../../../src/base/errors.js'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
-import { freePorts } from '../../../src/node/free-ports.js'
 import { eventually } from '../../cluster/eventually.js'
-import { LocalCluster } from '../../cluster/local-cluster.js'
-import { batchOf, RawClient } from './raw-client.js'
+import { VirtualCluster } from '../../cluster/virtual-cluster.js'
+import { batchOf } from './raw-client.js'
+import { connectKafka } from './virtual-brokers.js'
+import { gatewayWithSockets } from '../../simulation/node/sim-socket.js'
+import type { RawClient } from './raw-client.js'
 import type { Client, Stream, StreamInfo } from '../../../src/api/surface.js'
 
 const TOPIC = 2
@@ -20,9 +22,8 @@ async function currentInfo (stream: Stream): Promise<StreamInfo> {
 }
 
 describe('the administration of topics by Kafka clients', () => {
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let operator: Client
-  let port: number
   let kafka: RawClient
 
   const listOf = (configs: Record<string, string>): object[] =>
@@ -41,7 +42,7 @@ describe('the administration of topics by Kafka clients', () => {
     return Object.fromEntries(set.map(({ name, value }) => [name!, value]))
   }
   /** Returns the offset, or minus the error code. */
-  const produce = async (name: string, value: string, time = Date.now()): Promise<number> => {
+  const produce = async (name: string, value: string, time = cluster.now()): Promise<number> => {
     const topicData = [{ name, partitionData: [{ index: 0, records: [batchOf([value], undefined, [time])] }] }]
     const { errorCode, baseOffset } = await eventually('a leader', async () => {
       const { responses } = await kafka.ask('Produce', 7, { acks: -1, timeoutMs: 30_000, topicData })
@@ -64,10 +65,9 @@ describe('the administration of topics by Kafka clients', () => {
     (await kafka.ask('DeleteTopics', 5, { topicNames: [name] })).responses![0]!.errorCode!
 
   before(async () => {
-    ;[port] = await freePorts(1) as [number]
-    cluster = await LocalCluster.start(1, { kafkaPorts: [port] })
+    cluster = await VirtualCluster.start(1, { kafka: gatewayWithSockets })
     operator = await cluster.operator()
-    kafka = await RawClient.connect(port)
+    kafka = await connectKafka(cluster)
   })
   after(async () => {
     kafka.close()
@@ -130,7 +130,7 @@ describe('the administration of topics by Kafka clients', () => {
     kafka.close()
     await cluster.stopNode(0)
     await cluster.startNode(0)
-    kafka = await RawClient.connect(port)
+    kafka = await connectKafka(cluster)
     await eventually('a leader', async () => (await offsetAt('repartition', -1)).offset !== -1)
     expect((await offsetAt('repartition', -2)).offset).to.equal(start)
     expect(await setOn('repartition')).to.deep.equal(configs)

@@ -1,18 +1,15 @@
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { expect } from 'chai'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
-import { freePorts } from '../../../src/node/free-ports.js'
-import { LocalCluster } from '../../cluster/local-cluster.js'
-import { RawClient } from './raw-client.js'
+import { VirtualCluster } from '../../cluster/virtual-cluster.js'
+import { connectKafka } from './virtual-brokers.js'
+import { gatewayWithSockets } from '../../simulation/node/sim-socket.js'
+import type { RawClient } from './raw-client.js'
 
 const TOPIC = 2
 const [ENABLE, LOCAL_MS] = ['remote.storage.enable', 'local.retention.ms']
 
 describe("Kafka's configs for tiered storage", () => {
-  let archive: string
-  let cluster: LocalCluster
+  let cluster: VirtualCluster
   let kafka: RawClient
 
   const listOf = (configs: Record<string, string>) => Object.entries(configs).map(([name, value]) => ({ name, value }))
@@ -30,15 +27,12 @@ describe("Kafka's configs for tiered storage", () => {
   }
 
   before(async () => {
-    archive = await mkdtemp(join(tmpdir(), 'catenary-archive-'))
-    const kafkaPorts = await freePorts(1)
-    cluster = await LocalCluster.start(1, { archive, kafkaPorts })
-    kafka = await RawClient.connect(kafkaPorts[0]!)
+    cluster = await VirtualCluster.start(1, { hasArchive: true, kafka: gatewayWithSockets })
+    kafka = await connectKafka(cluster)
   })
   after(async () => {
     kafka.close()
     await cluster.stop()
-    await rm(archive, { recursive: true })
   })
 
   it('need an archive, set the options of the stream, and show what others have set', async () => {

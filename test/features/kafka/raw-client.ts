@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import crc32c from 'crc-32/crc32c.js'
+import { systemClock } from '../../../src/base/clock.js'
 import { encodeRecord, FrameBuilder } from '../../../src/chain/index.js'
 import { APIS } from '../../../src/features/kafka/apis.js'
 import { toBatches } from '../../../src/features/kafka/batch.js'
@@ -22,9 +23,10 @@ export function batchOf (
   keys: readonly string[] = []
 ): Buffer {
   const builder = new FrameBuilder({ largeBytesMax: Infinity })
+  const nowMs = Math.floor(systemClock.nowMicros() / 1000)
   values.forEach((value, index) => {
     const key = keys[index] == null ? undefined : Buffer.from(keys[index])
-    builder.add(encodeRecord({ key, headers: [], value: Buffer.from(value), time: times[index] ?? Date.now() }))
+    builder.add(encodeRecord({ key, headers: [], value: Buffer.from(value), time: times[index] ?? nowMs }))
   })
   const batch = Buffer.from(toBatches(builder.finish(), 'records'))
   if (producer != null) {

@@ -25,11 +25,13 @@ import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/cluster-file.js'
 import { checkSupported } from '../../../base/level.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
+import type { Cut } from '../../../client/admin/choose-cut.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { MemberRecord } from '../../../cluster/state/members.js'
 import type { Storage } from '../../../storage/segment-store.js'
-import type { ClusterFile, NodeLayout } from '../../../node/cluster-file.js'
+import type { ClusterFile, ClusterNode, NodeLayout } from '../../../node/cluster-file.js'
+import type { Manifest } from '../manifest.js'
 
 /** how long a former node may take to answer, in ms */
 const ANSWER_TIMEOUT_MS = 5_000
@@ -72,13 +74,8 @@ export interface RestoredCluster {
  */
 export async function restoreCluster (dir: string, options: RestoreClusterOptions): Promise<RestoredCluster> {
   const { backup, recoveryKey, joinKey, trustKeys = [], signal = new AbortController().signal, ...layout } = options
-  const folder = await BackupFolder.open(backup, trustKeys)
-  const manifest = await folder.manifest()
-  const state = await backedUpCatalog(folder, signal, manifest)
-  checkSupported(levelOf(state))
-  const { genesis, genesisBytes } = state
-  const source = await backupSource(folder, manifest.catalog)
-  const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)
+  const catalog = await readCatalogToRestore(await BackupFolder.open(backup, trustKeys), signal)
+  const { manifest, state, cut } = catalog
   const former = [...partOf(state, members).members.values()]
   // the recovery's seal detaches the archive
   const hadArchive = partOf(state, archive).claims.length > 0
@@ -91,53 +88,12 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   let recovery: Recovery | undefined
   const cluster = await initNodes(dir, { ...layout, hasOperatorKey: isNewKey }, async nodes => {
     const signer = isNewKey ? signerOf(await makeKey(join(dir, OPERATOR_KEY_FILE))) : recoveryKey
-    const { settings } = cut.segment.descriptor
-    const signed = await sealByRecovery({
-      ...logOf(cut, signal),
-      createdAt: genesis.createdAt,
-      receipt: cut.receipt,
-      successor: {
-        shards: nodes.slice(0, 1).map(({ peerId, incarnation, zone }) => ({ peerId, incarnation, zone })),
-        master: 0,
-        capacity: settings.segmentBytes,
-        settings: {
-          ...settings,
-          replication: Math.max(settings.replication, Math.min(nodes.length, CATALOG_SHARDS_MAX)),
-          writers: nodes.map(({ peerId }) => peerId)
-        },
-        recoveryKeys: isNewKey ? [signer.peerId] : partOf(state, recoveryKeys).current
-      },
-      joinKey,
-      now: systemClock.nowMicros(),
-      signer,
-      isNewKey
-    })
-    recovery = signed.recovery
-    applySeal(state, signed.frames.at(-1)!)
-    const seals = [...await source.seals(0, recovery.number, signal), signed.seal]
-    for (const index of nodes.keys()) {
-      const storage = await openFileStorage(nodeFolder(dir, index))
-      try {
-        await CatalogStore.inherit(storage, encodeState(state), state.cluster)
-        if (index === 0) {
-          await storeCatalog(storage, state, seals, [recoveredSource(cut, signed), source], signal)
-        }
-      } finally {
-        await storage.close()
-      }
-    }
+    const openStorage = async (index: number): Promise<Storage> => await openFileStorage(nodeFolder(dir, index))
+    const continued = await continueCatalog(catalog, { nodes, openStorage, signer, isNewKey, joinKey, signal })
+    recovery = continued.recovery
     const trusted = [...trustKeys, ...isNewKey ? [signer.peerId] : []]
 
-    return {
-      cluster: state.cluster,
-      genesisBytes,
-      genesis,
-      nodes,
-      isJoined: true,
-      checkpoint: { number: recovery.number + 1, segment: recovery.next },
-      ...joinKey == null ? {} : { joinKey },
-      ...trusted.length === 0 ? {} : { trustKeys: trusted }
-    }
+    return { ...continued.cluster, ...trusted.length === 0 ? {} : { trustKeys: trusted } }
   })
 
   return {
@@ -148,6 +104,93 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
     former: former.map(({ peerId, name }) => ({ peerId, name })),
     hadArchive
   }
+}
+
+/** The catalog of a backup's newest run. */
+export interface CatalogToRestore {
+  readonly manifest: Manifest
+  readonly state: CatalogState
+  readonly source: StreamSource
+  /** where its recovery cuts it */
+  readonly cut: Cut
+}
+
+/** @throws {InvalidBackupError} naming a damaged file */
+export async function readCatalogToRestore (folder: BackupFolder, signal: AbortSignal): Promise<CatalogToRestore> {
+  const manifest = await folder.manifest()
+  const state = await backedUpCatalog(folder, signal, manifest)
+  checkSupported(levelOf(state))
+  const { genesisBytes } = state
+  const source = await backupSource(folder, manifest.catalog)
+  const cut = await chooseCut({ genesisBytes, sources: [source], verify: folder.verify, clock: systemClock }, signal)
+
+  return { manifest, state, source, cut }
+}
+
+export interface ContinueCatalogOptions {
+  /** the new nodes, whose data directories are empty */
+  readonly nodes: readonly ClusterNode[]
+  /** opens the data directory of a node */
+  readonly openStorage: (index: number) => Promise<Storage>
+  readonly signer: Signer
+  /** true if the signer is none of the catalog's recovery keys, and replaces them */
+  readonly isNewKey: boolean
+  readonly joinKey?: string | undefined
+  readonly signal: AbortSignal
+}
+
+/** Signs the recovery of a catalog, applies it to the catalog's state, and stores both on the new nodes. */
+export async function continueCatalog (
+  { state, source, cut }: CatalogToRestore,
+  { nodes, openStorage, signer, isNewKey, joinKey, signal }: ContinueCatalogOptions
+): Promise<Pick<RestoredCluster, 'cluster' | 'recovery'>> {
+  const { genesis, genesisBytes } = state
+  const { settings } = cut.segment.descriptor
+  const signed = await sealByRecovery({
+    ...logOf(cut, signal),
+    createdAt: genesis.createdAt,
+    receipt: cut.receipt,
+    successor: {
+      shards: nodes.slice(0, 1).map(({ peerId, incarnation, zone }) => ({ peerId, incarnation, zone })),
+      master: 0,
+      capacity: settings.segmentBytes,
+      settings: {
+        ...settings,
+        replication: Math.max(settings.replication, Math.min(nodes.length, CATALOG_SHARDS_MAX)),
+        writers: nodes.map(({ peerId }) => peerId)
+      },
+      recoveryKeys: isNewKey ? [signer.peerId] : partOf(state, recoveryKeys).current
+    },
+    joinKey,
+    now: systemClock.nowMicros(),
+    signer,
+    isNewKey
+  })
+  const { recovery } = signed
+  applySeal(state, signed.frames.at(-1)!)
+  const seals = [...await source.seals(0, recovery.number, signal), signed.seal]
+  for (const index of nodes.keys()) {
+    const storage = await openStorage(index)
+    try {
+      await CatalogStore.inherit(storage, encodeState(state), state.cluster)
+      if (index === 0) {
+        await storeCatalog(storage, state, seals, [recoveredSource(cut, signed), source], signal)
+      }
+    } finally {
+      await storage.close()
+    }
+  }
+  const cluster: ClusterFile = {
+    cluster: state.cluster,
+    genesisBytes,
+    genesis,
+    nodes,
+    isJoined: true,
+    checkpoint: { number: recovery.number + 1, segment: recovery.next },
+    ...joinKey == null ? {} : { joinKey }
+  }
+
+  return { cluster, recovery }
 }
 
 /** @throws {InvalidArgumentError} if one of the nodes accepts a connection, and proves that it has its key */

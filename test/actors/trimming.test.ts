@@ -82,6 +82,17 @@ describe('expired data', () => {
     await world.stop()
   })
 
+  it('is looked for twenty times a second at most, even without a delay', async () => {
+    const intervalsMs: number[] = []
+    const every: Clock['every'] = (ms, call) => {
+      intervalsMs.push(ms)
+      return systemClock.every(ms, call)
+    }
+    await begin(1, undefined, { trimDelayMs: 0, clockOf: () => ({ ...systemClock, every }) })
+
+    expect(Math.min(...intervalsMs)).to.equal(50)
+  })
+
   it('is trimmed without a write: its segment is sealed early, once, and the empty one after it never', async () => {
     await begin(3, WEEK)
     days = 6

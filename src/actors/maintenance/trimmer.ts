@@ -28,6 +28,8 @@ import type { ShardManager } from '../lifecycle/shard-manager.js'
 
 /** interval between checks, in ms */
 const LOOK_EVERY_MS = 60_000
+/** the shortest interval, in ms: each check goes through all sealed segments of the node */
+const LOOK_EVERY_MS_MIN = 50
 /** pause between two files, in ms */
 const PACE_MS = 50
 /** the first segment to keep, and those that become it while the open segment fills */
@@ -68,7 +70,7 @@ export class Trimmer extends Job {
 
   constructor (options: TrimmerOptions) {
     const { trimDelayMs } = options.nodeOptions
-    super('trimming', Math.min(LOOK_EVERY_MS, Math.max(1, trimDelayMs)), options)
+    super('trimming', Math.min(LOOK_EVERY_MS, Math.max(LOOK_EVERY_MS_MIN, trimDelayMs)), options)
     this.#options = options
     this.#trimDelayMs = trimDelayMs
     options.events.on('shard:quarantined', () => {

@@ -56,19 +56,24 @@ function asDataFile (file: Buffer): Buffer {
 /** Returns true if bytes contain a text, also in any pack among them: in its frames, or in its compressed seeds. */
 export function contains (bytes: Buffer, text: string | Uint8Array): boolean {
   const wanted = Buffer.from(text)
+
+  return [bytes, ...packsIn(bytes)].some(part => part.includes(wanted))
+}
+
+/** Returns the frames and the seeds of each pack among some bytes. */
+export function packsIn (bytes: Buffer): Buffer[] {
+  const packs = []
   for (let at = bytes.indexOf('CTNP'); at !== -1; at = bytes.indexOf('CTNP', at + 1)) {
     try {
       const frames = Buffer.from(unpackFrames(parsePack(bytes.subarray(at))))
       const seeds = [...headersOf(frames)].flatMap(frame => frame.kind === BlockKind.data ? seedOf(frame) : [])
-      if (Buffer.concat([frames, ...seeds]).includes(wanted)) {
-        return true
-      }
+      packs.push(Buffer.concat([frames, ...seeds]))
     } catch (err) {
       ignoreInvalid(err)
     }
   }
 
-  return bytes.includes(wanted)
+  return packs
 }
 
 function ignoreInvalid (err: unknown): void {

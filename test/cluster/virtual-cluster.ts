@@ -20,12 +20,14 @@ import { SimBucket } from '../simulation/node/sim-store.js'
 import { Cluster } from './cluster.js'
 import { contains, hashOfSegment, isSegmentFile } from './data-files.js'
 import { eventually } from './eventually.js'
+import { restoreDisks } from './restored-disks.js'
 import { SeededKeys } from './seeded-keys.js'
 import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { ConnectOptions } from '../../src/api/connect.js'
 import type { Node } from '../../src/api/node/create-node.js'
 import type { Logger } from '../../src/base/log.js'
+import type { ObjectStore } from '../../src/features/archive/store/object-store.js'
 import type { ClusterFile } from '../../src/node/cluster-file.js'
 import type { RuntimeOptions } from '../../src/node/options.js'
 import type { PeerAddresses } from '../../src/protocols/directory/service.js'
@@ -60,6 +62,8 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
   readonly closed?: boolean
   /** returns what serves Kafka clients on a node, such as `gatewayOf` @default nothing */
   readonly kafka?: World['kafka']
+  /** the cluster's first level @default the highest */
+  readonly level?: number | undefined
   /** @default 1, or `CATENARY_TEST_SEED` */
   readonly seed?: number
 }
@@ -69,14 +73,14 @@ class Machines extends CalmCluster {
   readonly bucket = new SimBucket(this)
   /** the options that `startNode` has given to single nodes */
   readonly ownOptions = new Map<SimMachine, VirtualNodeOptions>()
-  readonly #time: VirtualTime
+  readonly time: VirtualTime
   readonly #options: VirtualOptions
 
   constructor (time: VirtualTime, keys: SeededKeys, count: number, options: VirtualOptions) {
-    const { zone = () => '', closed, kafka } = options
+    const { zone = () => '', closed, kafka, level, seed = time.seed } = options
     const zones = Array.from({ length: count }, (_, index) => zone(index))
-    super(time.seed, count, { timeline: time.timeline, keys, zones, closed, kafka, moves: false })
-    this.#time = time
+    super(seed, count, { timeline: time.timeline, keys, zones, closed, kafka, level, moves: false, isStopped: true })
+    this.time = time
     this.#options = options
   }
 
@@ -109,7 +113,7 @@ class Machines extends CalmCluster {
   }
 
   override fail (err: unknown): void {
-    this.#time.onFailure(err as Error)
+    this.time.onFailure(err as Error)
   }
 
   #indexOf (machine: SimMachine): number {
@@ -122,33 +126,67 @@ export class VirtualCluster extends Cluster<Node> {
   readonly time: VirtualTime
   /** the machines, their network and their bucket, for tests that disturb them */
   readonly world: Machines
+  readonly operatorKey: Ed25519PrivateKey
   readonly #keys: SeededKeys
   readonly #clientProcesses: SimProcess[] = []
   #keysMade = 0
   #isStopped = false
 
-  private constructor (time: VirtualTime, keys: SeededKeys, world: Machines) {
+  private constructor (keys: SeededKeys, world: Machines, file: ClusterFile, operatorKey: Ed25519PrivateKey) {
     // only the operator's key is there, and what the test adds
-    super(mkdtempSync(join(tmpdir(), 'catenary-virtual-')), world.cluster.nodes)
-    this.file = world.cluster
-    this.time = time
+    super(mkdtempSync(join(tmpdir(), 'catenary-virtual-')), file.nodes)
+    this.file = file
+    this.time = world.time
+    this.operatorKey = operatorKey
     this.world = world
     this.#keys = keys
-    writeFileSync(join(this.dir, OPERATOR_KEY_FILE), privateKeyToProtobuf(keys.keyOf(OPERATOR_NUMBER)), { mode: 0o600 })
+    writeFileSync(join(this.dir, OPERATOR_KEY_FILE), privateKeyToProtobuf(operatorKey), { mode: 0o600 })
   }
 
   static async start (count: number, options: VirtualOptions = {}): Promise<VirtualCluster> {
     const time = VirtualTime.use(options.seed)
     const keys = new SeededKeys(time.clock.randomHex(8))
-    const cluster = new VirtualCluster(time, keys, new Machines(time, keys, count, options))
+    const world = new Machines(time, keys, count, options)
+
+    return await new VirtualCluster(keys, world, world.cluster, keys.keyOf(OPERATOR_NUMBER)).#startNodes()
+  }
+
+  /**
+   * Kills all nodes, and starts as many new ones with the catalog of a backup. The new cluster has the same operator
+   * and the same bucket.
+   */
+  async replace (backup: ObjectStore, options: VirtualOptions = {}): Promise<VirtualCluster> {
+    const time = VirtualTime.use()
+    const keys = new SeededKeys(time.clock.randomHex(8))
+    // with the same seed, the new nodes would repeat the random ids of the former ones
+    const world = new Machines(time, keys, this.size, { ...options, seed: parseInt(time.clock.randomHex(3), 16) })
+    world.bucket.memory = this.world.bucket.memory
+    let file: ClusterFile
     try {
-      await eventually('all nodes have started', () => cluster.world.machines.every(({ life }) => life?.hasStarted))
+      this.file.nodes.forEach((_, index) => this.killNode(index))
+      await this.stop()
+      const disks = world.machines.map(({ disk }) => disk)
+      const recoveryKey = signerOf(this.operatorKey)
+      file = await restoreDisks({ backup, recoveryKey, nodes: world.cluster.nodes, disks, clock: time.clock })
     } catch (err) {
-      await cluster.stop()
+      await time.release()
       throw err
     }
 
-    return cluster
+    return await new VirtualCluster(keys, world, file, this.operatorKey).#startNodes()
+  }
+
+  async #startNodes (): Promise<this> {
+    const { machines } = this.world
+    machines.forEach(machine => machine.start(this.file))
+    try {
+      await eventually('all nodes have started', () => machines.every(({ life }) => life?.hasStarted))
+    } catch (err) {
+      await this.stop()
+      throw err
+    }
+
+    return this
   }
 
   /** Returns the time of the nodes' wall clocks, in ms since 1970. */
@@ -164,6 +202,15 @@ export class VirtualCluster extends Cluster<Node> {
   /** Returns a new key, which is the same in every run. */
   newKey (): Ed25519PrivateKey {
     return this.#keys.keyOf(FIRST_CLIENT + this.#keysMade++)
+  }
+
+  /** Starts a process for a client, and returns its end of the network. The process ends with the cluster. */
+  newHost (peerId: string): SimHost {
+    const { network, random, timeline } = this.world
+    const process = new SimProcess(`client ${this.#clientProcesses.length}`, timeline, random, { offsetMicros: 0 })
+    this.#clientProcesses.push(process)
+
+    return new SimHost(network, peerId, process)
   }
 
   node (index: number): Node {
@@ -265,12 +312,10 @@ export class VirtualCluster extends Cluster<Node> {
   ): Promise<Client> {
     const key = keyFile == null ? privateKey ?? this.newKey() : await loadKey(keyFile)
     const signer = signerOf(key as Ed25519PrivateKey)
-    const { network, random, timeline } = this.world
-    const clock = new SimProcess(`client ${this.#clientProcesses.length}`, timeline, random, { offsetMicros: 0 })
-    this.#clientProcesses.push(clock)
-    const host = new SimHost(network, signer.peerId, clock)
+    const host = this.newHost(signer.peerId)
+    const clock = host.process
     const connector = wireConnector(signer, host, this.#keys.verify, async () => {
-      network.detach(host, true)
+      host.network.detach(host, true)
     })
     const peers = nodes.map(({ peerId, addresses }) => ({ peerId, addresses }))
     const client = new Client(connector, { trustKeys: this.file.trustKeys, clock, ...options, peers })

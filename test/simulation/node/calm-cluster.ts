@@ -2,6 +2,7 @@
  * Whole nodes on a virtual clock, to which happens only what a test does, and a writer that measures how long it waits.
  */
 import { setImmediate as turn } from 'node:timers/promises'
+import { LEVEL_MAX } from '../../../src/base/level.js'
 import { clusterOf } from '../../../src/node/cluster-file.js'
 import { Client } from '../../../src/api/surface.js'
 import { wireConnector } from '../../../src/client/wire-connector.js'
@@ -41,6 +42,10 @@ export interface CalmOptions {
   readonly keys?: Keys
   /** only the operator has permissions @default false */
   readonly closed?: boolean
+  /** the cluster's first level @default the highest */
+  readonly level?: number | undefined
+  /** The caller starts the machines, so it can prepare their disks. @default false */
+  readonly isStopped?: boolean
   /** @default a new timeline */
   readonly timeline?: Timeline
 }
@@ -107,13 +112,15 @@ export class CalmCluster implements World {
         addresses: []
       })),
       1_700_000_000_000_000,
-      { operators: [operator], open: options.closed !== true },
+      { operators: [operator], open: options.closed !== true, level: options.level ?? LEVEL_MAX },
       '0'.repeat(32),
       catalogReplication
     )
-    this.machines.forEach(machine => {
-      machine.start(this.cluster)
-    })
+    if (options.isStopped !== true) {
+      this.machines.forEach(machine => {
+        machine.start(this.cluster)
+      })
+    }
     this.operator = this.client(operator)
   }
 

@@ -47,7 +47,7 @@ function keepLogText (node: string, text: string): void {
 }
 
 /** Returns the lines that were kept, and forgets them. */
-function takeLines (): string {
+export function takeLines (): string {
   files.forEach((node, path) => {
     keepEndOf(node, path)
   })

@@ -8,6 +8,7 @@ import { expect } from 'chai'
 import { inParallel } from '../../src/base/in-parallel.js'
 import { World } from '../sequences/world.js'
 import type { Operation } from '../sequences/operations.js'
+import type { Depth } from '../sequences/world.js'
 
 const PAGE = join(import.meta.dirname, '../../../docs/reference/feature-pairs.md')
 const FEATURES: Readonly<Record<string, Operation>> = {
@@ -35,7 +36,10 @@ const PAIRS = NAMES.flatMap(first => NAMES.filter(second => second !== first).ma
 
 /** Returns the cell of each pair. A restore concerns all streams, so it happens once, between the two rounds. */
 async function tryPairs (pairs: readonly Pair[]): Promise<Array<[string, string]>> {
-  const world = await World.start(1, pairs.map(() => 1))
+  return await World.run({ nodes: 1, partitions: pairs.map(() => 1) }, async world => await cellsOf(world, pairs))
+}
+
+async function cellsOf (world: World, pairs: readonly Pair[]): Promise<Array<[string, string]>> {
   const forEach = async <T>(work: (pair: Pair, stream: number) => Promise<T>): Promise<T[]> =>
     await inParallel(
       [...pairs.entries()],
@@ -45,27 +49,25 @@ async function tryPairs (pairs: readonly Pair[]): Promise<Array<[string, string]
           throw new Error(`${pair.join(', then ')} failed`, { cause: err })
         })
     )
-  const use = async (feature: string, stream: number, isChecked: boolean): Promise<string> => {
+  const use = async (feature: string, stream: number, depth: Depth): Promise<string> => {
     await world.write(stream, ['trim', 'archive'].includes(feature) ? SEGMENT_RECORDS : 4)
     const refusal = feature === 'restore'
       ? undefined
-      : await world.perform({ ...FEATURES[feature]!, stream }, isChecked)
+      : await world.perform({ ...FEATURES[feature]!, stream }, depth)
 
     return refusal == null ? 'works' : `refused: ${refusal.label}`
   }
 
-  try {
-    await forEach(async ([first], stream) => expect(await use(first, stream, false)).to.equal('works'))
-    await (pairs[0]!.includes('restore') && world.perform(FEATURES.restore!))
-
-    return await forEach(async (pair, stream) => {
-      const cell = await use(pair[1], stream, true)
-      await world.finish([world.models[stream]!])
-      return [pair.join(), cell]
-    })
-  } finally {
-    await world.stop()
+  await forEach(async ([first], stream) => expect(await use(first, stream, 'records')).to.equal('works'))
+  if (pairs[0]!.includes('restore')) {
+    await world.perform(FEATURES.restore!)
   }
+
+  return await forEach(async (pair, stream) => {
+    const cell = await use(pair[1], stream, 'all')
+    await world.finish([world.models[stream]!])
+    return [pair.join(), cell]
+  })
 }
 
 describe('the pairs of features', () => {

@@ -1,5 +1,6 @@
 /** What a stream must contain: a list of everything that was written, and of what became of it. It does no I/O. */
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 
 /** A record as a read returns it, without the padding of its value. A tombstone's value is empty. */
 export interface Seen {
@@ -10,13 +11,22 @@ export interface Seen {
   readonly token: string
 }
 
+/** Each value begins with this text, and ends with a number and `>`. */
+export const VALUE_START = '<value '
+
 export interface Written {
   readonly key: string
   readonly value: string
+  /** the size to which spaces fill up its value @default it has no padding */
+  readonly bytes?: number
+  /** the offset that a Kafka producer has got for it */
+  acknowledgedAt?: number
   /** all records of a transaction have the same number */
   readonly transaction?: number | undefined
   /** where the first read has found it. That never changes */
   seen?: Seen
+  /** the time of that read, by the monotonic clock */
+  seenMs?: number
   gone?: 'trimmed' | 'compacted' | 'erased' | 'lost' | undefined
   /** the last operation may have either outcome, so the next read decides whether it is `gone` like this */
   maybe?: Written['gone']
@@ -57,6 +67,10 @@ export class StreamModel {
   readonly records: Written[] = []
   shape: Shape
   results: { group?: Results, pipeline?: Results } = {}
+  /** the nodes to which partitions were reassigned, as long as that is certain to apply */
+  readonly assigned = new Map<number, readonly number[]>()
+  /** true once a partition was reassigned, so that its copies may ignore the zones */
+  wasAssigned = false
   /** the state when the last backup began */
   #backup: Pick<StreamModel, 'shape' | 'results'> & { readonly gone: ReadonlyArray<Written['gone']> } | undefined
   /** number of records when it ended */
@@ -79,6 +93,18 @@ export class StreamModel {
     return this.records.flatMap(({ gone, seen }) => gone == null ? seen ?? [] : [])
   }
 
+  /** which of a group and a pipeline the stream has */
+  get resultKinds (): Array<keyof StreamModel['results']> {
+    return (['group', 'pipeline'] as const).filter(kind => this.results[kind] != null)
+  }
+
+  /** Returns the live records that a read has found at least so long ago, in ms. */
+  liveFor (ageMs: number): Seen[] {
+    const timeMs = systemClock.nowMs() - ageMs
+
+    return this.records.flatMap(({ gone, seen, seenMs = Infinity }) => gone == null && seenMs <= timeMs ? seen! : [])
+  }
+
   /** the latest record of each key that isn't deleted */
   get table (): Map<string, Seen> {
     return new Map([...new Map(this.live.map(seen => [seen.key, seen]))].filter(([, { value }]) => value !== ''))
@@ -97,7 +123,9 @@ export class StreamModel {
     const left = [...read]
     for (const record of live) {
       const [seen] = left.splice(left.findIndex(({ key }) => key === record.key), 1)
-      expect(seen, `the position of a record of ${this.name}`).to.deep.equal(record.seen ??= seen!)
+      record.seen ??= { ...seen!, height: record.acknowledgedAt ?? seen!.height }
+      record.seenMs ??= systemClock.nowMs()
+      expect(seen, `the position of a record of ${this.name}`).to.deep.equal(record.seen)
     }
   }
 
@@ -195,7 +223,9 @@ export class StreamModel {
         record.mayBeLost ||= !isKept
       }
       record.isArchived = false
+      record.seenMs = undefined
     }
+    this.assigned.clear()
 
     const tokens = this.records.flatMap(({ seen }) => seen?.token ?? [])
     const then = (of: keyof typeof results): Results | undefined =>

@@ -6,10 +6,10 @@ import { openArchive } from '../../src/features/backup/offline/index.js'
 import { verifySignature } from '../../src/transport/signatures.js'
 import { failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
-import { readPartition } from '../features/kafka/read-partition.js'
 import { valuesByKey } from './model.js'
 import { KEYS } from './operations.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { KafkaClient } from './kafka-client.js'
 import type { Seen, StreamModel, Written } from './model.js'
 
 /** the errors of `fetch` for a record that is gone. A recovery can't tell the token of a segment that no node has */
@@ -20,6 +20,8 @@ const FETCH_ERRORS: Readonly<Record<NonNullable<Written['gone']>, readonly strin
   lost: ['LostBlocksError', 'BlockNotFoundError', 'TrimmedError', 'CompactedError']
 }
 const RESUME_EVERY = 9
+/** an old Kafka consumer, and one that accepts zstd */
+const FETCH_VERSIONS = [4, 11]
 
 export function seenOf (block: StreamBlock): Seen {
   const { key, value } = block.record()
@@ -47,14 +49,20 @@ function inPartition (model: StreamModel, index: number): Seen[] {
   return model.live.filter(({ partition }) => partition === index).sort((a, b) => a.height - b.height)
 }
 
+export interface KeptProof {
+  readonly file: Uint8Array
+  /** the number of recoveries that the auditor knew when it last verified the file */
+  verifiedWith?: number
+}
+
 /** A stream, and what is needed to read it. */
 export interface Reading {
   readonly model: StreamModel
   readonly client: Client
   readonly stream: Stream
-  /** the files of all proofs that were made so far, by token */
-  readonly proofs: Map<string, Uint8Array>
-  readonly kafkaPortOf: (peerId: string) => number | undefined
+  /** all proofs that were made so far, by token */
+  readonly proofs: Map<string, KeptProof>
+  readonly kafka: KafkaClient
 }
 
 export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<void>>> = {
@@ -85,13 +93,10 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
     expect(valuesByKey(read)).to.deep.equal(valuesByKey(model.live))
   },
 
-  async 'a Kafka consumer' ({ model, stream, kafkaPortOf }) {
-    for (const [index, partition] of stream.partitions.entries()) {
-      const leaderPort = async (): Promise<number | undefined> => {
-        const { master, segments } = await partition.info()
-        return kafkaPortOf((master ?? segments.at(-1)!.shards[Date.now() % segments.at(-1)!.shards.length]!).peerId)
-      }
-      expect(await readPartition(stream.name, index, leaderPort))
+  async 'a Kafka consumer' ({ model, stream, kafka }) {
+    const version = FETCH_VERSIONS[model.records.length % FETCH_VERSIONS.length]!
+    for (const index of stream.partitions.keys()) {
+      expect(await kafka.read(stream.name, index, version))
         .to.deep.equal(inPartition(model, index).map(({ height, key, value }) => ({ offset: height, key, value })))
     }
   },
@@ -138,12 +143,14 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
   /** The auditor knows the stream's id, and one value for its recoveries. */
   async 'its proofs' ({ model: { live, records }, client, stream, proofs }) {
     for (const { token } of [...live.slice(0, 1), ...live.slice(-1)]) {
-      proofs.set(token, encodeProof(await stream.prove(token)))
+      proofs.set(token, { file: encodeProof(await stream.prove(token)) })
     }
     const recoveries = (await client.recoveriesOf(stream.name)).map(({ id }) => id)
-    for (const [token, file] of proofs) {
+    const unverified = [...proofs].filter(([, { verifiedWith }]) => verifiedWith !== recoveries.length)
+    for (const [token, proof] of unverified) {
+      proof.verifiedWith = recoveries.length
       const { height, key } = records.find(({ seen }) => seen?.token === token)!.seen!
-      const { blocks, isStreamConfirmed } = await verifyProofFile(file, verifySignature, {
+      const { blocks, isStreamConfirmed } = await verifyProofFile(proof.file, verifySignature, {
         stream: stream.id,
         recoveries
       })

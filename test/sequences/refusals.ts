@@ -16,9 +16,15 @@ const TABLE_OPERATIONS = ['put', 'delete', 'transfer', 'compact'] as const
 export const REFUSALS: readonly Refusal[] = [
   {
     label: 'locked',
-    of: ['append', 'transaction', 'grow', 'trim', ...TABLE_OPERATIONS],
+    of: ['append', 'transaction', 'grow', 'trim', 'replicate', ...TABLE_OPERATIONS],
     when: ({ isLocked }) => isLocked,
     error: /^StreamLockedError/
+  },
+  {
+    label: 'locked',
+    of: ['produce', 'reassign'],
+    when: ({ isLocked }) => isLocked,
+    error: /Kafka's error policyViolation|has reset the connection of a producer with acks=0/
   },
   {
     label: 'keys',

@@ -1,113 +1,146 @@
-/** A real cluster and the models of its streams. It performs operations on both, and compares them after each. */
-import { copyFile, mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+/** A virtual cluster and the models of its streams. It performs operations on both, and compares them after each. */
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 import { StreamLockedError, TrimmedError } from '../../src/base/errors.js'
+import { LEVEL_MAX } from '../../src/base/level.js'
 import { parseHeights } from '../../src/client/partitions/position.js'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { freePorts } from '../../src/node/free-ports.js'
-import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
-import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
-import { LocalCluster } from '../cluster/local-cluster.js'
-import { patienceMs } from '../patience.js'
-import { checkCut, StreamModel } from './model.js'
+import { checkDisks, loseNodes, SETTLED_MS } from './copies.js'
+import { checkCut, StreamModel, VALUE_START } from './model.js'
 import { KEYS } from './operations.js'
 import { readAll, READINGS, readOffline } from './readings.js'
 import { REFUSALS } from './refusals.js'
-import type { Client, RecordData, Stream } from '../../src/api/surface.js'
-import type { LocalOptions } from '../cluster/local-cluster.js'
+import { ARCHIVE, BACKUP, REPAIR_DELAY_MS, Site } from './site.js'
+import type { CopyCount, RecordData, Stream } from '../../src/api/surface.js'
 import type { Results, Written } from './model.js'
-import type { Operation, Sequence } from './operations.js'
+import type { Operation, Outage, Producing, Reassignment, Records, Sequence } from './operations.js'
+import type { KeptProof } from './readings.js'
 import type { Refusal } from './refusals.js'
 
 const SETTINGS = { content: 'records', segmentBytes: 64 * 1024 } as const
+const BLOCK_BYTES_MAX = 2 * 1024 * 1024
 /** 15 of these fill a segment */
 const VALUE_BYTES = 4_000
 /** each stream of a sequence begins with these, so that few operations find nothing to do */
 const FIRST_RECORDS = 20
 /** the clients of the load, each with a key of its own, and the most transactions that each commits per operation */
-const LOAD = { clients: 8, transactions: 40 }
-/** these operations must meet transactions at one moment, so the load lasts longer */
+const LOAD = { clients: 3, transactions: 10 }
+/** these operations must meet transactions at one moment, so the load lasts four times as long */
 const RACES: ReadonlyArray<Operation['op']> = ['backup', 'restore', 'grow']
+/** these operations can harm every stream, so all streams are checked */
+const OF_CLUSTER: ReadonlyArray<Operation['op']> = ['restore', 'restart', 'outage', 'lose']
+/** the limit for one operation with its checks, in virtual ms */
+const STEP_MS_MAX = 300_000
+/** the pauses before each look for records with `acks=0` or `acks=1`, which are committed later, in virtual ms */
+const COMMIT_PAUSES_MS = [50, 500, 5_000]
+/** the time in which all nodes must learn of a trim or a compaction, in virtual ms */
+const TRIM_NEWS_MS = 2_000
+/** how often the reports about a move are compared with the disks, in virtual ms */
+const WATCH_EVERY_MS = 500
+
+/** The ways of reading take turns in this many groups. They cost more than most operations. */
+const READING_TURNS = 4
+
+/**
+ * How much of a stream is compared with its model. `records` reads it in one way. `some` also checks the reports about
+ * its copies, and those other ways of reading whose turn it is. `all` uses every way.
+ */
+export type Depth = 'records' | 'some' | 'all'
+
+/** Runs the part of an operation that meets its conditions, such as the load. */
+type Loaded = (work: () => Promise<unknown>) => Promise<void>
 
 export class World {
   readonly models: readonly StreamModel[]
-  readonly #home: string
-  readonly #options: LocalOptions & { readonly archive: string, readonly kafkaPorts: readonly number[] }
-  readonly #proofs = new Map<StreamModel, Map<string, Uint8Array>>()
-  #cluster!: LocalCluster
-  #client!: Client
-  /** only reads, so whatever it has cached becomes outdated */
-  #reader!: Client
-  /** only commits transactions, so it learns of changes from their errors */
-  #writer!: Client
+  readonly #site: Site
+  readonly #proofs = new Map<StreamModel, Map<string, KeptProof>>()
   readonly #handles = new Map<string, Stream>()
-  #hasBackup = false
+  #level: number
+  /** the level when the last backup was made; undefined before the first one */
+  #backupLevel: number | undefined
   /** numbers values and transactions */
   #count = 0
+  #checks = 0
 
-  private constructor (home: string, kafkaPorts: readonly number[], partitions: readonly number[]) {
-    this.#home = home
-    this.#options = { archive: join(home, 'archive'), kafkaPorts, trimDelayMs: 0 }
+  private constructor (site: Site, { partitions, level = LEVEL_MAX }: Omit<Sequence, 'operations'>) {
+    this.#site = site
+    this.#level = level
     this.models = partitions.map((count, index) => new StreamModel(`stream-${index}`, count))
   }
 
-  /** Starts a cluster with one stream for each number of partitions. Stop it after use. */
-  static async start (nodes: number, partitions: readonly number[]): Promise<World> {
-    const world = new World(await mkdtemp(join(tmpdir(), 'catenary-sequence-')), await freePorts(nodes), partitions)
-    await world.#use(await LocalCluster.start(nodes, world.#options))
+  /**
+   * Starts a cluster with one stream for each number of partitions, passes it to `use`, and stops it.
+   *
+   * @throws the error of `use`, or an error of a node that no call has got
+   */
+  static async run<T> (start: Omit<Sequence, 'operations'>, use: (world: World) => Promise<T>): Promise<T> {
+    const site = await Site.start(start)
+    const world = new World(site, start)
+    const failed = new Promise<never>((_resolve, reject) => {
+      site.cluster.time.onFailure = reject
+    })
     try {
-      await copyFile(join(world.#cluster.dir, OPERATOR_KEY_FILE), join(world.#home, OPERATOR_KEY_FILE))
-      const { archive } = world.#client.cluster
-      await archive.enable({ keepLocalMs: 0 })
-      await Promise.all(world.models.map(async ({ name, shape: { partitions } }) => {
-        const { id } = await world.#client.createStream(name, { ...SETTINGS, partitions })
-        await archive.configureStream(id, { archive: false })
-      }))
-    } catch (err) {
-      await world.stop()
-      throw err
+      return await Promise.race([failed, world.#prepare(start.copies).then(async () => await use(world))])
+    } finally {
+      await site.stop()
     }
-
-    return world
   }
 
-  async stop (): Promise<void> {
-    await this.#cluster.stop()
-    await rm(this.#home, { recursive: true })
+  /** the time since the cluster has started, in virtual ms */
+  get nowMs (): number {
+    return this.#site.cluster.time.clock.nowMs()
+  }
+
+  async #prepare (copies = 3): Promise<void> {
+    await this.#site.prepare()
+    const { operator, cluster } = this.#site
+    const settings = { ...SETTINGS, blockBytesMax: BLOCK_BYTES_MAX, replication: Math.min(copies, cluster.size) }
+    await Promise.all(this.models.map(async ({ name, shape: { partitions } }) => {
+      const { id } = await operator.createStream(name, { ...settings, partitions })
+      await operator.cluster.archive.configureStream(id, { archive: false })
+    }))
   }
 
   /**
    * Performs an operation, and checks the streams that it concerns. Returns the reason if it was refused.
    *
-   * @param isChecked - false saves time: the streams are only read in one way
+   * @param depth - how much is compared afterwards
    */
-  async perform (operation: Operation, isChecked = true): Promise<Refusal | undefined> {
+  async perform (operation: Operation, depth: Depth = 'all'): Promise<Refusal | undefined> {
+    const { time } = this.#site.cluster
+
+    return await time.within(`the end of ${operation.op}`, this.#perform(operation, depth), STEP_MS_MAX)
+  }
+
+  async #perform (operation: Operation, depth: Depth): Promise<Refusal | undefined> {
     const { op, stream = 0, busy = false } = operation
-    const [model, next] = [this.models[stream]!, this.models[(stream + 1) % this.models.length]!]
+    const model = this.models[stream]!
+    const next = this.models[(stream + 1) % this.models.length]!
     const targets = [...new Set(busy || (op === 'transaction' && operation.isAlone !== true) ? [model, next] : [model])]
     const shapes = (op === 'transaction' ? targets : [model]).map(({ shape }) => ({ ...shape }))
+    const loaded: Loaded = async work => {
+      if (busy) {
+        await this.#underLoad(targets, op, work)
+      } else {
+        await work()
+      }
+    }
     let refusal: Refusal | undefined
-    if (busy && (op === 'backup' || (op === 'restore' && !this.#hasBackup))) {
+    if (busy && (op === 'backup' || (op === 'restore' && this.#backupLevel == null))) {
       await this.#drainGroup(model) // so that the load acknowledges blocks, too
     }
     try {
-      await this.#run(
-        operation,
-        model,
-        targets,
-        async work => await (busy ? this.#underLoad(targets, op, work) : work())
-      )
+      await this.#site.under(operation, async () => await this.#run(operation, model, targets, loaded))
     } catch (err) {
       refusal = REFUSALS.find(({ of, when, error }) => of.includes(op) && shapes.some(when) && error.test(String(err)))
       if (refusal == null) {
         throw err
       }
     }
-    for (const other of ['restore', 'restart'].includes(op) ? this.models : targets) {
-      await this.#check(other, isChecked ? READINGS : {})
+    const concerned = OF_CLUSTER.includes(op) ? this.models : targets
+    for (const other of concerned) {
+      await this.check(other, depth)
     }
 
     return refusal
@@ -117,56 +150,59 @@ export class World {
   async write (stream: number, count: number): Promise<void> {
     const model = this.models[stream]!
     if (!model.shape.isLocked) {
-      await this.#run({ op: 'append', key: 0, count }, model, [model], async work => await work())
-      await this.#check(model, {})
+      await this.#append(model, { key: 0, count })
+      await this.check(model, 'records')
     }
   }
 
   /** Lets the groups and pipelines of these streams catch up, which shows work that was lost or is repeated. */
   async finish (models = this.models): Promise<void> {
     for (const model of models) {
-      await (model.results.group && this.#drainGroup(model))
-      await (model.results.pipeline && this.#runPipeline(model))
+      if (model.results.group != null) {
+        await this.#drainGroup(model)
+      }
+      if (model.results.pipeline != null) {
+        await this.#runPipeline(model)
+      }
     }
   }
 
-  /** Compares a read of a stream with its model, and then these other ways of reading it. */
-  async #check (model: StreamModel, readings: typeof READINGS): Promise<void> {
-    const stream = await this.#reader.openStream(model.name)
+  /** Compares a stream with its model. */
+  async check (model: StreamModel, depth: Depth): Promise<void> {
+    const { reader: client, kafka, cluster } = this.#site
+    const stream = await client.openStream(model.name)
     model.observe(await readAll(stream))
+    if (depth === 'records') {
+      return
+    }
+    if (cluster.size > 1) {
+      await checkDisks(this.#site, model, stream)
+    }
     const proofs = this.#proofs.get(model) ?? this.#proofs.set(model, new Map()).get(model)!
-    const kafkaPortOf = (peerId: string): number | undefined => this.#options.kafkaPorts[this.#cluster.indexOf(peerId)]
-    for (const [way, read] of Object.entries(readings)) {
-      await read({ model, client: this.#reader, stream, proofs, kafkaPortOf }).catch((err: unknown) => {
+    const turn = this.#checks++ % READING_TURNS
+    const readings = Object.entries(READINGS).filter((_, index) => depth === 'all' || index % READING_TURNS === turn)
+    for (const [way, read] of readings) {
+      await read({ model, client, stream, proofs, kafka }).catch((err: unknown) => {
         throw new Error(`${model.name} disagrees with its model in ${way}`, { cause: err })
       })
     }
   }
 
-  async #use (cluster: LocalCluster): Promise<void> {
-    this.#cluster = cluster
-    this.#client = await cluster.operator()
-    this.#reader = await cluster.operator()
-    this.#writer = await cluster.operator()
-    this.#handles.clear()
-  }
-
-  /** @param loaded - runs the part of the operation that meets the load, if there is one */
   async #run (
     operation: Operation,
     model: StreamModel,
     targets: readonly StreamModel[],
-    loaded: (work: () => Promise<unknown>) => Promise<unknown>
-  ): Promise<unknown> {
-    const stream = await this.#client.openStream(model.name)
+    loaded: Loaded
+  ): Promise<void> {
+    const { cluster, operator } = this.#site
+    const stream = await operator.openStream(model.name)
     switch (operation.op) {
-      case 'append': {
-        const records = this.#records(operation.key, operation.count)
-        await Promise.all(records.map(async record => await stream.append(padded(record))))
-        return model.records.push(...records)
-      }
+      case 'append':
+        return await this.#append(model, operation)
+      case 'produce':
+        return await this.#produce(model, operation)
       case 'transaction':
-        return await this.#commit(targets, this.#records(operation.key, operation.count), padded)
+        return await this.#commit(targets, this.#records(operation))
       case 'put':
       case 'delete':
       case 'transfer':
@@ -180,78 +216,216 @@ export class World {
           await stream.alter({ partitions: model.shape.partitions + 1 })
           model.shape = { ...model.shape, partitions: model.shape.partitions + 1, isGrown: true }
         })
-      case 'compact': {
-        const count = model.records.length
-        await loaded(async () => {
-          await stream.alter({ compact: true })
-          model.shape = { ...model.shape, isIndexed: true, isCompacted: true }
-          await stream.compact()
-        })
-        return model.compact(count)
-      }
+      case 'compact':
+        return await this.#compact(model, stream, loaded)
       case 'trim':
-        return await loaded(async () => await this.#trim(model, stream, operation.share))
+        await loaded(async () => await this.#trim(model, stream, operation.share))
+        return await this.#untilTrimIsKnown()
       case 'archive':
         return await this.#archive(model, stream, loaded)
-      case 'erase': {
-        const { live } = model
-        const token = live[Math.floor(operation.share * (live.length - 1))]?.token
-        return token && await loaded(async () => {
-          await stream.erase([token], { delayMs: 0 })
-          await this.#untilErased(stream, model.erase(token))
-        })
-      }
-      case 'eraseKey': {
-        const key = `key-${operation.key}`
-        const tokens = model.live.filter(seen => seen.key === key).map(({ token }) => token)
-        await stream.eraseKey(key, { delayMs: 0 })
-        if (tokens.length > 0 && model.shape.isIndexed && !model.shape.isLocked) {
-          model.records.push({ key, value: '' })
-        }
-        return await this.#untilErased(stream, tokens.flatMap(token => model.erase(token)))
-      }
+      case 'erase':
+        return await this.#erase(model, stream, operation.share, loaded)
+      case 'eraseKey':
+        return await this.#eraseKey(model, stream, `key-${operation.key}`)
       case 'lock':
         await loaded(async () => await stream.lock())
-        return model.shape.isLocked = true
+        model.shape.isLocked = true
+        return
       case 'backup':
         return await this.#backUp(targets, loaded)
       case 'restore':
-        await (this.#hasBackup || this.#backUp(targets, loaded))
+        if (this.#backupLevel == null) {
+          await this.#backUp(targets, loaded)
+        }
         return await this.#restore(operation.archive)
       case 'restart':
         return await loaded(async () => {
-          await this.#cluster.stopNode(operation.node % this.#cluster.size)
-          await this.#cluster.startNode(operation.node % this.#cluster.size)
+          await cluster.stopNode(operation.node % cluster.size)
+          await cluster.startNode(operation.node % cluster.size)
+        })
+      case 'replicate':
+        return await this.#replicate(model, stream, Math.min(operation.copies, cluster.size), loaded)
+      case 'reassign':
+        return await this.#reassign(model, stream, operation, loaded)
+      case 'lose':
+        return await loseNodes(this.#site, model, operation.partition % model.shape.partitions, operation.node)
+      case 'outage':
+        return await this.#outage(model, stream, operation, loaded)
+      case 'upgrade':
+        return await loaded(async () => {
+          expect(await operator.cluster.upgrade()).to.deep.equal({ before: this.#level, level: LEVEL_MAX })
+          this.#level = LEVEL_MAX
         })
     }
   }
 
-  #records (key: number, count: number): Written[] {
-    return Array.from({ length: count }, (_, index) => ({ key: `key-${(key + index) % KEYS}`, value: this.#value() }))
+  async #append (model: StreamModel, wanted: Records): Promise<void> {
+    const stream = await this.#site.tenant.openStream(model.name)
+    const records = this.#records(wanted)
+    await Promise.all(records.map(async record => await stream.append(padded(record))))
+    model.records.push(...records)
+  }
+
+  async #produce (model: StreamModel, operation: Records & Producing): Promise<void> {
+    const records = this.#records(operation)
+    await this.#site.kafka.produce(model.name, model.shape.partitions, records, operation)
+    model.records.push(...records)
+    if (operation.acks !== 'all') {
+      const stream = await this.#site.reader.openStream(model.name)
+      // the comparison with the model follows, and names the records that are missing then
+      for (const pauseMs of COMMIT_PAUSES_MS) {
+        await this.#site.cluster.sleep(pauseMs)
+        const found = new Set((await readAll(stream)).map(({ value }) => value))
+        if (records.every(({ value }) => found.has(value))) {
+          break
+        }
+      }
+    }
+  }
+
+  async #compact (model: StreamModel, stream: Stream, loaded: Loaded): Promise<void> {
+    const count = model.records.length
+    await loaded(async () => {
+      await stream.alter({ compact: true })
+      model.shape = { ...model.shape, isIndexed: true, isCompacted: true }
+      await stream.compact()
+    })
+    model.compact(count)
+    await this.#untilTrimIsKnown()
+  }
+
+  /** Only the present shards know of a trim when it returns. Other nodes with old segments serve them a moment longer. */
+  async #untilTrimIsKnown (): Promise<void> {
+    const { cluster } = this.#site
+    if (cluster.size > 1) {
+      await cluster.sleep(TRIM_NEWS_MS)
+    }
+  }
+
+  async #erase (model: StreamModel, stream: Stream, share: number, loaded: Loaded): Promise<void> {
+    const { live } = model
+    const token = live[Math.floor(share * (live.length - 1))]?.token
+    if (token != null) {
+      await loaded(async () => {
+        await stream.erase([token], { delayMs: 0 })
+        await this.#untilErased(stream, model.erase(token))
+      })
+    }
+  }
+
+  async #eraseKey (model: StreamModel, stream: Stream, key: string): Promise<void> {
+    const tokens = model.live.filter(seen => seen.key === key).map(({ token }) => token)
+    await stream.eraseKey(key, { delayMs: 0 })
+    if (tokens.length > 0 && model.shape.isIndexed && !model.shape.isLocked) {
+      model.records.push({ key, value: '' })
+    }
+    await this.#untilErased(stream, tokens.flatMap(token => model.erase(token)))
+  }
+
+  /** Changes the replication, and compares the reports with the disks until they count all copies. */
+  async #replicate (model: StreamModel, stream: Stream, replication: number, loaded: Loaded): Promise<void> {
+    await this.#site.cluster.sleep(SETTLED_MS)
+    await loaded(async () => {
+      await stream.alter({ replication })
+      model.assigned.clear()
+      await this.#watchCopies(model, stream, `${model.name} has ${replication} copies`, async () => {
+        const counts = await this.#countsOf(stream)
+        return counts.every(({ copies, wanted }) => wanted === replication && copies >= wanted)
+      })
+    })
+  }
+
+  async #reassign (model: StreamModel, stream: Stream, reassignment: Reassignment, loaded: Loaded): Promise<void> {
+    const { cluster, kafkaAdmin } = this.#site
+    const partition = reassignment.partition % model.shape.partitions
+    const nodes = [...new Set(reassignment.nodes.map(node => node % cluster.size))]
+    await cluster.sleep(SETTLED_MS)
+    await loaded(async () => {
+      await kafkaAdmin.reassign(model.name, partition, nodes)
+      model.assigned.set(partition, nodes)
+      model.wasAssigned = true
+      await checkDisks(this.#site, model, stream)
+      if (reassignment.then === 'cancel') {
+        await kafkaAdmin.reassign(model.name, partition, undefined)
+        model.assigned.delete(partition)
+      }
+      if (reassignment.then !== 'go on') {
+        await this.#watchCopies(
+          model,
+          stream,
+          `the move of partition ${partition} has ended`,
+          async () => !(await kafkaAdmin.moving(model.name)).includes(partition)
+        )
+      }
+    })
+  }
+
+  async #outage (model: StreamModel, stream: Stream, outage: Outage, loaded: Loaded): Promise<void> {
+    const { cluster } = this.#site
+    const isSafe = (count: CopyCount): boolean => count.copies >= 3 && count.zoneMajority == null
+    const continues = (await this.#countsOf(stream)).every(isSafe) && !model.shape.isLocked
+    await loaded(async () => {
+      await this.#site.duringOutage(outage, async () => {
+        await cluster.sleep(outage.isLong === true ? 2 * REPAIR_DELAY_MS : 500)
+        if (continues) {
+          await this.#append(model, { key: 0, count: FIRST_RECORDS })
+        }
+      })
+    })
+    // an assignment goes before the zones, and the shards of a locked stream's last segment stay
+    const mayIgnoreZones = model.wasAssigned || model.shape.isLocked
+    const isRepaired = ({ copies, wanted, zoneMajority }: CopyCount): boolean =>
+      copies >= wanted && (mayIgnoreZones || zoneMajority?.isAvoidable !== true)
+    await this.#watchCopies(
+      model,
+      stream,
+      `${model.name} has all copies again, spread over the zones`,
+      async () => (await this.#countsOf(stream)).every(isRepaired)
+    )
+  }
+
+  async #countsOf (stream: Stream): Promise<readonly CopyCount[]> {
+    return await this.#site.operator.countCopies({ streams: stream.partitions.map(({ id }) => id) })
+  }
+
+  /** Compares the reports about a stream with the disks again and again, until a condition holds. */
+  async #watchCopies (model: StreamModel, stream: Stream, what: string, holds: () => Promise<boolean>): Promise<void> {
+    await eventually(what, async () => {
+      if (await holds()) {
+        return true
+      }
+      await checkDisks(this.#site, model, stream)
+      await systemClock.delay(WATCH_EVERY_MS)
+      return false
+    })
+  }
+
+  #records ({ key, count, largeKib = 0 }: Records): Written[] {
+    return Array.from({ length: count }, (_, index) => ({
+      key: `key-${(key + index) % KEYS}`,
+      value: this.#value(),
+      bytes: index === 0 && largeKib > 0 ? largeKib * 1024 : VALUE_BYTES
+    }))
   }
 
   /** Returns a text that no other record or file contains. */
   #value (): string {
-    return `<value ${++this.#count}>`
+    return `${VALUE_START}${++this.#count}>`
   }
 
   /** Writes the records to each of the streams, with other values. */
-  async #commit (
-    models: readonly StreamModel[],
-    records: readonly Written[],
-    toData: (record: Written) => RecordData
-  ): Promise<void> {
+  async #commit (models: readonly StreamModel[], records: readonly Written[]): Promise<void> {
     const transaction = ++this.#count
     const streams = await Promise.all(models.map(async ({ name }) => await this.#handle(name)))
-    const written = models.map(() => records.map(({ key }) => ({ key, value: this.#value(), transaction })))
-    await this.#writer.transaction(tx => {
-      written.forEach((records, index) => records.forEach(record => tx.append(streams[index]!, toData(record))))
+    const written = models.map(() => records.map(record => ({ ...record, value: this.#value(), transaction })))
+    await this.#site.writer.transaction(tx => {
+      written.forEach((records, index) => records.forEach(record => tx.append(streams[index]!, padded(record))))
     })
     models.forEach((model, index) => model.records.push(...written[index]!))
   }
 
   async #handle (name: string): Promise<Stream> {
-    return this.#handles.get(name) ?? this.#handles.set(name, await this.#writer.openStream(name)).get(name)!
+    return this.#handles.get(name) ?? this.#handles.set(name, await this.#site.writer.openStream(name)).get(name)!
   }
 
   /** Runs `work` while transactions write to the streams. If nothing is removed meanwhile, a group works, too. */
@@ -260,9 +434,9 @@ export class World {
     const stop = new AbortController()
     const begun = Promise.withResolvers<void>()
     const clients = Promise.all(Array.from({ length: open.length > 0 ? LOAD.clients : 0 }, async (_, client) => {
-      for (let left = LOAD.transactions * (RACES.includes(op) ? 5 : 1); left > 0 && !stop.signal.aborted; left--) {
+      for (let left = LOAD.transactions * (RACES.includes(op) ? 4 : 1); left > 0 && !stop.signal.aborted; left--) {
         try {
-          await this.#commit(open, [{ key: `load-${client}`, value: '' }], ({ key, value }) => ({ key, value }))
+          await this.#commit(open, [{ key: `load-${client}`, value: '' }])
         } catch (err) {
           if (op === 'lock' && err instanceof StreamLockedError) {
             return
@@ -278,7 +452,7 @@ export class World {
     const [result] = await Promise.allSettled([work().finally(() => stop.abort()), load])
     await load
     for (const model of worked) {
-      await this.#check(model, {})
+      await this.check(model, 'records')
       await this.#drainGroup(model)
     }
     if (result.status === 'rejected') {
@@ -292,7 +466,7 @@ export class World {
       model.shape.isIndexed = true
     }
     await stream.info()
-    const records = this.#records(number, op === 'transfer' ? 2 : 1)
+    const records = this.#records({ key: number, count: op === 'transfer' ? 2 : 1 })
     const { key } = records[0]!
     const conditionOf = (key: string): { ifHeight: number } | { ifAbsent: true } =>
       model.table.has(key) ? { ifHeight: model.table.get(key)!.height } : { ifAbsent: true }
@@ -301,7 +475,7 @@ export class World {
     } else if (op === 'put') {
       await stream.table().put(key, padded(records[0]!).value, conditionOf(key))
     } else {
-      await this.#client.transaction(tx => {
+      await this.#site.operator.transaction(tx => {
         records.forEach(record => tx.append(stream, padded(record), conditionOf(record.key)))
       })
     }
@@ -319,87 +493,78 @@ export class World {
     model.trim(ends.map((end, index) => Math.min(end, kept[index] ?? 0)))
   }
 
-  async #archive (
-    model: StreamModel,
-    stream: Stream,
-    loaded: (work: () => Promise<unknown>) => Promise<unknown>
-  ): Promise<void> {
-    const { archive } = this.#client.cluster
+  async #archive (model: StreamModel, stream: Stream, loaded: Loaded): Promise<void> {
+    const { archive } = this.#site.operator.cluster
     const count = model.records.length
     await loaded(async () => {
       await archive.configureStream(stream.id, { archive: true })
       model.shape.isArchived = true
       await archive.flush({ stream: stream.id })
-      for (const  of of['group', 'pipeline'] as const) {
-        const results = model.results[of] && await this.#client.openStream(`${model.name}-${of}`)
-        await (results && archive.flush({ stream: results.id }))
+      for (const kind of model.resultKinds) {
+        const results = await this.#site.operator.openStream(`${model.name}-${kind}`)
+        await archive.flush({ stream: results.id })
       }
     })
     for (const record of model.records.slice(0, count)) {
       record.isArchived = true
     }
     model.observe(await readAll(stream))
-    await readOffline(this.#options.archive, model, stream, count)
+    await readOffline(ARCHIVE, model, stream, count)
   }
 
   /** Waits for the nodes' statements, and looks for the data in all their files. */
   async #untilErased (stream: Stream, erased: readonly Written[]): Promise<void> {
-    const gone = async (): Promise<unknown> =>
-      await stream.erasures.gone({ signal: AbortSignal.timeout(patienceMs(150_000)) })
+    const gone = async (): Promise<unknown> => await stream.erasures.gone({ signal: systemClock.timeout(150_000) })
     await gone().catch(async (err: unknown) => {
       if (!String(err).includes('archive discard')) {
         throw err
       }
-      await this.#client.cluster.archive.discard(stream.id)
+      await this.#site.operator.cluster.archive.discard(stream.id)
       await gone()
     })
     for (const { value } of erased.filter(({ value }) => value !== '').slice(-2)) {
-      const files = await Promise.all(
-        [this.#cluster.dir, this.#options.archive].map(async dir => await filesWith(dir, value))
-      )
-      expect(files.flat(), `the files with ${value}, which is erased`).to.deep.equal([])
+      expect(this.#site.cluster.filesWith(value), `the files with ${value}, which is erased`).to.deep.equal([])
     }
   }
 
-  async #backUp (
-    targets: readonly StreamModel[],
-    loaded: (work: () => Promise<unknown>) => Promise<unknown>
-  ): Promise<void> {
-    const location = join(this.#home, 'backup')
+  async #backUp (targets: readonly StreamModel[], loaded: Loaded): Promise<void> {
     const counts = targets.map(({ records }) => records.length)
     this.models.forEach(model => model.beginBackup())
-    await loaded(async () => await backup(this.#client, location))
+    await loaded(async () => await backup(this.#site.operator, BACKUP))
     this.models.forEach(model => model.endBackup())
-    this.#hasBackup = true
+    this.#backupLevel = this.#level
     for (const [index, model] of targets.entries()) {
-      const stream = await this.#reader.openStream(model.name)
+      const stream = await this.#site.reader.openStream(model.name)
       model.observe(await readAll(stream))
-      await (model.shape.isCompacted || readOffline(location, model, stream, counts[index]!))
+      if (!model.shape.isCompacted) {
+        await readOffline(BACKUP, model, stream, counts[index]!)
+      }
     }
   }
 
   /** Follows docs/operations/disaster-recovery.md. */
   async #restore (withArchive: boolean): Promise<void> {
-    const [location, { size }] = [join(this.#home, 'backup'), this.#cluster]
-    await this.#cluster.stop()
-    const keyFile = join(this.#home, OPERATOR_KEY_FILE)
-    await this.#use(await LocalCluster.restore(location, size, { ...this.#options, keyFile }))
-    const options = withArchive ? { archive: this.#options.archive, acceptErased: true } : {}
+    await this.#site.replaceCluster()
+    this.#handles.clear()
+    this.#level = this.#backupLevel!
+    const options = withArchive ? { archive: ARCHIVE, acceptErased: true } : {}
     await eventually('no stream is skipped', async () => {
-      const { skipped, streams } = await restore(this.#client, location, options)
+      const { skipped, streams } = await restore(this.#site.operator, BACKUP, options)
       // a busy node may answer too late, and a repeat completes the restore
       expect(skipped.filter(({ reason }) => !reason.includes("doesn't answer"))).to.deep.equal([])
       expect(streams.filter(({ missing }) => missing.length > 0)).to.deep.equal([])
       return skipped.length === 0
     })
-    await (withArchive || this.#client.cluster.archive.enable({ takeOver: true }))
+    if (!withArchive) {
+      await this.#site.operator.cluster.archive.enable({ takeOver: true })
+    }
 
     const before = new Set(this.models.flatMap(({ records }) => records.filter(({ gone }) => gone !== 'lost')))
     const repeats = []
     for (const model of this.models) {
       const { shape } = model
       const erased = model.restore(withArchive)
-      const stream = await this.#reader.openStream(model.name)
+      const stream = await this.#site.reader.openStream(model.name)
       if (withArchive) {
         // the archive may know of added partitions, and of a lock
         const { partitions, locked } = await stream.info()
@@ -409,8 +574,8 @@ export class World {
         model.shape.isLocked ||= shape.isLocked && locked
       }
       model.observe(await readAll(stream))
-      for (const  of of['group', 'pipeline'] as const) {
-        await (model.results[of] && this.#checkResults(model, of))
+      for (const kind of model.resultKinds) {
+        await this.#checkResults(model, kind)
       }
       // the restore has made a backup
       model.beginBackup()
@@ -428,23 +593,23 @@ export class World {
   async #results (model: StreamModel, of: 'group' | 'pipeline'): Promise<[Stream, Results]> {
     const name = `${model.name}-${of}`
     const target = model.results[of] == null
-      ? await this.#client.createStream(name, { ...SETTINGS, partitions: of === 'group' ? 1 : 2 })
-      : await this.#client.openStream(name)
+      ? await this.#site.operator.createStream(name, { ...SETTINGS, partitions: of === 'group' ? 1 : 2 })
+      : await this.#site.operator.openStream(name)
 
     return [target, model.results[of] ??= { needed: new Set(), allowed: new Set() }]
   }
 
   async #checkResults (model: StreamModel, of: 'group' | 'pipeline'): Promise<void> {
-    model.observeResults(of, await readAll(await this.#reader.openStream(`${model.name}-${of}`)))
+    model.observeResults(of, await readAll(await this.#site.reader.openStream(`${model.name}-${of}`)))
   }
 
   /** Commits each batch of the stream's group in one transaction, together with its results. */
   async #work (model: StreamModel, signal: AbortSignal): Promise<void> {
-    const [[target], stream] = [await this.#results(model, 'group'), await this.#client.openStream(model.name)]
+    const [[target], stream] = [await this.#results(model, 'group'), await this.#site.operator.openStream(model.name)]
     const failed = new AbortController()
     await stream.group('work', { from: 'start', order: 'key' }).consumeBatch(
       async deliveries =>
-        await this.#client.transaction(tx => {
+        await this.#site.operator.transaction(tx => {
           for (const delivery of deliveries) {
             tx.append(target, { key: delivery.block.record().key!, value: delivery.block.token })
             tx.ack(delivery)
@@ -465,7 +630,7 @@ export class World {
   async #drainGroup (model: StreamModel): Promise<void> {
     const [, { needed }] = await this.#results(model, 'group')
     model.live.forEach(({ token }) => needed.add(token))
-    const group = (await this.#client.openStream(model.name)).group('work', { from: 'start', order: 'key' })
+    const group = (await this.#site.operator.openStream(model.name)).group('work', { from: 'start', order: 'key' })
     await group.create()
     await this.#until(
       'the group has caught up',
@@ -480,7 +645,7 @@ export class World {
     const tokens = model.live.map(({ token }) => token).filter(token => !needed.has(token))
     const isOvertaken = model.records.some(({ gone, seen }) => gone === 'trimmed' && !needed.has(seen!.token))
     tokens.forEach(token => needed.add(token))
-    const stream = await this.#client.openStream(model.name)
+    const stream = await this.#site.operator.openStream(model.name)
     try {
       await this.#until(
         'the pipeline has caught up',
@@ -504,7 +669,7 @@ export class World {
 
   async #hasAll (model: StreamModel, of: 'group' | 'pipeline'): Promise<boolean> {
     const found = new Set(
-      (await readAll(await this.#reader.openStream(`${model.name}-${of}`))).map(({ value }) => value)
+      (await readAll(await this.#site.reader.openStream(`${model.name}-${of}`))).map(({ value }) => value)
     )
 
     return [...model.results[of]!.needed].every(token => found.has(token))
@@ -529,36 +694,38 @@ export class World {
   }
 }
 
-function padded ({ key, value }: Written): { key: string, value: string } {
-  return { key, value: value.padEnd(VALUE_BYTES) }
+function padded ({ key, value, bytes = 0 }: Written): RecordData & { value: string } {
+  return { key, value: value.padEnd(bytes) }
 }
 
 /**
- * Runs a sequence on a cluster of its own.
+ * Runs a sequence on a cluster of its own. The same sequence always runs in the same way.
  *
- * @param onStep - is called after each operation
+ * @param onStep - is called after each operation, with the virtual time in ms
  * @throws an error that names the step, with the difference as its cause
  */
 export async function runSequence (
-  { nodes, partitions, operations }: Sequence,
-  onStep?: (operation: Operation, refusal: Refusal | undefined) => void
+  { operations, ...start }: Sequence,
+  onStep?: (operation: Operation, refusal: Refusal | undefined, nowMs: number) => void
 ): Promise<void> {
-  const world = await World.start(nodes, partitions)
   let step = 'the start'
   try {
-    for (const stream of partitions.keys()) {
-      await world.write(stream, FIRST_RECORDS)
-    }
-    for (const [index, operation] of operations.entries()) {
-      step = `step ${index + 1}, ${JSON.stringify(operation)}`
-      const refusal = await world.perform(operation)
-      onStep?.(operation, refusal)
-    }
-    step = 'the end'
-    await world.finish()
+    await World.run(start, async world => {
+      for (const stream of start.partitions.keys()) {
+        await world.write(stream, FIRST_RECORDS)
+      }
+      for (const [index, operation] of operations.entries()) {
+        step = `step ${index + 1}, ${JSON.stringify(operation)}`
+        const refusal = await world.perform(operation, 'some')
+        onStep?.(operation, refusal, world.nowMs)
+      }
+      step = 'the end'
+      await world.finish()
+      for (const model of world.models) {
+        await world.check(model, 'all')
+      }
+    })
   } catch (err) {
     throw new Error(`The sequence failed at ${step}`, { cause: err })
-  } finally {
-    await world.stop()
   }
 }

@@ -117,6 +117,8 @@ export class RawClient {
 
   /** resolves when the connection is closed */
   readonly closed: Promise<void>
+  /** true if the connection was reset, instead of being closed in order */
+  hasFailed = false
 
   constructor (socket: Socket) {
     this.#socket = socket
@@ -126,7 +128,9 @@ export class RawClient {
       })
     )
     let received = Buffer.alloc(0)
-    socket.on('error', () => {/* `close` follows */})
+    socket.on('error', () => {
+      this.hasFailed = true // `close` follows
+    })
     socket.on('close', () => {
       this.#waiting.splice(0).forEach(({ reject }) => {
         reject(new Error('The connection was closed'))
@@ -154,6 +158,11 @@ export class RawClient {
     return await exchange(name, version, request, async bytes => (await this.send(bytes.subarray(4))).subarray(4))
   }
 
+  /** Sends a request whose response the client doesn't expect, or won't wait for. */
+  tell (name: ApiName, version: number, request: object): void {
+    this.#socket.write(encodeRequest(name, version, request))
+  }
+
   /** Sends a message with its length, and returns the next one without. */
   async send (message: Buffer): Promise<Buffer> {
     if (this.#socket.destroyed) {
@@ -165,6 +174,11 @@ export class RawClient {
     this.#socket.write(Buffer.concat([length, message]))
 
     return await response.promise
+  }
+
+  /** Closes the connection in order, after all that was sent. */
+  end (): void {
+    this.#socket.end()
   }
 
   close (): void {

@@ -2,8 +2,11 @@
 import { expect } from 'chai'
 import { KAFKA } from '../../../src/features/kafka/errors.js'
 import { eventually } from '../../cluster/eventually.js'
-import { patienceMs } from '../../patience.js'
+import { batchesOf } from './compressed-batches.js'
 import { RawClient, recordsOf } from './raw-client.js'
+
+/** A node answers a fetch as soon as it has records, so only a very busy machine needs this long. */
+const WAIT_MS = 60_000
 
 export interface KafkaRecord {
   readonly offset: number
@@ -18,12 +21,27 @@ export async function readPartition (
   partition: number,
   leaderPort: () => Promise<number | undefined>
 ): Promise<KafkaRecord[]> {
-  return await eventually('the leader serves the partition', async () => {
+  return await readFromLeader(name, partition, 4, async () => {
     const port = await leaderPort()
-    if (port == null) {
+    return port == null ? undefined : await RawClient.connect(port)
+  })
+}
+
+/**
+ * @param version - of Fetch, up to 12. From 10 on, a node may send zstd
+ * @param connect - is called again if the leader has changed or isn't ready
+ */
+export async function readFromLeader (
+  name: string,
+  partition: number,
+  version: number,
+  connect: () => Promise<RawClient | undefined>
+): Promise<KafkaRecord[]> {
+  return await eventually('the leader serves the partition', async () => {
+    const kafka = await connect()
+    if (kafka == null) {
       return undefined
     }
-    const kafka = await RawClient.connect(port)
     try {
       const offsets = []
       for (const timestamp of [-2, -1]) {
@@ -39,13 +57,13 @@ export async function readPartition (
       const [start, end] = offsets as [number, number]
       for (let fetchOffset = start; fetchOffset < end;) {
         const topics = [{ topic: name, partitions: [{ partition, fetchOffset, partitionMaxBytes: 20_000 }] }]
-        const request = { maxWaitMs: patienceMs(10_000), minBytes: 1, maxBytes: 20_000, topics }
-        const [fetched] = (await kafka.ask('Fetch', 4, request)).responses![0]!.partitions!
+        const request = { maxWaitMs: WAIT_MS, minBytes: 1, maxBytes: 20_000, topics }
+        const [fetched] = (await kafka.ask('Fetch', version, request)).responses![0]!.partitions!
         if (fetched!.errorCode === KAFKA.notLeader) {
           return undefined
         }
         expect(fetched!.errorCode).to.equal(KAFKA.none)
-        const { records, next } = recordsOf(fetched!.records)
+        const { records, next } = recordsOf(batchesOf(fetched!.records).map(({ plain }) => plain))
         expect(next, 'the next offset').to.be.greaterThan(fetchOffset)
         for (const { offset, key, value } of records.filter(({ offset }) => offset >= fetchOffset)) {
           read.push({ offset, key: key!, value: value.trimEnd() })

@@ -2,7 +2,6 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
 import { systemClock } from '../../src/base/clock.js'
-import { withDeadline } from '../../src/base/deadline.js'
 import {
   CompactedError,
   InvalidArgumentError,
@@ -22,10 +21,10 @@ import {
   verifyProof,
   verifyProofFile
 } from '../../src/chain/index.js'
-import { filesWith } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { rejection } from '../client/support.js'
 import { freePorts } from '../../src/node/free-ports.js'
 import { verifySignature } from '../../src/transport/signatures.js'
@@ -33,8 +32,6 @@ import { holdCompaction } from '../../src/features/tables/client/compaction.js'
 import type { Client, CompactOptions, ReadOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 const SMALL = { segmentBytes: 64 * 1024 }
-/** so that a test that hangs says where */
-const STEP_MS = 150_000
 
 /** Returns a record as `key=value`, and a tombstone as its key. */
 function textOf (block: StreamBlock): string {
@@ -64,19 +61,20 @@ async function write (stream: Stream, ...records: string[]): Promise<string[]> {
   }))
 }
 
-describe('a compacted stream', () => {
+/** Runs a command that must succeed, and returns its output. */
+async function outputOf (cluster: LocalCluster | VirtualCluster, line: string): Promise<string> {
+  const { code, stdout, stderr } = await runCommand(cluster, line.split(' '))
+  expect(code, `${line}: ${stderr}`).to.equal(0)
+
+  return stdout + stderr
+}
+
+describe('a compacted stream on real nodes', () => {
   let cluster: LocalCluster
   let client: Client
   let kafkaPorts: number[]
-  let count = 0
 
-  const create = async (compact: true | CompactOptions = true): Promise<Stream> =>
-    await client.createStream(`table-${count++}`, { compact, ...SMALL })
-  const catenary = async (line: string): Promise<string> => {
-    const { code, stdout, stderr } = await runCommand(cluster, line.split(' '))
-    expect(code, `${line}: ${stderr}`).to.equal(0)
-    return stdout + stderr
-  }
+  const catenary = async (line: string): Promise<string> => await outputOf(cluster, line)
 
   before(async () => {
     kafkaPorts = await freePorts(3)
@@ -247,6 +245,24 @@ describe('a compacted stream', () => {
       }
     })
   })
+})
+
+describe('a compacted stream', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let count = 0
+
+  const create = async (compact: true | CompactOptions = true): Promise<Stream> =>
+    await client.createStream(`table-${count++}`, { compact, ...SMALL })
+  const catenary = async (line: string): Promise<string> => await outputOf(cluster, line)
+
+  before(async () => {
+    cluster = await VirtualCluster.start(3)
+    client = await cluster.operator()
+  })
+  after(async () => {
+    await cluster.stop()
+  })
 
   it('keeps a tombstone for its time after the first compaction, and the last record permanently', async () => {
     const [patient, hasty] = [await create(), await create({ tombstoneMs: 0 })]
@@ -336,10 +352,10 @@ describe('a compacted stream', () => {
     await write(stream, 'ada=superseded-secret', 'ada=surviving-secret', 'bob=1')
     await stream.compact()
     const [newest] = await write(stream, 'ada=newest-secret', 'eve=1')
-    expect(await filesWith(cluster.dir, 'superseded-secret')).not.to.deep.equal([])
+    expect(cluster.filesWith('superseded-secret')).not.to.deep.equal([])
     await stream.erase([newest!], { delayMs: 0 })
     await stream.erasures.gone()
-    expect(await filesWith(cluster.dir, '-secret')).to.deep.equal([])
+    expect(cluster.filesWith('-secret')).to.deep.equal([])
     expect(await texts(stream)).to.deep.equal(['bob=1', 'eve=1'])
     expect((await stream.compact()).records).to.equal(2)
   })
@@ -379,7 +395,7 @@ describe('a compacted stream', () => {
     const { signal } = new AbortController()
     await write(stream, 'a=1', 'a=2')
     await holdCompaction(stream.parts.first, false, signal)
-    await rejection(stream.compact({ signal: AbortSignal.timeout(300) }))
+    await rejection(stream.compact({ signal: systemClock.timeout(300) }))
     expect(await stream.compaction()).to.equal(undefined)
     await holdCompaction(stream.parts.first, true, signal)
     expect((await stream.compact()).records).to.equal(1)
@@ -439,21 +455,16 @@ describe('a compacted stream', () => {
       const stream = await create({ tombstoneMs: 0 })
       await stream.append({ key: 'a', value: '1' }, { ack: 'all' })
       const { peerId } = cluster.node(2)
-      const steps: Array<() => Promise<unknown>> = [
-        async () => await cluster.stopNode(2),
-        async () => await write(stream, 'a', 'b=1'),
-        async () => await stream.compact(),
-        async () => await stream.compact(),
-        async () => await cluster.startNode(2),
-        async () => await cluster.stopNode(0),
-        async () => await write(stream, 'c=1'),
-        async () => await stream.compact(),
-        async () => expect(await texts(stream, { node: peerId })).to.deep.equal(['b=1', 'c=1'])
-      ]
-      for (const [index, step] of steps.entries()) {
-        const late = (): Error => new Error(`step ${index + 1} has not ended: ${String(step)}`)
-        await withDeadline(systemClock, STEP_MS, { late }, step)
-      }
+      await cluster.stopNode(2)
+      await write(stream, 'a', 'b=1')
+      await stream.compact()
+      await stream.compact()
+      await cluster.startNode(2)
+      await cluster.stopNode(0)
+      await write(stream, 'c=1')
+      await stream.compact()
+
+      expect(await texts(stream, { node: peerId })).to.deep.equal(['b=1', 'c=1'])
     })
   })
 })

@@ -81,9 +81,9 @@ export async function checkDisks (site: Site, model: StreamModel, stream: Stream
     const holders = [...onNodes.keys()].filter(index => onNodes[index]!.has(value))
     for (const { report, copies, nodes } of claims.filter(claim => claim.partition === partition)) {
       if (holders.length < copies || !nodes.every(node => holders.includes(node))) {
-        expect.fail(
-          `By ${report}, ${model.name} has ${copies} copies, but only the nodes [${holders.join()}] have ${value} at ${partition}:${height}`
-        )
+        const claimed = nodes.length === 0 ? `${copies} copies` : `copies on the nodes [${nodes.join()}]`
+        const found = `${value} at ${partition}:${height} is only on the nodes [${holders.join()}]`
+        expect.fail(`By ${report}, ${model.name} has ${claimed}, but ${found}`)
       }
     }
   }

@@ -136,9 +136,7 @@ export class KafkaClient {
   /** Sends all requests, and immediately closes the connection. An interruption stops the leader instead. */
   async #sendWithoutAcks (sending: Sending): Promise<void> {
     const { kafka, leader } = await this.#connectToLeader(sending.topic, sending.partition)
-    for (const batch of sending.batches) {
-      kafka.tell('Produce', PRODUCE_VERSION, this.#requestOf(sending, batch))
-    }
+    kafka.tell('Produce', PRODUCE_VERSION, sending.batches.map(batch => this.#requestOf(sending, batch)))
     if (sending.isInterrupted === true) {
       await Promise.race([kafka.closed, systemClock.delay(ARRIVAL_MS)])
     } else {
@@ -169,7 +167,7 @@ export class KafkaClient {
 
     if (isIdempotent && isInterrupted) {
       const { kafka } = await this.#connectToLeader(topic, partition)
-      waiting.slice(0, IN_FLIGHT_MAX).forEach(({ request }) => kafka.tell('Produce', PRODUCE_VERSION, request))
+      kafka.tell('Produce', PRODUCE_VERSION, waiting.slice(0, IN_FLIGHT_MAX).map(({ request }) => request))
       kafka.close()
     }
     /** Returns false if the client has to connect again. */

@@ -27,6 +27,21 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     partitions: [1],
     operations: [{ op: 'trim', share: 1 }, { op: 'append', key: 0, count: 4 }, { op: 'archive' }]
   },
+  'list a raise of the replication until the sealed segments are copied': {
+    nodes: 3,
+    copies: 1,
+    partitions: [1],
+    operations: [
+      { op: 'append', key: 0, count: 24 },
+      { op: 'reassign', partition: 0, nodes: [0, 1, 2], then: 'wait' },
+      { op: 'lose', partition: 0, node: 1 }
+    ]
+  },
+  'write all requests of a producer with acks=0 that has closed its connection': {
+    nodes: 1,
+    partitions: [1],
+    operations: [{ op: 'produce', key: 0, count: 24, codec: 'none', acks: 0, batch: 1, quota: true }]
+  },
   'read a locked table by key after a restore': {
     nodes: 1,
     partitions: [1],

@@ -108,7 +108,7 @@ const key = fc.nat(KEYS - 1)
 const share = fc.nat(10).map(tenths => tenths / 10)
 const busy = fc.boolean()
 const slow = oneIn(6)
-const quota = oneIn(4)
+const quota = oneIn(3)
 const node = fc.nat(5)
 const partition = fc.nat(2)
 /** A record of 100 KiB is larger than a segment, and one of 1,100 KiB is larger than any ordinary frame. */
@@ -116,7 +116,8 @@ const largeKib = fc.constantFrom(0, 0, 0, 0, 0, 0, 100, 1_100)
 const records = { key, count: fc.integer({ min: 1, max: 24 }), largeKib }
 const producing = {
   codec: fc.constantFrom('none', 'gzip', 'snappy', 'lz4', 'zstd'),
-  acks: fc.constantFrom('all', 1, 0),
+  // without responses, a client can't notice that the node has dropped a request
+  acks: fc.constantFrom('all', 1, 0, 0),
   batch: fc.constantFrom(1, 1, 3, 8),
   isInterrupted: oneIn(3)
 }
@@ -132,7 +133,7 @@ type Weighted = readonly [weight: number, op: Operation['op'], fields: Record<st
 /** A lock ends what can be done with a stream, so it is rare. */
 const OPERATIONS: readonly Weighted[] = [
   [4, 'append', { stream, ...records, slow, quota }],
-  [6, 'produce', { stream, ...records, ...producing, slow, quota }],
+  [9, 'produce', { stream, ...records, ...producing, slow, quota }],
   [3, 'transaction', { stream, ...records, slow }],
   [1, 'put', { stream, key, busy }],
   [1, 'delete', { stream, key }],

@@ -158,9 +158,9 @@ export class RawClient {
     return await exchange(name, version, request, async bytes => (await this.send(bytes.subarray(4))).subarray(4))
   }
 
-  /** Sends a request whose response the client doesn't expect, or won't wait for. */
-  tell (name: ApiName, version: number, request: object): void {
-    this.#socket.write(encodeRequest(name, version, request))
+  /** Sends requests in one write. The client expects no responses, or won't wait for them. */
+  tell (name: ApiName, version: number, requests: readonly object[]): void {
+    this.#socket.write(Buffer.concat(requests.map(request => encodeRequest(name, version, request))))
   }
 
   /** Sends a message with its length, and returns the next one without. */

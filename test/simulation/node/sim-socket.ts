@@ -24,7 +24,10 @@ class SimSocket extends Duplex {
     super({ allowHalfOpen: false })
     this.#stream = stream
     stream.addEventListener('message', ({ data }) => this.push(data))
-    stream.addEventListener('end', () => this.push(null))
+    stream.addEventListener('end', () => {
+      this.push(null)
+      this.read(0) // as with a real socket, the end is reported even while the reading is paused
+    })
     stream.addEventListener('drain', () => {
       const onDrain = this.#onDrain
       this.#onDrain = undefined

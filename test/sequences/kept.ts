@@ -42,6 +42,12 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     partitions: [1],
     operations: [{ op: 'produce', key: 0, count: 24, codec: 'none', acks: 0, batch: 1, quota: true }]
   },
+  'read a restored table whose recovered segment is on other nodes than the next one': {
+    seed: 3,
+    nodes: 6,
+    partitions: [1],
+    operations: [{ op: 'put', key: 0 }, { op: 'restore', archive: false }]
+  },
   'read a locked table by key after a restore': {
     nodes: 1,
     partitions: [1],

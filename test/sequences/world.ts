@@ -294,7 +294,7 @@ export class World {
     await this.#untilTrimIsKnown()
   }
 
-  /** Only the present shards know of a trim when it returns. Other nodes with old segments serve them a moment longer. */
+  /** Only the present shards know of a trim when it returns. Other nodes serve old segments a moment longer. */
   async #untilTrimIsKnown (): Promise<void> {
     const { cluster } = this.#site
     if (cluster.size > 1) {

@@ -26,8 +26,11 @@ const VALUE_BYTES = 4_000
 const FIRST_RECORDS = 20
 /** the clients of the load, each with a key of its own, and the most transactions that each commits per operation */
 const LOAD = { clients: 3, transactions: 10 }
-/** these operations must meet transactions at one moment, so the load lasts four times as long */
-const RACES: ReadonlyArray<Operation['op']> = ['backup', 'restore', 'grow']
+/**
+ * These operations must meet transactions at one moment, so the load lasts this many times as long. A backup cuts its
+ * streams only after a pause of a second.
+ */
+const RACES: Partial<Record<Operation['op'], number>> = { backup: 12, restore: 12, grow: 4 }
 /** these operations can harm every stream, so all streams are checked */
 const OF_CLUSTER: ReadonlyArray<Operation['op']> = ['restore', 'restart', 'outage', 'lose']
 /** the limit for one operation with its checks, in virtual ms */
@@ -434,7 +437,7 @@ export class World {
     const stop = new AbortController()
     const begun = Promise.withResolvers<void>()
     const clients = Promise.all(Array.from({ length: open.length > 0 ? LOAD.clients : 0 }, async (_, client) => {
-      for (let left = LOAD.transactions * (RACES.includes(op) ? 4 : 1); left > 0 && !stop.signal.aborted; left--) {
+      for (let left = LOAD.transactions * (RACES[op] ?? 1); left > 0 && !stop.signal.aborted; left--) {
         try {
           await this.#commit(open, [{ key: `load-${client}`, value: '' }])
         } catch (err) {

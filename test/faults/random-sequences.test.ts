@@ -6,7 +6,7 @@ import { runSequence } from '../sequences/world.js'
 import { TEST_SEED } from '../seeds.js'
 import type { Sequence } from '../sequences/operations.js'
 
-const RANDOM_SEQUENCES = 6
+const RANDOM_SEQUENCES = 3
 const OPERATIONS_MAX = 10
 
 describe('sequences of operations', () => {

@@ -31,16 +31,16 @@ export class OverloadSimulation extends CalmCluster {
   }
 
   async run (): Promise<NodeOutcome> {
-    const { observe } = Object.getOwnPropertyDescriptors(Patience.prototype)
+    const { graceMs } = Object.getOwnPropertyDescriptors(Patience.prototype)
     if (this.#mistakes.includes('no-patience')) {
-      Patience.prototype.observe = () => {}
+      Object.defineProperty(Patience.prototype, 'graceMs', { get: () => 0 })
     }
     try {
       return await this.outcomeOf(async () => {
         await this.#run()
       })
     } finally {
-      Object.defineProperties(Patience.prototype, { observe })
+      Object.defineProperties(Patience.prototype, { graceMs })
     }
   }
 

@@ -19,7 +19,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 /** The folders and files of `test/` that each option selects. Without one, all other folders are run. */
 const SUITES = {
   '--faults': ['simulation', 'powercut', 'model', 'end-to-end', 'faults', 'memory', 'siege', 'releases'],
-  // each of these takes half a minute of CPU time or more
+  // the slowest files, which take turns in CI
   '--long': [
     'simulation/node/mistakes.test.ts',
     'powercut/unsynced.test.ts',
@@ -29,10 +29,8 @@ const SUITES = {
     'end-to-end/outside-tools.test.ts',
     'end-to-end/partitioned-stream.test.ts',
     'faults/compaction.test.ts',
-    'faults/feature-pairs.test.ts',
     'faults/large-cluster.test.ts',
     'faults/partition-growth.test.ts',
-    'faults/random-sequences.test.ts',
     'faults/restoring-archives.test.ts',
     'faults/restoring-clusters.test.ts',
     'faults/restoring-streams.test.ts'

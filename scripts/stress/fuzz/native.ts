@@ -161,7 +161,7 @@ function compareBatches (seed: number): void {
   }
 }
 
-/** The prefixes share a random number of their first bits, as those of an attacker could. Some indexes are too short. */
+/** The prefixes share a random number of their first bits, as those of an attacker could. */
 async function compareIndexes (random: Random): Promise<void> {
   const blocks = randomInteger(random, 0, INDEXED_BLOCKS_MAX)
   const variety = 2 ** randomInteger(random, 0, 33)

@@ -4,6 +4,7 @@
 //
 //   node scripts/build/bundle.js [--if-changed]
 import {
+  chmodSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -135,6 +136,8 @@ async function bundle () {
     writeFileSync(name === basename(entry) ? `${entry}.new` : join(output, name), contents)
   })
   await Promise.all([writeCommonJs(), writeBom(root, all)])
+  // npx sets this mode only when it runs the command for the first time
+  chmodSync(`${entry}.new`, 0o755)
   // the entry point is replaced last, and atomically, because a process may be starting
   renameSync(`${entry}.new`, entry)
 }

@@ -28,7 +28,7 @@ const FIRST_ID = 1
 const BATCH_HEADER_BYTES = 61
 const REQUEST_TIMEOUT_MS = 30_000
 const PASSWORD_MS = 24 * 3_600_000
-/** Kafka recognizes the repeats of an idempotent producer's last five batches, so clients send no more at a time. */
+/** Kafka recognizes repeats of an idempotent producer's last five batches, so at most five are in flight. */
 const IN_FLIGHT_MAX = 5
 /** the errors after which a client asks for the leader, and sends its batch again */
 const RETRIED: readonly number[] = [

@@ -133,7 +133,7 @@ export interface ContinueCatalogOptions {
   /** opens the data directory of a node */
   readonly openStorage: (index: number) => Promise<Storage>
   readonly signer: Signer
-  /** true if the signer is none of the catalog's recovery keys, and replaces them */
+  /** true if the signer isn't one of the catalog's recovery keys, and replaces those keys */
   readonly isNewKey: boolean
   readonly joinKey?: string | undefined
   readonly signal: AbortSignal

@@ -23,7 +23,7 @@ const skippedTest = {
 }
 
 export default defineConfig({
-  ignorePatterns: ['dist/', 'coverage/', 'testnet/', '**/*.pb.ts', 'test/fixtures/'],
+  ignorePatterns: ['dist/', 'coverage/', '/testnet/', '**/*.pb.ts', 'test/fixtures/'],
   options: { typeAware: true, reportUnusedDisableDirectives: 'error' },
   categories: { correctness: 'off' },
   plugins: ['typescript'],
@@ -70,7 +70,7 @@ export default defineConfig({
     {
       files: [
         'src/{actors,client,cluster,directory,placement,protocols,storage}/**/*.ts',
-        'src/features/kafka/{,groups/,messages/,transactions/}*.ts',
+        'src/features/kafka/{,admin/,fetch/,groups/,produce/,server/,topics/,transactions/,wire/,wire/messages/}*.ts',
         'src/features/{groups,pipelines,tables,transactions}/{client,node,protocol}/**/*.ts',
         'src/node/services/**/*.ts',
         'src/node/node-core.ts'
@@ -126,7 +126,7 @@ export default defineConfig({
     // where they are
     { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal] } },
     // the command line prints its output
-    { files: ['src/cli/**/*.ts', 'src/features/*/commands/*.ts'], rules: { 'no-console': 'off' } },
+    { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } },
     { files: ['test/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', skippedTest] } }
   ]
 })

@@ -1,5 +1,5 @@
 /*
- * LZ4's frames and blocks, by their specification. `src/features/kafka/compression.ts` has the same decoder.
+ * LZ4's frames and blocks, by their specification. `src/features/kafka/wire/compression.ts` has the same decoder.
  *
  * Invariants: nothing is read or written outside of the arrays that a call is given, whatever their bytes say; there is no state
  * between calls.

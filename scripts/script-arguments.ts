@@ -1,8 +1,8 @@
 /** Parses the arguments of a script, with the declarations of the command line. */
 import { basename } from 'node:path'
-import { Syntax } from '../src/cli/syntax.js'
-import { HelpRequested, SyntaxCommand } from '../src/cli/syntax-command.js'
-import { UsageError } from '../src/cli/usage-error.js'
+import { Syntax } from '../src/cli/syntax/syntax.js'
+import { HelpRequested, SyntaxCommand } from '../src/cli/syntax/syntax-command.js'
+import { UsageError } from '../src/cli/syntax/usage-error.js'
 
 /** Returns the values. After `--help` it exits with 0, and after invalid arguments with 2. */
 export function scriptArguments<T> (describe: string, declare: (cli: Syntax) => Syntax<T>): T {

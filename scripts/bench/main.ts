@@ -4,7 +4,7 @@
  */
 import '../../src/base/polyfill.js'
 import { mkdir, writeFile } from 'node:fs/promises'
-import { numberOption } from '../../src/cli/arguments.js'
+import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { CASES } from './cases/index.js'
 import { Fleet } from './harness/fleet.js'
 import { describeGuarantees, describeMachine } from './harness/machine.js'

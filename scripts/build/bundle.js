@@ -26,7 +26,7 @@ const root = fileURLToPath(new URL('../..', import.meta.url))
 const output = join(root, 'dist/src/bin')
 const commonJsOutput = join(root, 'dist/src/commonjs')
 const webOutput = join(root, 'dist/src/web')
-const consolePage = join(root, 'src/features/console/page')
+const consolePage = join(root, 'src/console-page')
 const runbookFile = join(root, 'docs/operations/runbooks.md')
 const entry = join(output, 'catenary.js')
 /** The package's entry points, as package.json names them. */
@@ -236,9 +236,9 @@ async function writeConsole () {
               : undefined
         )
         // package.json names what replaces these modules in browsers by what the compiler wrote
-        build.onResolve({ filter: /^(\.\.\/){2,}/ }, ({ path, resolveDir }) => {
+        build.onResolve({ filter: /^\.\.\// }, ({ path, resolveDir }) => {
           const module = relative(join(root, 'src'), join(resolveDir, path))
-          return module.startsWith('..') || module.startsWith(join('features', 'console', 'page'))
+          return module.startsWith('..') || module.startsWith('console-page')
             ? undefined
             : build.resolve(`./${withSlashes(module)}`, {
               kind: 'import-statement',

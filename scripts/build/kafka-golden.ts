@@ -6,10 +6,10 @@
  */
 import { appendFile, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { APIS } from '../../src/features/kafka/apis.js'
-import { encodeResponse } from '../../src/features/kafka/codec.js'
+import { APIS } from '../../src/features/kafka/wire/apis.js'
+import { encodeResponse } from '../../src/features/kafka/wire/codec.js'
 import { sampleOf } from '../../test/features/kafka/sample-messages.js'
-import type { Api } from '../../src/features/kafka/schema.js'
+import type { Api } from '../../src/features/kafka/wire/schema.js'
 import type { Filling } from '../../test/features/kafka/sample-messages.js'
 
 const FILE = join(import.meta.dirname, '../../../test/fixtures/kafka-messages.txt')

@@ -5,11 +5,11 @@
 import '../../src/base/polyfill.js'
 import { readFile, writeFile } from 'node:fs/promises'
 import { commandTree } from '../../src/cli/parse.js'
-import { describeSpec } from '../../src/cli/syntax-command.js'
-import { APIS } from '../../src/features/kafka/apis.js'
-import { flagsOf } from '../../src/node/option-kinds.js'
-import { NODE_OPTIONS } from '../../src/node/options.js'
-import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
+import { describeSpec } from '../../src/cli/syntax/syntax-command.js'
+import { APIS } from '../../src/features/kafka/wire/apis.js'
+import { flagsOf } from '../../src/node/start/option-kinds.js'
+import { NODE_OPTIONS } from '../../src/node/start/options.js'
+import type { SyntaxCommand } from '../../src/cli/syntax/syntax-command.js'
 
 const REFERENCE_FILE = new URL('../../../docs/reference/commands.md', import.meta.url)
 export const KAFKA_FILE = new URL('../../../docs/reference/kafka.md', import.meta.url)

@@ -10,13 +10,13 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { NodeConsole } from '../../src/features/console/node-console.js'
-import { healthOf } from '../../src/features/console/page/worker/health.js'
+import { healthOf } from '../../src/console-page/worker/health.js'
 import { startConsole } from '../../src/features/console/server.js'
 import { ConsoleWindow, findChromium } from '../../test/features/console/console-window.js'
 import { LocalCluster } from '../../test/cluster/local-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { FromWorker } from '../../src/features/console/page/messages.js'
-import type { CopyState, NodeRow, StreamRow } from '../../src/features/console/page/worker/overview.js'
+import type { FromWorker } from '../../src/console-page/messages.js'
+import type { CopyState, NodeRow, StreamRow } from '../../src/console-page/worker/overview.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const SIZES = [[1440, 900], [900, 1000], [390, 844]] as const
@@ -209,7 +209,7 @@ async function takeLargeCluster (): Promise<void> {
   }))
   const message: FromWorker = { type: 'cluster', nodes, streams, rates: undefined }
   const page = await mkdtemp(join(tmpdir(), 'catenary-console-'))
-  await copyFile(join(ROOT, 'src/features/console/page/index.html'), join(page, 'index.html'))
+  await copyFile(join(ROOT, 'src/console-page/index.html'), join(page, 'index.html'))
   await writeFile(
     join(page, 'worker.js'),
     `const message = ${JSON.stringify(message)}

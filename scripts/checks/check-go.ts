@@ -9,7 +9,7 @@ import { cp, mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { startTestnet } from '../../src/cli/testnet.js'
+import { startTestnet } from '../../src/cli/testnet/testnet.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 const MODULE = 'example.com/client'

@@ -16,12 +16,12 @@ import { createServer } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { startTestnet } from '../../src/cli/testnet.js'
+import { startTestnet } from '../../src/cli/testnet/testnet.js'
 import { connect } from '../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import type { Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { Testnet } from '../../src/cli/testnet.js'
+import type { Testnet } from '../../src/cli/testnet/testnet.js'
 
 const SCRIPTS = join(import.meta.dirname, '../../../scripts/checks')
 const COMPACT_EVERY_MS = 5_000

@@ -1,6 +1,6 @@
 /** Explores all that can happen to the real core within bounds: every scenario, or every rule broken on purpose. */
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
-import { numberOption } from '../../src/cli/arguments.js'
+import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { BROKEN_RULES, scenarioOf } from '../../test/model/broken.js'
 import { explore } from '../../test/model/explore.js'
 import { missed, SCENARIOS } from '../../test/model/scenarios.js'

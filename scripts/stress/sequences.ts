@@ -5,7 +5,7 @@
  */
 import '../../src/base/polyfill.js'
 import { inspect } from 'node:util'
-import { numberOption } from '../../src/cli/arguments.js'
+import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { VirtualTime } from '../../test/cluster/virtual-time.js'
 import { takeLines } from '../../test/node-logs.js'
 import { sequenceOf } from '../../test/sequences/operations.js'

@@ -3,7 +3,7 @@
  * purpose. Many seeds, one with a trace, or with a rule broken.
  */
 import '../../src/base/polyfill.js'
-import { numberOption } from '../../src/cli/arguments.js'
+import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { BROKEN, findBroken, SEEDS_UNTIL_NOTICED } from '../../test/simulation/core/broken.js'
 import {
   BROKEN_NODES,

@@ -1,8 +1,8 @@
 import type { KafkaDefaultsOptions } from '../client/admin/cluster.js'
 import type { CatalogPlace, Client, Trust } from '../api/surface.js'
-import type { NodeArguments } from '../node/options.js'
-import type { ClusterInitArguments } from './layout.js'
-import type { Output, Terminal } from './terminal.js'
+import type { NodeArguments } from '../node/start/options.js'
+import type { ClusterInitArguments } from './options/layout.js'
+import type { Output, Terminal } from './output/terminal.js'
 
 export interface TestnetArguments {
   /** @default 3 */

@@ -1,10 +1,10 @@
 /** How the commands of the command line are defined. Each has a file in `commands/`. */
-import { Syntax } from './syntax.js'
+import { Syntax } from './syntax/syntax.js'
 import type { Client, Trust } from '../api/surface.js'
 import type { ClusterChoice } from '../api/find-cluster.js'
 import type { Backend } from './backend.js'
-import type { SyntaxCommand } from './syntax-command.js'
-import type { Output, Terminal } from './terminal.js'
+import type { SyntaxCommand } from './syntax/syntax-command.js'
+import type { Output, Terminal } from './output/terminal.js'
 
 export interface CommonOptions extends ClusterChoice {
   readonly json: boolean

@@ -6,7 +6,7 @@ import { renameFile } from '../storage/disk/portable-files.js'
 import type { Client } from '../api/surface.js'
 import type { Contexts } from '../api/find-cluster.js'
 import type { ClusterContext } from './command.js'
-import type { Terminal } from './terminal.js'
+import type { Terminal } from './output/terminal.js'
 
 /**
  * Saves the newest position of the cluster's catalog in the context. It must follow the position that the context has,

@@ -1,5 +1,5 @@
 import type { Client } from '../api/surface.js'
-import type { Output } from './terminal.js'
+import type { Output } from './output/terminal.js'
 
 /** how long nodes may take to connect to each other, in ms */
 const INTRODUCE_MS = 10_000

@@ -1,12 +1,18 @@
 /** Parses command lines, without running anything. */
-import { durationOption, textOption } from './arguments.js'
+import { durationOption, textOption } from './syntax/arguments.js'
 import { commandsNamedIn, OVERVIEW } from './commands/index.js'
-import { commandsFor } from './other-names.js'
-import { Syntax } from './syntax.js'
-import { camelCase, COMMON_HEADING, HelpRequested, SyntaxCommand, UnknownCommandError } from './syntax-command.js'
-import { UsageError } from './usage-error.js'
+import { commandsFor } from './syntax/other-names.js'
+import { Syntax } from './syntax/syntax.js'
+import {
+  camelCase,
+  COMMON_HEADING,
+  HelpRequested,
+  SyntaxCommand,
+  UnknownCommandError
+} from './syntax/syntax-command.js'
+import { UsageError } from './syntax/usage-error.js'
 import type { Command, CommonOptions, Definition } from './command.js'
-import type { Environment } from './syntax-command.js'
+import type { Environment } from './syntax/syntax-command.js'
 
 export interface Parsed {
   readonly command: Command

@@ -1,14 +1,14 @@
 import { DELAY_MS_MAX } from '../base/clock.js'
 import { CatenaryError, HistoryMismatchError, NotAllowedError } from '../base/errors.js'
 import { introduceNodes } from './introduce-nodes.js'
-import { asksForJsonLog, jsonLogTo } from './json-log.js'
+import { asksForJsonLog, jsonLogTo } from './output/json-log.js'
 import { commandTree, parse } from './parse.js'
-import { exitCodeOf, Output } from './terminal.js'
-import { orUsageError, UsageError } from './usage-error.js'
+import { exitCodeOf, Output } from './output/terminal.js'
+import { orUsageError, UsageError } from './syntax/usage-error.js'
 import type { Client } from '../api/surface.js'
 import type { Backend } from './backend.js'
 import type { ClusterContext, Command, CommonOptions } from './command.js'
-import type { Terminal } from './terminal.js'
+import type { Terminal } from './output/terminal.js'
 
 /** Runs one command line. Resolves with the exit code: 0 success, 1 failure, 2 invalid usage. */
 export async function run (args: readonly string[], terminal: Terminal, backend: Backend): Promise<number> {

@@ -1,5 +1,5 @@
 import { PROTOCOLS } from '../api/protocol-ids.js'
-import type { Output } from './terminal.js'
+import type { Output } from './output/terminal.js'
 
 /** Prints what a bug report needs: the versions of Catenary, Node.js and the protocols. */
 export async function showVersion (version: string, output: Output): Promise<void> {

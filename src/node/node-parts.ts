@@ -13,10 +13,10 @@ import type { Network } from '../protocols/wire/network.js'
 import type { MetricHistory } from '../observe/metric-history.js'
 import type { RecentLines } from '../observe/recent-lines.js'
 import type { Storage } from '../storage/segment-store.js'
-import type { ClusterFile } from './cluster-file.js'
+import type { ClusterFile } from './start/cluster-file.js'
 import type { ReplicateHub } from '../protocols/replicate/hub.js'
-import type { IdleMemoryOptions } from './idle-memory.js'
-import type { RuntimeOptions } from './options.js'
+import type { IdleMemoryOptions } from './components/idle-memory.js'
+import type { RuntimeOptions } from './start/options.js'
 import type { Service } from './service-list.js'
 
 /** A node's network. */

@@ -26,7 +26,7 @@ import { NO_METER } from '../base/meter.js'
 import { Pressure } from '../base/pressure.js'
 import { checkingSeals } from '../chain/index.js'
 import { Placement } from '../placement/placement.js'
-import { withDefaults } from './options.js'
+import { withDefaults } from './start/options.js'
 import { FeatureList } from './feature-list.js'
 import type { SealVoterOptions } from '../actors/lifecycle/seal-voter.js'
 import type { StorageQuota } from '../actors/lifecycle/stream-accounts.js'
@@ -38,7 +38,7 @@ import type { Meter } from '../base/meter.js'
 import type { Signer, StreamId, VerifySignature } from '../chain/index.js'
 import type { Storage } from '../storage/segment-store.js'
 import type { NodeEvents } from './events.js'
-import type { RuntimeOptions } from './options.js'
+import type { RuntimeOptions } from './start/options.js'
 
 export interface ShardParts {
   readonly storage: Storage

@@ -52,7 +52,7 @@ describe('the code', () => {
   })
 
   it("has valid types in the console's page, which runs in browsers", async () => {
-    expect(await complaints('node_modules/typescript-7/bin/tsc', '-p', 'src/features/console/page')).to.equal('')
+    expect(await complaints('node_modules/typescript-7/bin/tsc', '-p', 'src/console-page')).to.equal('')
   })
 
   it('has no generated codecs in git, where they could differ from the .proto files', async () => {

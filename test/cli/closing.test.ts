@@ -1,7 +1,7 @@
 import { getEventListeners } from 'node:events'
 import { expect } from 'chai'
 import { ClosedError } from '../../src/base/errors.js'
-import { closerOf } from '../../src/cli/closing.js'
+import { closerOf } from '../../src/cli/process/closing.js'
 import { rejection, setup } from '../client/support.js'
 import { ManualClock } from '../manual-clock.js'
 

@@ -2,14 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { layoutOf } from '../../src/cli/layout.js'
+import { layoutOf } from '../../src/cli/options/layout.js'
 import { parse } from '../../src/cli/parse.js'
 import { connect } from '../../src/api/connect.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { createNode, initCluster } from '../../src/api/node/index.js'
-import { freePorts } from '../../src/node/free-ports.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
-import type { ClusterInitArguments } from '../../src/cli/layout.js'
+import type { ClusterInitArguments } from '../../src/cli/options/layout.js'
 
 /** Address and zone of each node. */
 function places (options: Omit<ClusterInitArguments, 'folder'>): string[] {

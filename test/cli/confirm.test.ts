@@ -1,7 +1,7 @@
 import { PassThrough } from 'node:stream'
 import { expect } from 'chai'
-import { isConfirmed } from '../../src/cli/confirm.js'
-import type { Terminal } from '../../src/cli/terminal.js'
+import { isConfirmed } from '../../src/cli/output/confirm.js'
+import type { Terminal } from '../../src/cli/output/terminal.js'
 
 async function answerTo (
   answer: string,

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { unlessAborted } from '../../src/base/abort.js'
 import { DeadlineError } from '../../src/base/errors.js'
-import { describeRisks, tryToCount } from '../../src/cli/copy-counts.js'
+import { describeRisks, tryToCount } from '../../src/cli/output/copy-counts.js'
 import { ManualClock } from '../manual-clock.js'
 import type { Client, CopyCount } from '../../src/api/surface.js'
 

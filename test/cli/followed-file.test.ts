@@ -4,11 +4,11 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { ClosedError } from '../../src/base/errors.js'
-import { followFile } from '../../src/cli/followed-file.js'
+import { followFile } from '../../src/cli/input/followed-file.js'
 import { eventually } from '../cluster/eventually.js'
 import { text } from '../client/support.js'
 import { FakeShell } from './support.js'
-import type { FilePosition } from '../../src/cli/followed-file.js'
+import type { FilePosition } from '../../src/cli/input/followed-file.js'
 
 let onPause: (() => Promise<void>) | undefined
 

@@ -1,9 +1,9 @@
 import { PassThrough, Readable } from 'node:stream'
 import { expect } from 'chai'
-import { BlockInput, InterruptedError } from '../../src/cli/input.js'
+import { BlockInput, InterruptedError } from '../../src/cli/input/input.js'
 import { InvalidArgumentError } from '../../src/base/errors.js'
 import { text } from '../client/support.js'
-import type { InputOptions, Source } from '../../src/cli/input.js'
+import type { InputOptions, Source } from '../../src/cli/input/input.js'
 
 function source (name: string, readable: Readable, bytes?: number): Source {
   return { name, bytes, isRepeatable: true, identity: name, open: async () => readable }

@@ -20,7 +20,7 @@ describe('a node that logs JSON', () => {
   })
 
   it('logs warnings of Node.js and the error that ends it', async () => {
-    const module = new URL('../../src/cli/json-log.js', import.meta.url).href
+    const module = new URL('../../src/cli/output/json-log.js', import.meta.url).href
     const program =
       `import { logProcessEvents } from '${module}'; logProcessEvents(process.stderr); process.emitWarning('slow'); setTimeout(() => { Promise.reject(new Error('unexpected')) }, 10)`
     const { code, stderr } = await new Promise<{ readonly code: unknown, readonly stderr: string }>(resolve => {

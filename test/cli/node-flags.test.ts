@@ -1,10 +1,10 @@
 import { expect } from 'chai'
 import { lengthOf } from '../../src/base/times.js'
-import { flagsOf, variableOf } from '../../src/node/option-kinds.js'
-import { COMMAND_OPTIONS, NODE_OPTIONS } from '../../src/node/options.js'
+import { flagsOf, variableOf } from '../../src/node/start/option-kinds.js'
+import { COMMAND_OPTIONS, NODE_OPTIONS } from '../../src/node/start/options.js'
 import { somePeer } from '../protocols/world.js'
 import { FakeShell } from './support.js'
-import type { Flag, Notation } from '../../src/node/option-kinds.js'
+import type { Flag, Notation } from '../../src/node/start/option-kinds.js'
 
 const FLAGS = flagsOf(COMMAND_OPTIONS)
 /** Each option that takes text accepts one of these. */

@@ -7,7 +7,7 @@ describe('lowerPriority', () => {
     const script = `
       import { readdirSync } from 'node:fs'
       import { getPriority } from 'node:os'
-      import { lowerPriority } from '${new URL('../../src/cli/priority.js', import.meta.url).href}'
+      import { lowerPriority } from '${new URL('../../src/cli/process/priority.js', import.meta.url).href}'
       lowerPriority()
       const ids = process.platform === 'linux' ? readdirSync('/proc/self/task').map(Number) : [process.pid]
       console.log([...new Set(ids.map(id => getPriority(id)))].join())`

@@ -1,8 +1,8 @@
 import { expect } from 'chai'
-import { parsePlace } from '../../src/cli/place.js'
-import { formatRetention, parseRetention } from '../../src/cli/retention.js'
-import { formatSize, formatTime, parseSize } from '../../src/cli/sizes.js'
-import { UsageError } from '../../src/cli/usage-error.js'
+import { parsePlace } from '../../src/cli/syntax/place.js'
+import { formatRetention, parseRetention } from '../../src/cli/options/retention.js'
+import { formatSize, formatTime, parseSize } from '../../src/cli/syntax/sizes.js'
+import { UsageError } from '../../src/cli/syntax/usage-error.js'
 
 describe('values on the command line', () => {
   it('are rounded to whole bytes if they have a unit', () => {

@@ -1,6 +1,6 @@
 import { Writable } from 'node:stream'
-import { Output } from '../../src/cli/terminal.js'
-import type { Terminal } from '../../src/cli/terminal.js'
+import { Output } from '../../src/cli/output/terminal.js'
+import type { Terminal } from '../../src/cli/output/terminal.js'
 
 /** Takes one write at a time, and completes each only when the test allows it. */
 export class SlowPipe extends Writable {

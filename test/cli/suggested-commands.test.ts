@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import ts from 'typescript'
 import { commandTree, parse } from '../../src/cli/parse.js'
-import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
+import type { SyntaxCommand } from '../../src/cli/syntax/syntax-command.js'
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url))
 const ID = `b${'a'.repeat(52)}`
@@ -96,7 +96,7 @@ async function faultsOf (commands: ReadonlyMap<string, string>, check: typeof fa
 
 describe('suggested commands', () => {
   it('are complete in the console, where a click copies them', async () => {
-    expect(await faultsOf(await commandsIn('src/features/console/page'), faultOf)).to.deep.equal([])
+    expect(await faultsOf(await commandsIn('src/console-page'), faultOf)).to.deep.equal([])
   })
 
   it('are in the help of every command, as examples that the parser accepts', async () => {

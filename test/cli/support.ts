@@ -4,7 +4,7 @@ import { run } from '../../src/cli/run.js'
 import { FakeCluster, FakeConnector } from '../client/fake-node.js'
 import { patientClock } from '../patient-clock.js'
 import type { Backend } from '../../src/cli/backend.js'
-import type { Terminal } from '../../src/cli/terminal.js'
+import type { Terminal } from '../../src/cli/output/terminal.js'
 
 export interface Ran {
   readonly code: number

@@ -1,9 +1,9 @@
 import { Writable } from 'node:stream'
 import { expect } from 'chai'
-import { Output } from '../../src/cli/terminal.js'
+import { Output } from '../../src/cli/output/terminal.js'
 import { rejection } from '../client/support.js'
 import { outputTo, SlowPipe } from './slow-pipe.js'
-import type { Terminal } from '../../src/cli/terminal.js'
+import type { Terminal } from '../../src/cli/output/terminal.js'
 
 /** a title for the window, an erased line, and the same in one character; and a line that hides what was before it */
 const ESCAPES = '\u001b]0;title\u0007\u001b[2K\u009b2K\rall is well'

@@ -9,7 +9,7 @@ import {
   TooLargeError,
   WrongDirectoryError
 } from '../../src/base/errors.js'
-import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../src/node/cluster-file.js'
+import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { APPEND_PROTOCOL, encodeAppendRequest } from '../../src/protocols/append/codec.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'

@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { connect } from '../../src/api/connect.js'
-import { nodeFolder } from '../../src/node/cluster-file.js'
+import { nodeFolder } from '../../src/node/start/cluster-file.js'
 import { loadKey, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'

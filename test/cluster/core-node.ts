@@ -2,7 +2,7 @@
 import '../../src/base/polyfill.js'
 import { join } from 'node:path'
 import { CoreClient } from '../../src/client/core-client.js'
-import { CLUSTER_FILE, nodeFolder, readClusterFile } from '../../src/node/cluster-file.js'
+import { CLUSTER_FILE, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { checkNodeOptions, startNode } from '../../src/node/node.js'
 
 const [dir, index] = process.argv.slice(2) as [string, string]

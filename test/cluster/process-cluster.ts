@@ -3,11 +3,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { IS_WINDOWS } from '../../src/base/platform.js'
-import { startTestnet } from '../../src/cli/testnet.js'
-import { initCluster } from '../../src/node/cluster-file.js'
+import { startTestnet } from '../../src/cli/testnet/testnet.js'
+import { initCluster } from '../../src/node/start/cluster-file.js'
 import { watchLogFile } from '../node-logs.js'
 import { Cluster } from './cluster.js'
-import type { Testnet, TestnetNode } from '../../src/cli/testnet.js'
+import type { Testnet, TestnetNode } from '../../src/cli/testnet/testnet.js'
 
 /** Starts nodes that V8 doesn't optimize: they live for seconds, and that takes a quarter of their CPU time. */
 const UNOPTIMIZED = IS_WINDOWS ? [] : ['sh', '-c', 'exec "$0" --no-opt "$@"']

@@ -6,7 +6,7 @@ import { DiskStorage } from '../../src/storage/disk-storage.js'
 import { DiskOfProcess, valuesOf } from '../simulation/node/disk-of-process.js'
 import type { Signer } from '../../src/chain/index.js'
 import type { ObjectStore } from '../../src/features/archive/store/object-store.js'
-import type { ClusterFile, ClusterNode } from '../../src/node/cluster-file.js'
+import type { ClusterFile, ClusterNode } from '../../src/node/start/cluster-file.js'
 import type { SimDisk } from '../simulation/node/sim-disk.js'
 import type { SimProcess } from '../simulation/node/sim-process.js'
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { readLockHolder } from '../../src/node/lock-holder.js'
+import { readLockHolder } from '../../src/node/start/lock-holder.js'
 import { needs } from '../needs.js'
 import { eventually } from './eventually.js'
 

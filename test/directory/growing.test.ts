@@ -3,9 +3,9 @@ import { expect } from 'chai'
 import { Events } from '../../src/base/events.js'
 import { SMALL_DHT_INTERVAL_MS } from '../../src/directory/directory.js'
 import { CONNECTED_MAX } from '../../src/directory/lookup.js'
-import { createDirectory } from '../../src/node/create-directory.js'
+import { createDirectory } from '../../src/node/components/create-directory.js'
 import { ManualClock } from '../manual-clock.js'
-import type { CreateDirectoryOptions } from '../../src/node/create-directory.js'
+import type { CreateDirectoryOptions } from '../../src/node/components/create-directory.js'
 
 describe('a node of a growing cluster', () => {
   it('announces its sealed segments in the DHT once lookups no longer ask every node', async () => {

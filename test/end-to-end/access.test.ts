@@ -3,11 +3,11 @@ import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { expect } from 'chai'
 import { InvalidArgumentError, NotAllowedError, StreamLockedError, StreamNotFoundError } from '../../src/base/errors.js'
-import { accessAt } from '../../src/cli/access-before.js'
+import { accessAt } from '../../src/cli/proofs/access-before.js'
 import { revoke } from '../../src/cli/commands/revoke.js'
 import { eventually, refusalOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Output, Terminal } from '../../src/cli/terminal.js'
+import type { Output, Terminal } from '../../src/cli/output/terminal.js'
 import type { Client, From, Stream } from '../../src/api/surface.js'
 
 const failureOf = async (promise: Promise<unknown>): Promise<unknown> =>

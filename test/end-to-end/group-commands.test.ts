@@ -4,7 +4,7 @@ import { ClosedError } from '../../src/base/errors.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
-import type { Terminal } from '../../src/cli/terminal.js'
+import type { Terminal } from '../../src/cli/output/terminal.js'
 
 describe('the commands of groups and pipelines', () => {
   let cluster: LocalCluster

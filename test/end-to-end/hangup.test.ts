@@ -7,10 +7,10 @@ import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { isRunning } from '../../src/base/process-mark.js'
 import { connect } from '../../src/api/connect.js'
-import { readLockHolder } from '../../src/node/lock-holder.js'
+import { readLockHolder } from '../../src/node/start/lock-holder.js'
 import { eventually } from '../cluster/eventually.js'
 import { needs } from '../needs.js'
-import type { LockHolder } from '../../src/node/lock-holder.js'
+import type { LockHolder } from '../../src/node/start/lock-holder.js'
 
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 

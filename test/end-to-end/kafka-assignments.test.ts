@@ -1,8 +1,8 @@
 /** What an assignment of replicas outlasts. `npm run check -- kafka` compares the answers with Kafka's. */
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
-import { KAFKA } from '../../src/features/kafka/errors.js'
-import { freePorts } from '../../src/node/free-ports.js'
+import { KAFKA } from '../../src/features/kafka/wire/errors.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { collect } from '../client/support.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'

@@ -7,7 +7,7 @@ import { connect as connectTls } from 'node:tls'
 import { expect } from 'chai'
 import { NotAllowedError } from '../../src/base/errors.js'
 import { certificateName } from '../../src/features/kafka/users/certificate-name.js'
-import { freePorts } from '../../src/node/free-ports.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
@@ -15,7 +15,7 @@ import { certify, Issuer, loginFiles, salted, scramFinal } from '../features/kaf
 import { batchOf, RawClient } from '../features/kafka/raw-client.js'
 import { needs } from '../needs.js'
 import type { Client } from '../../src/api/surface.js'
-import type { CertificateFiles } from '../../src/node/options.js'
+import type { CertificateFiles } from '../../src/node/start/options.js'
 import type { LocalOptions } from '../cluster/local-cluster.js'
 
 const [TOPIC, GROUP, CLUSTER, ID] = [2, 3, 4, 5]

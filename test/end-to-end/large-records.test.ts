@@ -11,8 +11,8 @@ import {
   toHex,
   verifyProofFile
 } from '../../src/chain/index.js'
-import { KAFKA } from '../../src/features/kafka/errors.js'
-import { freePorts } from '../../src/node/free-ports.js'
+import { KAFKA } from '../../src/features/kafka/wire/errors.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { verifySignature } from '../chain/examples.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'

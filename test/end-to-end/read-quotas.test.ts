@@ -2,7 +2,7 @@
 import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
 import { ANONYMOUS } from '../../src/features/kafka/anonymous.js'
-import { KAFKA } from '../../src/features/kafka/errors.js'
+import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { recordsOf } from '../features/kafka/raw-client.js'

@@ -8,7 +8,7 @@ import {
 } from '../../src/base/errors.js'
 import { idToHash } from '../../src/chain/index.js'
 import { encodeRuns } from '../../src/chain/run-codec.js'
-import { KAFKA } from '../../src/features/kafka/errors.js'
+import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { runCommand } from '../cluster/run-command.js'

@@ -8,14 +8,14 @@ import { PassThrough } from 'node:stream'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
-import { Output } from '../../src/cli/terminal.js'
-import { runTestnet, startTestnet } from '../../src/cli/testnet.js'
+import { Output } from '../../src/cli/output/terminal.js'
+import { runTestnet, startTestnet } from '../../src/cli/testnet/testnet.js'
 import { connect } from '../../src/api/connect.js'
 import { createNode, initCluster, readClusterFile } from '../../src/api/node/index.js'
 import { IS_LINUX } from '../../src/base/platform.js'
 import { thisProcess } from '../../src/base/process-mark.js'
 import { DirectoryLockedError, InvalidArgumentError } from '../../src/base/errors.js'
-import type { TestnetFile } from '../../src/cli/testnet.js'
+import type { TestnetFile } from '../../src/cli/testnet/testnet.js'
 
 const MAIN = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 

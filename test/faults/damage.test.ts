@@ -6,7 +6,7 @@ import { dataFiles } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { expectLines, LineWriter, writeLines } from '../cluster/lines.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
-import type { TestnetNode } from '../../src/cli/testnet.js'
+import type { TestnetNode } from '../../src/cli/testnet/testnet.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 
 const LINES = 3_000

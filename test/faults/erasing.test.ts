@@ -16,7 +16,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { writeLines } from '../cluster/lines.js'
 import { ProcessCluster } from '../cluster/process-cluster.js'
 import type { AppendResult, Client, Stream } from '../../src/api/surface.js'
-import type { TestnetNode } from '../../src/cli/testnet.js'
+import type { TestnetNode } from '../../src/cli/testnet/testnet.js'
 
 const MARKER = 'Ada Lovelace, 12 St James Square'
 

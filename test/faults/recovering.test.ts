@@ -14,7 +14,7 @@ import {
   StreamUnavailableError
 } from '../../src/base/errors.js'
 import { decodeCertificate, readCommand, verifyProof } from '../../src/chain/index.js'
-import { describeRecovery } from '../../src/cli/recoveries.js'
+import { describeRecovery } from '../../src/cli/options/recoveries.js'
 import { recoveredSource } from '../../src/client/admin/recover.js'
 import { Client, overLibp2p } from '../../src/api/client-over-libp2p.js'
 import { createClientHost } from '../../src/transport/client-host.js'

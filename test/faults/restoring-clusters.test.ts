@@ -11,7 +11,7 @@ import { runCommand } from '../cluster/run-command.js'
 import { collect } from '../client/support.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import type { Listed } from '../../src/cli/stream-list.js'
+import type { Listed } from '../../src/cli/output/stream-list.js'
 import type { RestorePlan } from '../../src/features/backup/index.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 

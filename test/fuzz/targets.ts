@@ -33,12 +33,12 @@ import {
 import { formatCluster, parseCluster } from '../../src/cluster/members.js'
 import { decodeState } from '../../src/cluster/state/catalog-state.js'
 import { readTailRecord } from '../../src/directory/tail-record.js'
-import { APIS } from '../../src/features/kafka/apis.js'
-import { parseBatch, toFrames } from '../../src/features/kafka/batch.js'
-import { decodeHeader, decodeRequest } from '../../src/features/kafka/codec.js'
-import { KafkaError } from '../../src/features/kafka/errors.js'
+import { APIS } from '../../src/features/kafka/wire/apis.js'
+import { parseBatch, toFrames } from '../../src/features/kafka/wire/batch.js'
+import { decodeHeader, decodeRequest } from '../../src/features/kafka/wire/codec.js'
+import { KafkaError } from '../../src/features/kafka/wire/errors.js'
 import { checkPassword, makePassword } from '../../src/features/kafka/users/signed-password.js'
-import { hasVersion } from '../../src/features/kafka/schema.js'
+import { hasVersion } from '../../src/features/kafka/wire/schema.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import {
   decodeAppendAnswer,

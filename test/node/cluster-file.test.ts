@@ -14,10 +14,10 @@ import {
   listenAddresses,
   nodeFolder,
   readClusterFile
-} from '../../src/node/cluster-file.js'
+} from '../../src/node/start/cluster-file.js'
 import { KEY_FILE, loadKey, OPERATOR_KEY_FILE, peerIdOf } from '../../src/transport/keys.js'
-import { openNodeFolder } from '../../src/node/node-folder.js'
-import { foundCluster } from '../../src/node/join.js'
+import { openNodeFolder } from '../../src/node/start/node-folder.js'
+import { foundCluster } from '../../src/node/start/join.js'
 import { needs } from '../needs.js'
 import type { AddressInfo } from 'node:net'
 

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { StaleDirectoryError, StorageError } from '../../src/base/errors.js'
-import { DataDirGenerations } from '../../src/node/data-dir-generations.js'
+import { DataDirGenerations } from '../../src/node/components/data-dir-generations.js'
 import { memoryLog } from '../actors/fixtures.js'
 import { failureOf } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'

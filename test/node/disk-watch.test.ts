@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { DiskWatch } from '../../src/node/disk-watch.js'
+import { DiskWatch } from '../../src/node/components/disk-watch.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from '../actors/fixtures.js'

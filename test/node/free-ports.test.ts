@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { freePorts } from '../../src/node/free-ports.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 
 describe('free ports', () => {
   it('are not returned again before their nodes have started', async () => {

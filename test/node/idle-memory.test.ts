@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { Events } from '../../src/base/events.js'
-import { IdleMemory } from '../../src/node/idle-memory.js'
+import { IdleMemory } from '../../src/node/components/idle-memory.js'
 import { memoryLog } from '../actors/fixtures.js'
 import { ManualClock } from '../manual-clock.js'
 

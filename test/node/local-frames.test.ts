@@ -1,12 +1,12 @@
 import { expect } from 'chai'
 import { NotAllowedError, QuotaError } from '../../src/base/errors.js'
 import { concat } from '../../src/chain/index.js'
-import { localFrames } from '../../src/node/local-frames.js'
+import { localFrames } from '../../src/node/services/local-frames.js'
 import { SignedStream } from '../chain/signed-stream.js'
 import { collect } from '../client/support.js'
 import { failureOf } from '../cluster/eventually.js'
 import type { Frame } from '../../src/chain/index.js'
-import type { LocalFramesOptions, LocalReaders } from '../../src/node/local-frames.js'
+import type { LocalFramesOptions, LocalReaders } from '../../src/node/services/local-frames.js'
 
 describe('the frames that a node reads locally', () => {
   const signed = new SignedStream()

@@ -1,7 +1,7 @@
 /** Lists what scripts and dashboards rely on. A later build must have every line of a release's `interfaces.json`. */
 import { commandTree } from '../../src/cli/parse.js'
 import { runCommand } from '../cluster/run-command.js'
-import type { SyntaxCommand } from '../../src/cli/syntax-command.js'
+import type { SyntaxCommand } from '../../src/cli/syntax/syntax-command.js'
 import type { Running } from './release.js'
 
 export type Interfaces = Readonly<Record<keyof typeof INTERFACES, readonly string[]>>

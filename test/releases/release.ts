@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { brotliDecompressSync } from 'node:zlib'
-import { freePorts } from '../../src/node/free-ports.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { LocalOptions } from '../cluster/local-cluster.js'
 

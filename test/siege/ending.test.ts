@@ -7,8 +7,8 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { expect } from 'chai'
 import { isRunning } from '../../src/base/process-mark.js'
-import { readLockHolder } from '../../src/node/lock-holder.js'
-import type { LockHolder } from '../../src/node/lock-holder.js'
+import { readLockHolder } from '../../src/node/start/lock-holder.js'
+import type { LockHolder } from '../../src/node/start/lock-holder.js'
 
 const SIEGE = fileURLToPath(new URL('../../scripts/stress/siege.js', import.meta.url))
 const LOOK_EVERY_MS = 50

@@ -2,11 +2,11 @@ import { mkdtemp, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { startTestnet } from '../../../src/cli/testnet.js'
+import { startTestnet } from '../../../src/cli/testnet/testnet.js'
 import { connect } from '../../../src/api/connect.js'
 import { OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { eventually } from '../../../test/cluster/eventually.js'
-import type { Testnet } from '../../../src/cli/testnet.js'
+import type { Testnet } from '../../../src/cli/testnet/testnet.js'
 import type { Client, Stream } from '../../../src/api/surface.js'
 
 /** what a block takes in a segment besides its data */

@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises'
-import { startTestnet } from '../../../src/cli/testnet.js'
+import { startTestnet } from '../../../src/cli/testnet/testnet.js'
 import { untilIdle } from '../harness/processes.js'
-import type { Testnet } from '../../../src/cli/testnet.js'
+import type { Testnet } from '../../../src/cli/testnet/testnet.js'
 import type { NamedProcess } from '../harness/processes.js'
 import type { RunningSubject, Subject } from './subject.js'
 

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { freePorts } from '../../../src/node/free-ports.js'
+import { freePorts } from '../../../src/node/start/free-ports.js'
 import { NatsDrive } from './nats-drive.js'
 import { Nats } from './nats-wire.js'
 import { isInstalled, ServerProcess, versionOf } from './server-process.js'

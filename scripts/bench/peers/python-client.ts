@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Testnet } from '../../../src/cli/testnet.js'
+import type { Testnet } from '../../../src/cli/testnet/testnet.js'
 
 export const PYTHON_SCRIPT = fileURLToPath(new URL('../../../../scripts/bench/peers/librdkafka.py', import.meta.url))
 

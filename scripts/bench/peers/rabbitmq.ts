@@ -1,6 +1,6 @@
 import { readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { freePorts } from '../../../src/node/free-ports.js'
+import { freePorts } from '../../../src/node/start/free-ports.js'
 import { RabbitDrive } from './rabbitmq-drive.js'
 import { Command, map, Rabbit, string } from './rabbitmq-wire.js'
 import { isInstalled, ServerProcess } from './server-process.js'

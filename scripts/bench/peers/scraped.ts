@@ -1,5 +1,5 @@
 /** Catenary whose metrics are read once a second, as Prometheus does it. */
-import { freePorts } from '../../../src/node/free-ports.js'
+import { freePorts } from '../../../src/node/start/free-ports.js'
 import { catenary, startCatenary } from './catenary.js'
 import type { Subject } from './subject.js'
 

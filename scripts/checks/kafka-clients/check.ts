@@ -16,7 +16,7 @@ import { promisify } from 'node:util'
 import type { PromiseWithChild } from 'node:child_process'
 import { toText } from '../../../src/chain/index.js'
 import { makePassword } from '../../../src/features/kafka/users/signed-password.js'
-import { freePorts } from '../../../src/node/free-ports.js'
+import { freePorts } from '../../../src/node/start/free-ports.js'
 import { makeKey, signerOf } from '../../../src/transport/keys.js'
 import { LocalCluster } from '../../../test/cluster/local-cluster.js'
 

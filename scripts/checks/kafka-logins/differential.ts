@@ -12,11 +12,11 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { freePorts } from '../../../src/node/free-ports.js'
+import { freePorts } from '../../../src/node/start/free-ports.js'
 import { LocalCluster } from '../../../test/cluster/local-cluster.js'
 import { certify, Issuer, loginFiles } from '../../../test/features/kafka/credentials.js'
 import { JVM, kafkaClassPath, SCRIPTS } from './programs.js'
-import type { OauthOptions } from '../../../src/node/options.js'
+import type { OauthOptions } from '../../../src/node/start/options.js'
 
 /** the certificates that the scenarios use */
 const SUBJECTS = {

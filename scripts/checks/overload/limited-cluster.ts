@@ -6,7 +6,7 @@ import { mkdir, open, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { promisify } from 'node:util'
-import { freePorts } from '../../../src/node/free-ports.js'
+import { freePorts } from '../../../src/node/start/free-ports.js'
 import type { ChildProcess } from 'node:child_process'
 
 /** the period of a cgroup's quota, in µs */

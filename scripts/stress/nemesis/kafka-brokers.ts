@@ -1,9 +1,9 @@
 /** The nodes as the nemesis's own Kafka clients see them. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
-import { splitAddress } from '../../../src/node/listener.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
+import { splitAddress } from '../../../src/node/start/listener.js'
 import { RawClient } from '../../../test/features/kafka/raw-client.js'
-import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
+import type { ApiName, ResponseOf } from '../../../src/features/kafka/wire/apis.js'
 
 /** as `request.timeout.ms`: longer than an election, and shorter than some pauses of a node */
 export const REQUEST_MS = 5_000

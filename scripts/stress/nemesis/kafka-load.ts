@@ -4,7 +4,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { CatenaryError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { recordsOf } from '../../../test/features/kafka/raw-client.js'
 import { CheckedLoad } from './checked-load.js'
 import { Dice } from './dice.js'

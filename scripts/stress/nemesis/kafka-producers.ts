@@ -1,6 +1,6 @@
 /** Kafka producers on this repository's own codec, so that they need nothing but Node.js. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { batchOf } from '../../../test/features/kafka/raw-client.js'
 import { TransactionalClient } from '../../../test/features/kafka/transactional-client.js'
 import { BrokerConnection, BrokerConnections, REQUEST_MS } from './kafka-brokers.js'

@@ -2,7 +2,7 @@
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { NodeProcess } from '../../../src/cli/node-process.js'
+import { NodeProcess } from '../../../src/cli/testnet/node-process.js'
 import type { Watched } from './watcher.js'
 
 /** delay before a container that exited is restarted */

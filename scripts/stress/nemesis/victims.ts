@@ -1,5 +1,5 @@
 /** The nodes that faults are injected into. Tracks what is done to each, so that an unexpected exit is noticed. */
-import type { Testnet, TestnetNode } from '../../../src/cli/testnet.js'
+import type { Testnet, TestnetNode } from '../../../src/cli/testnet/testnet.js'
 
 export class Victim {
   /** from 0 */

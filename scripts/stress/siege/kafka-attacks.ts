@@ -7,7 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { gzipSync } from 'node:zlib'
 import crc32c from 'crc-32/crc32c.js'
 import type { Socket } from 'node:net'
-import { splitAddress } from '../../../src/node/listener.js'
+import { splitAddress } from '../../../src/node/start/listener.js'
 import type { AttackOptions, AttackOutcome } from './options.js'
 
 const METADATA = { key: 3, version: 1 }

@@ -1,7 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { memoryOf } from '../../bench/harness/processes.js'
 import { NODES } from './options.js'
-import type { Testnet } from '../../../src/cli/testnet.js'
+import type { Testnet } from '../../../src/cli/testnet/testnet.js'
 
 /** how much more memory a node may have afterwards */
 export const GROWN_BYTES_MAX = 64 * 2 ** 20

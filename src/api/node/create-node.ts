@@ -2,7 +2,7 @@ import { openStore } from '../../features/archive/store/open-store.js'
 import { checkNodeOptions, startNode } from '../../node/node.js'
 import { nodeFeatures } from './features.js'
 import { Client } from '../client.js'
-import type { NodeOptions } from '../../node/options.js'
+import type { NodeOptions } from '../../node/start/options.js'
 import type { RunningNode } from '../../node/node.js'
 
 /** A node that runs in this process. */

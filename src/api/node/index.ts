@@ -1,12 +1,12 @@
 /** Runs nodes inside your own program, as `catenary cluster init` and `catenary node` do. */
 import '../../base/polyfill.js'
 
-export { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../node/cluster-file.js'
-export { nativeParts } from '../../node/native-parts.js'
+export { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../node/start/cluster-file.js'
+export { nativeParts } from '../../node/start/native-parts.js'
 export { createNode } from './create-node.js'
 export { startTestCluster } from './test-cluster.js'
-export type { ClusterFile, ClusterNode, InitOptions } from '../../node/cluster-file.js'
-export type { NativeParts } from '../../node/native-parts.js'
+export type { ClusterFile, ClusterNode, InitOptions } from '../../node/start/cluster-file.js'
+export type { NativeParts } from '../../node/start/native-parts.js'
 export type { Node } from './create-node.js'
-export type { NodeOptions } from '../../node/options.js'
+export type { NodeOptions } from '../../node/start/options.js'
 export type { TestCluster, TestClusterOptions } from './test-cluster.js'

@@ -10,10 +10,10 @@ import { Libp2pNetwork } from '../../protocols/wire/network.js'
 import { createClientHost } from '../../transport/client-host.js'
 import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../transport/keys.js'
 import { verifySignature } from '../../transport/signatures.js'
-import { initCluster, nodeFolder } from '../../node/cluster-file.js'
+import { initCluster, nodeFolder } from '../../node/start/cluster-file.js'
 import { createNode } from './create-node.js'
 import type { OptionTable } from '../../base/options.js'
-import type { ClusterFile } from '../../node/cluster-file.js'
+import type { ClusterFile } from '../../node/start/cluster-file.js'
 import type { Node } from './create-node.js'
 
 export interface TestClusterOptions {

@@ -1,11 +1,11 @@
 import { isGroupName } from '../../access/rules.js'
 import { resolveSubject } from '../../access/users.js'
 import { isPeerId } from '../../chain/index.js'
-import { accessAt } from '../access-before.js'
-import { positionOption } from '../arguments.js'
+import { accessAt } from '../proofs/access-before.js'
+import { positionOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { formatSize, formatTime } from '../sizes.js'
-import { makeTable } from '../table.js'
+import { formatSize, formatTime } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
 import type { Entry } from '../../access/entries.js'
 
 export const command = defineCommand('access [about]', 'show effective permissions and their source', {

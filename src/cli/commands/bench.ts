@@ -1,11 +1,11 @@
 import { SHARDS_MAX } from '../../chain/index.js'
-import { numberOption, sizeOption } from '../arguments.js'
+import { numberOption, sizeOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { Progress } from '../progress.js'
-import { formatSize } from '../sizes.js'
-import { makeTable } from '../table.js'
+import { Progress } from '../output/progress.js'
+import { formatSize } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
 import type { Client, Stream } from '../../api/surface.js'
-import type { Output, Terminal } from '../terminal.js'
+import type { Output, Terminal } from '../output/terminal.js'
 
 /** maximum size of a block, which fits the frames of any stream */
 const BLOCK_BYTES_MAX = 64 * 1024

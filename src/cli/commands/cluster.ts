@@ -1,21 +1,21 @@
 import { relative, resolve } from 'node:path'
 import { resolveLocation } from '../../features/archive/store/open-store.js'
 import { PEERS_MAX } from '../../chain/index.js'
-import { CLUSTER_FILE, initCluster, nodeFolder } from '../../node/cluster-file.js'
+import { CLUSTER_FILE, initCluster, nodeFolder } from '../../node/start/cluster-file.js'
 import { OPERATOR_KEY_FILE, signerOf } from '../../transport/keys.js'
-import { shortAddress } from '../addresses.js'
-import { numberOption, textOption } from '../arguments.js'
+import { shortAddress } from '../output/addresses.js'
+import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { followContext } from '../contexts.js'
-import { checkHost, checkZone, layoutOf, NODES_MAX } from '../layout.js'
-import { describeRecovery, KEEP_RECOVERY_KEY, recoveryJson } from '../recoveries.js'
-import { formatCount, formatTime } from '../sizes.js'
-import { makeTable } from '../table.js'
-import { expiresOption } from '../ticket-options.js'
-import { UsageError } from '../usage-error.js'
-import type { ClusterFile, NodeLayout } from '../../node/cluster-file.js'
-import type { ClusterInitArguments, RestoreArguments } from '../layout.js'
-import type { Output, Terminal } from '../terminal.js'
+import { checkHost, checkZone, layoutOf, NODES_MAX } from '../options/layout.js'
+import { describeRecovery, KEEP_RECOVERY_KEY, recoveryJson } from '../options/recoveries.js'
+import { formatCount, formatTime } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
+import { expiresOption } from '../options/ticket-options.js'
+import { UsageError } from '../syntax/usage-error.js'
+import type { ClusterFile, NodeLayout } from '../../node/start/cluster-file.js'
+import type { ClusterInitArguments, RestoreArguments } from '../options/layout.js'
+import type { Output, Terminal } from '../output/terminal.js'
 
 export const command = defineCommand('cluster', 'create a cluster, admit nodes to it, and raise its level', {
   commands: [
@@ -246,7 +246,7 @@ async function restored (
   const [{ restoreCluster }, { JoinSecret }, { keyOf }] = await Promise.all([
     import('../../features/backup/node/restore-cluster.js'),
     import('../../bootstrap/join-secret.js'),
-    import('../files.js')
+    import('../options/files.js')
   ])
   const { cluster, recovery, run, moment, former, hadArchive } = await restoreCluster(folder, {
     ...layout,

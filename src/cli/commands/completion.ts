@@ -1,5 +1,5 @@
 import { defineCommand } from '../command.js'
-import type { SyntaxCommand } from '../syntax-command.js'
+import type { SyntaxCommand } from '../syntax/syntax-command.js'
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const
 

@@ -2,11 +2,11 @@ import { resolve } from 'node:path'
 import { findPeers, noContext, operatorKeyOf, readContexts } from '../../api/find-cluster.js'
 import { defineCommand } from '../command.js'
 import { writeContexts } from '../contexts.js'
-import { makeTable } from '../table.js'
-import { orUsageError, UsageError } from '../usage-error.js'
+import { makeTable } from '../output/table.js'
+import { orUsageError, UsageError } from '../syntax/usage-error.js'
 import type { Context, Contexts } from '../../api/find-cluster.js'
-import type { Terminal } from '../terminal.js'
-import type { Syntax } from '../syntax.js'
+import type { Terminal } from '../output/terminal.js'
+import type { Syntax } from '../syntax/syntax.js'
 
 const withName = (cli: Syntax): Syntax<{ name: string }> =>
   cli.positional('name', { type: 'string', demandOption: true, describe: 'name of the context' })

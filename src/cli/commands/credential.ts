@@ -1,7 +1,7 @@
 import { PASSED_ON } from '../../chain/credential.js'
-import { textOption, untilOption } from '../arguments.js'
+import { textOption, untilOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { rightsOption, streams } from '../permission-arguments.js'
+import { rightsOption, streams } from '../options/permission-arguments.js'
 
 export const command = defineCommand('credential', 'issue temporary credentials with your own permissions', {
   commands: [

@@ -2,13 +2,13 @@
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { encodeErasureFile, toBase64, toHex } from '../../chain/index.js'
-import { textOption } from '../arguments.js'
+import { textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { formatCount, formatTime } from '../sizes.js'
-import { makeTable } from '../table.js'
+import { formatCount, formatTime } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
 import type { ErasureProgress, ErasureReport, Stream } from '../../api/surface.js'
 import type { Erasure } from '../../protocols/admin/service.js'
-import type { Output } from '../terminal.js'
+import type { Output } from '../output/terminal.js'
 
 interface StreamReport {
   readonly stream: Stream

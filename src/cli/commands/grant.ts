@@ -1,8 +1,8 @@
 import { GRANTED_RIGHTS } from '../../access/rules.js'
 import { describeTime } from '../../base/times.js'
-import { named, numberOption, sizeOption, untilOption } from '../arguments.js'
+import { named, numberOption, sizeOption, untilOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { parseRights, streams, subject } from '../permission-arguments.js'
+import { parseRights, streams, subject } from '../options/permission-arguments.js'
 
 export const command = defineCommand('grant <subject> <rights> <streams>', 'grant permissions', {
   options: cli =>

@@ -4,7 +4,7 @@ import { InvalidArgumentError, WrongDirectoryError } from '../../base/errors.js'
 import { ownKeyFile } from '../../api/find-cluster.js'
 import { loadKey, makeKey, peerIdOf } from '../../transport/keys.js'
 import { defineCommand } from '../command.js'
-import { formatCount } from '../sizes.js'
+import { formatCount } from '../syntax/sizes.js'
 
 export const command = defineCommand('key', 'create keys and key groups', {
   commands: [

@@ -1,8 +1,8 @@
 import { GRANTED_RIGHTS, INCLUDED_IN } from '../../access/rules.js'
 import { defineCommand } from '../command.js'
-import { rightsOption, streams, subject } from '../permission-arguments.js'
+import { rightsOption, streams, subject } from '../options/permission-arguments.js'
 import type { Client, RevokeOptions } from '../../api/surface.js'
-import type { Output, Terminal } from '../terminal.js'
+import type { Output, Terminal } from '../output/terminal.js'
 
 export const command = defineCommand('revoke <subject> <streams>', 'revoke permissions', {
   example: "@team 'orders.*' --rights append",

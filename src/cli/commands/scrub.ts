@@ -1,7 +1,7 @@
-import { nodeInTable } from '../addresses.js'
+import { nodeInTable } from '../output/addresses.js'
 import { defineCommand } from '../command.js'
-import { formatSize } from '../sizes.js'
-import { makeTable } from '../table.js'
+import { formatSize } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
 import type { ScrubReport } from '../../api/surface.js'
 
 export const command = defineCommand('scrub', 'verify all sealed segments on disk now', {

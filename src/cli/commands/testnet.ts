@@ -1,8 +1,8 @@
-import { numberOption, textOption } from '../arguments.js'
+import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { NODES_MAX } from '../layout.js'
-import { UsageError } from '../usage-error.js'
-import { KAFKA_DEFAULTS_OPTIONS } from '../../features/kafka/commands/kafka.js'
+import { NODES_MAX } from '../options/layout.js'
+import { UsageError } from '../syntax/usage-error.js'
+import { KAFKA_DEFAULTS_OPTIONS } from './kafka/kafka.js'
 
 export const command = defineCommand('testnet', 'run a cluster on this machine until Ctrl-C', {
   example: '--kafka --console',

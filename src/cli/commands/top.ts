@@ -1,9 +1,9 @@
-import { everyOption, numberOption } from '../arguments.js'
+import { everyOption, numberOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { cut, makeTable } from '../table.js'
-import { formatSize } from '../sizes.js'
-import { nodeInTable } from '../addresses.js'
-import { eachLook } from '../watch.js'
+import { cut, makeTable } from '../output/table.js'
+import { formatSize } from '../syntax/sizes.js'
+import { nodeInTable } from '../output/addresses.js'
+import { eachLook } from '../output/watch.js'
 import type { NodeReport } from '../../api/surface.js'
 
 export const command = defineCommand('top', 'show the busiest streams until Ctrl-C', {

@@ -1,12 +1,12 @@
 import { Writable } from 'node:stream'
 import { createInterface } from 'node:readline/promises'
 import { ITERATIONS_MAX, ITERATIONS_MIN, USER_PREFIX } from '../../access/users.js'
-import { numberOption, sizeOption } from '../arguments.js'
+import { numberOption, sizeOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
-import { formatSize } from '../sizes.js'
-import { makeTable } from '../table.js'
-import { UsageError } from '../usage-error.js'
-import type { Terminal } from '../terminal.js'
+import { formatSize } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
+import { UsageError } from '../syntax/usage-error.js'
+import type { Terminal } from '../output/terminal.js'
 
 const name = { type: 'string', demandOption: true, describe: "the user's name, without User:" } as const
 const rate = (verb: string): ReturnType<typeof sizeOption> =>

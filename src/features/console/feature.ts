@@ -1,7 +1,7 @@
 import { parseHttpAddress } from '../../observe/http-address.js'
 import { NodeConsole } from './node-console.js'
 import type { Feature } from '../../node/feature.js'
-import type { NodeOptions } from '../../node/options.js'
+import type { NodeOptions } from '../../node/start/options.js'
 
 /** @param address - where the page is served, as in the option `console` */
 export function webConsole (

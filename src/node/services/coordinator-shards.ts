@@ -9,7 +9,7 @@ import type { Shard, StreamId } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
-import type { CatalogStream } from '../catalog-stream.js'
+import type { CatalogStream } from '../components/catalog-stream.js'
 
 /** how long a node that has left a coordinator's shards can still be taken for one, in ms */
 const KNOWN_MS = 60_000

@@ -19,7 +19,7 @@ import {
   toHex
 } from '../../chain/index.js'
 import { completeFrom, PRODUCERS_PER_BLOCK, producersLimit } from '../../replication/index.js'
-import { localFrames } from '../local-frames.js'
+import { localFrames } from './local-frames.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
@@ -27,7 +27,7 @@ import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Frame, Height, ProducerEntry, StreamId, Timestamp } from '../../chain/index.js'
 import type { LastBlock } from '../../replication/index.js'
-import type { LocalReaders } from '../local-frames.js'
+import type { LocalReaders } from './local-frames.js'
 
 /** A search ends once it has passed this many evicted producers. */
 export const RECALLED_MAX = 262_144

@@ -5,7 +5,7 @@ import type { Members } from '../../base/members.js'
 import type { StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
-import type { CatalogStream } from '../catalog-stream.js'
+import type { CatalogStream } from '../components/catalog-stream.js'
 
 export interface MasteredOwnerOptions {
   readonly cluster: StreamId

@@ -3,7 +3,7 @@ import { partOf } from '../../cluster/state/catalog-state.js'
 import { memberNamed, members as family } from '../../cluster/state/members.js'
 import type { Clock } from '../../base/clock.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
-import type { NodePeers } from '../node-peers.js'
+import type { NodePeers } from '../components/node-peers.js'
 
 const ASK_TIMEOUT_MS = 3_000
 

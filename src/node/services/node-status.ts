@@ -20,9 +20,9 @@ import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { MemberRecord } from '../../cluster/state/members.js'
 import type { NodeStatus, ShardStatus, TicketSeen } from '../../protocols/admin/service.js'
 import type { Storage } from '../../storage/segment-store.js'
-import type { CatalogStream } from '../catalog-stream.js'
+import type { CatalogStream } from '../components/catalog-stream.js'
 import type { FeatureList } from '../feature-list.js'
-import type { NodePeers } from '../node-peers.js'
+import type { NodePeers } from '../components/node-peers.js'
 
 /** number of streams, shards or rules that are checked without a pause, which takes some tenths of a millisecond */
 export const JUDGED_AT_ONCE = 64

@@ -26,7 +26,7 @@ import type {
   ShardLog
 } from '../../protocols/recover/service.js'
 import type { Storage } from '../../storage/segment-store.js'
-import type { CatalogStream } from '../catalog-stream.js'
+import type { CatalogStream } from '../components/catalog-stream.js'
 
 const NO_BYTES = new Uint8Array(0)
 

@@ -55,7 +55,7 @@ import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
 import type { Placement } from '../../placement/placement.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
 import type { FeatureList } from '../feature-list.js'
-import type { CatalogStream } from '../catalog-stream.js'
+import type { CatalogStream } from '../components/catalog-stream.js'
 import type { ChangeQuota } from './change-quota.js'
 
 /** placeholder for an unknown incarnation */

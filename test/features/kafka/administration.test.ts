@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import { InvalidArgumentError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { eventually } from '../../cluster/eventually.js'
 import { VirtualCluster } from '../../cluster/virtual-cluster.js'
 import { batchOf } from './raw-client.js'

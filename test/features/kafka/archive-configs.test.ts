@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { VirtualCluster } from '../../cluster/virtual-cluster.js'
 import { connectKafka } from './virtual-brokers.js'
 import { gatewayWithSockets } from '../../simulation/node/sim-socket.js'

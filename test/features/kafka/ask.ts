@@ -1,7 +1,7 @@
-import { APIS } from '../../../src/features/kafka/apis.js'
-import { encodeResponse } from '../../../src/features/kafka/codec.js'
-import type { ApiName, RequestOf, ResponseOf } from '../../../src/features/kafka/apis.js'
-import type { Api } from '../../../src/features/kafka/schema.js'
+import { APIS } from '../../../src/features/kafka/wire/apis.js'
+import { encodeResponse } from '../../../src/features/kafka/wire/codec.js'
+import type { ApiName, RequestOf, ResponseOf } from '../../../src/features/kafka/wire/apis.js'
+import type { Api } from '../../../src/features/kafka/wire/schema.js'
 import type { Handlers, Session } from '../../../src/features/kafka/session.js'
 
 type Some<T> = T extends Uint8Array ? T : T extends object ? { readonly [K in keyof T]?: Some<T[K]> } : T

@@ -11,8 +11,8 @@ import {
   toText,
   ZERO_HASH
 } from '../../../src/chain/index.js'
-import { convertEach, parseBatch, toBatches, toFrames, toFramesEach } from '../../../src/features/kafka/batch.js'
-import { KAFKA, KafkaError } from '../../../src/features/kafka/errors.js'
+import { convertEach, parseBatch, toBatches, toFrames, toFramesEach } from '../../../src/features/kafka/wire/batch.js'
+import { KAFKA, KafkaError } from '../../../src/features/kafka/wire/errors.js'
 import { withErased } from '../../chain/examples.js'
 import { LIBRDKAFKA_BATCHES, TICKS } from './librdkafka-batches.js'
 import type { Content, Frame, StreamRecord } from '../../../src/chain/index.js'

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import {
   commitError,
   emptyGroup,

@@ -3,8 +3,8 @@ import { gzipSync } from 'node:zlib'
 import { snappyCompressor } from 'hysnappy'
 import { crc32c } from '../../../src/base/crc32c.js'
 import { Codec, compressZstd } from '../../../src/chain/codecs.js'
-import { recodeBatch } from '../../../src/features/kafka/batch.js'
-import { decompressRecords } from '../../../src/features/kafka/compression.js'
+import { recodeBatch } from '../../../src/features/kafka/wire/batch.js'
+import { decompressRecords } from '../../../src/features/kafka/wire/compression.js'
 
 const HEADER_BYTES = 61
 const CODEC_BITS = 7

@@ -3,10 +3,10 @@ import { gzipSync } from 'node:zlib'
 import { expect } from 'chai'
 import { compressLz4 } from '../../../src/chain/codecs.js'
 import { canPack, fromHex, toText } from '../../../src/chain/index.js'
-import { decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/compression.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { decompressRecords, lz4, UNPACKED_BYTES_MAX, windowWork } from '../../../src/features/kafka/wire/compression.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { lacks } from '../../needs.js'
-import type { KafkaError } from '../../../src/features/kafka/errors.js'
+import type { KafkaError } from '../../../src/features/kafka/wire/errors.js'
 
 const [GZIP, SNAPPY, LZ4, ZSTD] = [1, 2, 3, 4] as const
 

@@ -10,15 +10,15 @@ import {
   REQUEST_BYTES_MAX,
   STRANGER_BYTES_MAX,
   versionsOf
-} from '../../../src/features/kafka/connection.js'
-import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../../src/features/kafka/request-budget.js'
-import { RequestMemory } from '../../../src/features/kafka/request-memory.js'
+} from '../../../src/features/kafka/server/connection.js'
+import { BUDGET_BYTES, REQUEST_COST_BYTES, RequestBudget } from '../../../src/features/kafka/server/request-budget.js'
+import { RequestMemory } from '../../../src/features/kafka/server/request-memory.js'
 import { eventually } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
 import { Pressure } from '../../../src/base/pressure.js'
 import { Admission } from '../../../src/protocols/wire/admission.js'
 import type { AddressInfo, Socket } from 'node:net'
-import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
+import type { ApiName, ResponseOf } from '../../../src/features/kafka/wire/apis.js'
 import type { Handler, Session } from '../../../src/features/kafka/session.js'
 
 const log = Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} })

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import fc from 'fast-check'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { ASSIGNORS, partitionId } from '../../../src/features/kafka/groups/assignors.js'
 import { ConsumerGroup, JOIN, LEAVE, SESSION_MS } from '../../../src/features/kafka/groups/consumer.js'
 import { decodeMember, encodeMember } from '../../../src/features/kafka/groups/consumer-codec.js'

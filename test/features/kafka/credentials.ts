@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { SignJWT } from 'jose'
 import type { AddressInfo } from 'node:net'
-import type { CertificateFiles, NodeOptions, OauthOptions } from '../../../src/node/options.js'
+import type { CertificateFiles, NodeOptions, OauthOptions } from '../../../src/node/start/options.js'
 
 export const SALT = Buffer.from('salt')
 

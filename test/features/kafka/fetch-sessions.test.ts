@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import { systemClock } from '../../../src/base/clock.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
-import { FetchSessions, SESSION_PARTITIONS_MAX } from '../../../src/features/kafka/fetch-sessions.js'
-import type { RequestOf } from '../../../src/features/kafka/apis.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
+import { FetchSessions, SESSION_PARTITIONS_MAX } from '../../../src/features/kafka/fetch/fetch-sessions.js'
+import type { RequestOf } from '../../../src/features/kafka/wire/apis.js'
 
 describe('the fetch sessions of a node', () => {
   let sessions: FetchSessions<never>

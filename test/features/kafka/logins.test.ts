@@ -9,7 +9,7 @@ import { BusyError, InvalidArgumentError, ProtocolError } from '../../../src/bas
 import { Events } from '../../../src/base/events.js'
 import { signerOfSeed } from '../../../src/client/seed-signer.js'
 import { passwordKey } from '../../../src/cluster/state/users.js'
-import { readCertificate } from '../../../src/features/kafka/certificate-files.js'
+import { readCertificate } from '../../../src/features/kafka/server/certificate-files.js'
 import { Logins } from '../../../src/features/kafka/users/logins.js'
 import { WRONG_PASSWORD_MS } from '../../../src/features/kafka/users/passwords.js'
 import { makePassword } from '../../../src/features/kafka/users/signed-password.js'

@@ -1,9 +1,9 @@
 import { expect } from 'chai'
-import { Metadata } from '../../../src/features/kafka/metadata.js'
+import { Metadata } from '../../../src/features/kafka/topics/metadata.js'
 import { memoryLog } from '../../actors/fixtures.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
-import type { RequestOf } from '../../../src/features/kafka/apis.js'
+import type { RequestOf } from '../../../src/features/kafka/wire/apis.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
 import type { Session } from '../../../src/features/kafka/session.js'
 

@@ -1,12 +1,12 @@
 import { expect } from 'chai'
 import { producerIdOf, toHex } from '../../../src/chain/index.js'
-import { KAFKA, KafkaError } from '../../../src/features/kafka/errors.js'
-import { Producers, PRODUCERS_NOTED_MAX } from '../../../src/features/kafka/producers.js'
+import { KAFKA, KafkaError } from '../../../src/features/kafka/wire/errors.js'
+import { Producers, PRODUCERS_NOTED_MAX } from '../../../src/features/kafka/produce/producers.js'
 import { ConnectionRule, IDS_HEARD_MAX } from '../../../src/features/kafka/transactions/connection-rule.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
 import type { SegmentOwner } from '../../../src/actors/shard/segment-owner.js'
-import type { Numbers } from '../../../src/features/kafka/producers.js'
+import type { Numbers } from '../../../src/features/kafka/produce/producers.js'
 import type { Session } from '../../../src/features/kafka/session.js'
 
 describe("Kafka's idempotent producers", () => {

@@ -1,6 +1,6 @@
 /** Reads a whole partition as a Kafka consumer does. */
 import { expect } from 'chai'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { eventually } from '../../cluster/eventually.js'
 import { batchesOf } from './compressed-batches.js'
 import { RawClient, recordsOf } from './raw-client.js'

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { DeadlineError } from '../../../src/base/errors.js'
-import { RequestDeadline } from '../../../src/features/kafka/request-deadline.js'
+import { RequestDeadline } from '../../../src/features/kafka/produce/request-deadline.js'
 import { ManualClock } from '../../manual-clock.js'
 
 describe('the deadline of a request', () => {

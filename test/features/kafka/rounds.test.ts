@@ -1,7 +1,7 @@
 import { setImmediate as turn } from 'node:timers/promises'
 import { expect } from 'chai'
-import { CpuShortage } from '../../../src/features/kafka/cpu-shortage.js'
-import { ROUND_BYTES_MIN, Rounds } from '../../../src/features/kafka/rounds.js'
+import { CpuShortage } from '../../../src/features/kafka/server/cpu-shortage.js'
+import { ROUND_BYTES_MIN, Rounds } from '../../../src/features/kafka/server/rounds.js'
 import { ManualClock } from '../../manual-clock.js'
 
 describe("the rounds of a connection's Produce requests", () => {

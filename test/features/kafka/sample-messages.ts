@@ -1,7 +1,7 @@
 /** Builds Kafka messages whose values depend on the names of their fields, so that their bytes show each position. */
 import { createHash } from 'node:crypto'
-import { hasVersion } from '../../../src/features/kafka/schema.js'
-import type { Struct, Wire } from '../../../src/features/kafka/schema.js'
+import { hasVersion } from '../../../src/features/kafka/wire/schema.js'
+import type { Struct, Wire } from '../../../src/features/kafka/wire/schema.js'
 
 /**
  * - `full`: every field has a value.

@@ -1,11 +1,16 @@
 import { expect } from 'chai'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
-import { AHEAD_MS_MAX, SEARCHED_BYTES, TimeSearch, withGreatestTime } from '../../../src/features/kafka/time-search.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
+import {
+  AHEAD_MS_MAX,
+  SEARCHED_BYTES,
+  TimeSearch,
+  withGreatestTime
+} from '../../../src/features/kafka/fetch/time-search.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
 import type { Frame } from '../../../src/chain/index.js'
-import type { Searched, TimedOffset } from '../../../src/features/kafka/time-search.js'
+import type { Searched, TimedOffset } from '../../../src/features/kafka/fetch/time-search.js'
 
 const GAP = 10 ** 12
 

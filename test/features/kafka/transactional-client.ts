@@ -1,11 +1,11 @@
 /** A transactional producer that sends single requests, and returns their error codes. It only uses partition 0. */
 import { Codec } from '../../../src/chain/index.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { eventually } from '../../cluster/eventually.js'
 import { compressed } from './compressed-batches.js'
 import { batchOf, RawClient } from './raw-client.js'
-import type { ApiName, ResponseOf } from '../../../src/features/kafka/apis.js'
-import type { ItemOf } from '../../../src/features/kafka/schema.js'
+import type { ApiName, ResponseOf } from '../../../src/features/kafka/wire/apis.js'
+import type { ItemOf } from '../../../src/features/kafka/wire/schema.js'
 import type { ProducerEpoch } from '../../../src/features/transactions/rules/pb/transaction-state.pb.js'
 
 /** errors at which a client looks for the right node, and repeats its request */

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { replicasOf } from '../../../src/features/kafka/replicas.js'
+import { replicasOf } from '../../../src/features/kafka/topics/replicas.js'
 import { countCopies } from '../../../src/features/redundancy/count-copies.js'
 import type { Shard } from '../../../src/chain/index.js'
 import type { CopyCount, StreamInventory } from '../../../src/features/redundancy/protocol/redundancy.pb.js'

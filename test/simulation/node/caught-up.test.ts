@@ -1,7 +1,7 @@
 /** Control blocks have heights too. So a reader that has had every record can be below the start after a trim. */
 import { expect } from 'chai'
 import { TrimmedError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { batchOf, recordsOf } from '../../features/kafka/raw-client.js'
 import { RaceCluster } from './race-cluster.js'
 import type { Stream } from '../../../src/api/surface.js'

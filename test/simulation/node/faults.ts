@@ -4,7 +4,7 @@ import { random, randomInteger } from '../../../src/replication/random.js'
 import { Harm } from './harm.js'
 import { Health } from './health.js'
 import { oneOf } from './machine.js'
-import type { ClusterFile } from '../../../src/node/cluster-file.js'
+import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
 import type { SimMachine as Machine, World } from './world.js'
 
 const FIVE_HOURS_MICROS = 5 * 3_600_000_000

@@ -25,7 +25,7 @@ import type { Descriptor, Frame, SegmentEntry, SegmentId } from '../../../src/ch
 import type { KeyValues } from '../../../src/storage/database/key-values.js'
 import type { DiskFile } from '../../../src/storage/disk/disk.js'
 import type { ShardRecord } from '../../../src/storage/segment-store.js'
-import type { ClusterFile } from '../../../src/node/cluster-file.js'
+import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
 import type { SimDisk } from './sim-disk.js'
 import type { SimMachine, World } from './world.js'
 

@@ -27,7 +27,7 @@ import { SimProcess } from './sim-process.js'
 import { Violation } from './violation.js'
 import type { Height, CatalogChange } from '../../../src/chain/index.js'
 import type { NodeConnector } from '../../../src/api/surface.js'
-import type { ClusterFile } from '../../../src/node/cluster-file.js'
+import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
 import type { Harm } from './harm.js'
 import type { SimMachine, World } from './world.js'
 

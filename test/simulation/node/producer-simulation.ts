@@ -5,7 +5,7 @@
 import { systemClock } from '../../../src/base/clock.js'
 import { CompactionError } from '../../../src/base/errors.js'
 import { isRetryable } from '../../../src/client/routing/attempts.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { batchOf } from '../../features/kafka/raw-client.js'
 import { NumberedSalts } from '../../salts.js'

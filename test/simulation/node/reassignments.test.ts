@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { CopiesCluster, distinct, SLOW_COPIES } from './copies-cluster.js'
 import type { Stream } from '../../../src/api/surface.js'
 import type { Brokers } from '../../features/kafka/transactional-client.js'

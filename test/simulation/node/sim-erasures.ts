@@ -14,7 +14,7 @@ import { SimHost } from './sim-network.js'
 import { SimProcess } from './sim-process.js'
 import { must } from './violation.js'
 import type { Stream } from '../../../src/api/surface.js'
-import type { ClusterFile } from '../../../src/node/cluster-file.js'
+import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
 import type { World } from './world.js'
 
 const PAUSE_MS = 30

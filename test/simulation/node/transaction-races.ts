@@ -3,7 +3,7 @@
  * rarely hit, so each is brought about on purpose. The seed still chooses the placement and all latencies.
  */
 import { DeadlineError, StreamLockedError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../../../src/features/transactions/rules/coordinator-streams.js'
 import { peerIdOf } from './keys.js'
 import { miscommit } from './miscommit.js'

@@ -5,7 +5,7 @@
  * which continue as zombies.
  */
 import { DeadlineError, LeaseLostError, StreamLockedError } from '../../../src/base/errors.js'
-import { KAFKA } from '../../../src/features/kafka/errors.js'
+import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { random, randomInteger } from '../../../src/replication/random.js'
 import { CalmCluster } from './calm-cluster.js'
 import { OPERATOR, peerIdOf } from './keys.js'

@@ -15,7 +15,7 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
-import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { CatalogStream } from '../../../node/components/catalog-stream.js'
 
 /** how often a partition that isn't done is checked, in ms */
 const POLL_MS = 250

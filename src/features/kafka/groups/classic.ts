@@ -4,9 +4,9 @@
  * requests that it settles, which may include earlier ones.
  */
 import { equals } from 'uint8arrays/equals'
-import { KAFKA } from '../errors.js'
-import type { ResponseOf } from '../apis.js'
-import type { ItemOf } from '../schema.js'
+import { KAFKA } from '../wire/errors.js'
+import type { ResponseOf } from '../wire/apis.js'
+import type { ItemOf } from '../wire/schema.js'
 
 export const MEMBERS_MAX = 1_000
 /** most protocols that a member offers: clients have two or three */

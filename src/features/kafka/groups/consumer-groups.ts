@@ -1,7 +1,7 @@
 /**
  * Drives a coordinator's groups of the consumer protocol: their timers, their regular expressions and their storage.
  */
-import { KAFKA, KafkaError } from '../errors.js'
+import { KAFKA, KafkaError } from '../wire/errors.js'
 import { ConsumerGroup } from './consumer.js'
 import { decodeMember, encodeMember, memberKey } from './consumer-codec.js'
 import { payerOf } from './key-charges.js'

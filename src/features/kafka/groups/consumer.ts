@@ -3,7 +3,7 @@
  * assigns the partitions. A partition is `assigned` to, or `revoking` at, at most one member. Safety depends only on
  * this, so the target, which tells who should own each partition, isn't stored.
  */
-import { KAFKA } from '../errors.js'
+import { KAFKA } from '../wire/errors.js'
 import { ASSIGNORS } from './assignors.js'
 import { MEMBERS_MAX, SESSION_MS_MAX } from './classic.js'
 import type { AssignorName, Partition, Topic } from './assignors.js'

@@ -1,7 +1,7 @@
 /** Coordinates the groups whose state is in one stream, as long as this node is the stream's master. */
 import { onAbort } from '../../../base/abort.js'
 import { groupBy } from '../../../base/group-by.js'
-import { KAFKA, KafkaError } from '../errors.js'
+import { KAFKA, KafkaError } from '../wire/errors.js'
 import { ConnectionRule } from '../transactions/connection-rule.js'
 import { commitError, emptyGroup, nextTickMs, step } from './classic.js'
 import { MEMBER } from './consumer-codec.js'

@@ -4,7 +4,7 @@
  * request, or on one that was opened after that.
  */
 import { lruCache } from '../../../base/lru-cache.js'
-import { KAFKA, KafkaError } from '../errors.js'
+import { KAFKA, KafkaError } from '../wire/errors.js'
 import type { Clock } from '../../../base/clock.js'
 import type { ProducerEpoch } from '../../transactions/rules/pb/transaction-state.pb.js'
 import type { Session } from '../session.js'

@@ -1,8 +1,8 @@
 /** After version 0 of SaslHandshake, the messages of a login have only their length, and no header. */
 import { ProtocolError } from '../../../base/errors.js'
-import { SaslAuthenticateApi } from '../messages/sasl-authenticate.js'
-import type { ResponseOf } from '../apis.js'
-import type { encodeResponse, RequestHeader } from '../codec.js'
+import { SaslAuthenticateApi } from '../wire/messages/sasl-authenticate.js'
+import type { ResponseOf } from '../wire/apis.js'
+import type { encodeResponse, RequestHeader } from '../wire/codec.js'
 
 /** stands for the header that such a message lacks */
 export const BARE_HEADER: RequestHeader = { key: SaslAuthenticateApi.key, version: 0, correlation: 0, clientId: '' }

@@ -1,6 +1,6 @@
 /** What the mechanisms of a login have in common. */
 import { USER_PREFIX, userId } from '../../../access/users.js'
-import { KAFKA, KafkaError } from '../errors.js'
+import { KAFKA, KafkaError } from '../wire/errors.js'
 import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
 import type { Session } from '../session.js'
 

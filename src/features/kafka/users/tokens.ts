@@ -2,12 +2,12 @@
 import { createRemoteJWKSet, errors, jwtVerify } from 'jose'
 import { isUserName } from '../../../access/users.js'
 import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
-import { isLoopback } from '../../../node/listener.js'
+import { isLoopback } from '../../../node/start/listener.js'
 import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mechanism.js'
 import { PASSWORD_MS_MAX } from './signed-password.js'
 import type { JWTVerifyGetKey } from 'jose'
 import type { Clock } from '../../../base/clock.js'
-import type { OauthOptions } from '../../../node/options.js'
+import type { OauthOptions } from '../../../node/start/options.js'
 import type { Exchange } from './mechanism.js'
 
 /** With a symmetric algorithm, anybody who knows the published key could sign. */

@@ -24,7 +24,7 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CommitRequest, TargetRecords } from '../protocol/transaction.pb.js'
 import type { FrameToStage } from '../rules/transaction-state.js'
-import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { CatalogStream } from '../../../node/components/catalog-stream.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
 import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 

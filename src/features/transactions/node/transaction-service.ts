@@ -53,7 +53,7 @@ import type {
   TransactionNumber,
   TransactionReport
 } from '../protocol/transaction.pb.js'
-import type { CatalogStream } from '../../../node/catalog-stream.js'
+import type { CatalogStream } from '../../../node/components/catalog-stream.js'
 import type { NodeGroupService } from '../../groups/node/group-service.js'
 import type { CoordinatorTrimmerOptions } from './coordinator-trimmer.js'
 import type { NativeCommitOptions } from './native-commit.js'

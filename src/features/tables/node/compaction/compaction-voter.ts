@@ -18,7 +18,7 @@ import type {
 } from '../../../../chain/index.js'
 import type { CoreClient } from '../../../../client/core-client.js'
 import type { CatalogActor } from '../../../../cluster/catalog.js'
-import type { CatalogStream } from '../../../../node/catalog-stream.js'
+import type { CatalogStream } from '../../../../node/components/catalog-stream.js'
 import type { CheckCompactionRequest } from '../../protocol/compaction.pb.js'
 
 /** how far the master's clock may be ahead, in ms: the voter waits until its own clock agrees with the plan */

@@ -1,0 +1,210 @@
+import { resolve } from 'node:path'
+import { resolveLocation } from '../../../features/archive/store/open-store.js'
+import { backup, listBackupRuns, verifyBackup } from '../../../features/backup/index.js'
+import { peerIdOf } from '../../../transport/keys.js'
+import { durationOption, numberOption, sizeOption } from '../../syntax/arguments.js'
+import { defineCommand } from '../../command.js'
+import { keyOf } from '../../options/files.js'
+import { Progress } from '../../output/progress.js'
+import { formatCount, formatSize } from '../../syntax/sizes.js'
+import { makeTable } from '../../output/table.js'
+import { UsageError } from '../../syntax/usage-error.js'
+import type { BackupHole } from '../../../features/backup/index.js'
+import type { LocalContext } from '../../command.js'
+import type { Syntax } from '../../syntax/syntax.js'
+
+const RATE_MAX = 2 ** 40
+
+export const directoryArgument = (cli: Syntax): Syntax<{ directory: string }> =>
+  cli.positional('directory', {
+    type: 'string',
+    demandOption: true,
+    describe: 'directory or s3://BUCKET/PREFIX of the backup'
+  })
+
+export const runOption = numberOption(
+  { min: 1, max: Number.MAX_SAFE_INTEGER, whole: true },
+  'number of an earlier run [default: the newest one]'
+)
+
+/** an option for the rate of a transfer */
+export const rateOption = (describe: string): ReturnType<typeof sizeOption> => sizeOption(1024, RATE_MAX, describe)
+
+export const command = defineCommand(
+  'backup <directory>',
+  'back up all streams, groups and permissions of a running cluster: what changed since the last backup there',
+  {
+    example: 's3://bucket/backups --keep 7',
+    commands: [
+      defineCommand('list <directory>', 'list the runs of a backup, which needs no cluster', {
+        example: 's3://bucket/backups',
+        options: directoryArgument,
+        runLocally: ({ directory }) => async ({ terminal, output }) => {
+          const runs = await listBackupRuns(resolveLocation(terminal.cwd, directory))
+          const table = makeTable(['run', 'as of', 'streams', 'groups', 'missing'])
+          table.push(...runs.map(run =>
+            'error' in run
+              ? [run.run, { content: run.error, colSpan: 4 }]
+              : [
+                run.torn == null ? run.run : `${run.run} (torn)`,
+                run.moment.toISOString(),
+                run.streams,
+                run.groups,
+                run.missing.join(', ')
+              ]
+          ))
+          await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
+        }
+      }),
+      defineCommand(
+        'verify <directory>',
+        'verify a backup, which needs no cluster; with --key also that this key can restore it',
+        {
+          example: 's3://bucket/backups --key operator.key',
+          options: cli => directoryArgument(cli).option('run', runOption),
+          runLocally: ({ directory, run: chosen }) => async ({ options: { key, trustKey }, terminal, output }) => {
+            const recoveryKey = key == null ? undefined : peerIdOf(await keyOf(key, terminal.cwd))
+            const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
+            const { run, moment, cluster, streams, groups, bytes, holes, errors } = await verifyBackup(
+              resolveLocation(terminal.cwd, directory),
+              {
+                run: chosen,
+                recoveryKey,
+                trustKeys: trustKey,
+                signal: terminal.interrupt,
+                onProgress: bytes => {
+                  progress.update(Math.round(bytes / 1024 ** 2))
+                }
+              }
+            ).finally(() => {
+              progress.stop()
+            })
+            await output.summary(
+              { run, moment, cluster, streams, groups, bytes, holes, errors: errors.map(({ message }) => message) },
+              [
+                ...holes.map(describeHole),
+                ...errors.map(({ message }) => message),
+                `run ${run} of ${moment.toISOString()}: ${formatCount(streams, 'stream')}, ${
+                  formatCount(groups, 'group')
+                }, ${formatSize(bytes)}; ${
+                  errors.length === 0
+                    ? `everything is valid${key == null ? '' : `, and ${key} can restore it`}`
+                    : `${formatCount(errors.length, 'stream')} can't be restored`
+                }`
+              ]
+            )
+            if (errors.length > 0) {
+              throw errors[0]!
+            }
+          }
+        }
+      )
+    ],
+    options: cli =>
+      directoryArgument(cli)
+        .option('from-data', {
+          type: 'string',
+          array: true,
+          describe: "read a stopped node's data directory instead of a running cluster; repeat it for each node"
+        })
+        .option('rate', rateOption('bytes to read per second at most [default: 16MiB]'))
+        .option(
+          'pause-max',
+          durationOption({ min: '1ms', max: '30s' }, 'most time for which commits of transactions wait [default: 5s]')
+        )
+        .option(
+          'keep',
+          numberOption(
+            { min: 1, max: 1_000_000, whole: true },
+            'number of runs to keep, each of which can be restored [default: 30]'
+          )
+        ),
+    runLocally: ({ directory, fromData, rate, keep, pauseMax }) => {
+      if (fromData != null && pauseMax != null) {
+        throw new UsageError("--from-data can't be combined with --pause-max: stopped nodes commit nothing")
+      }
+      if (fromData != null && (rate != null || keep != null)) {
+        throw new UsageError("--from-data can't be combined with --rate or --keep: it deletes no earlier run")
+      }
+      return fromData == null ? undefined : async context => await backUpData(directory, fromData, context)
+    },
+    needs: () => ({ isBackground: true }),
+    run: ({ directory, rate: bytesPerSecond, keep, pauseMax: pauseMaxMs }) => async ({ client, terminal, output }) => {
+      const progress = new Progress(terminal, output, '{bar} {value} of {total} streams, {read}', 0)
+      const report = await backup(
+        client,
+        resolveLocation(terminal.cwd, directory),
+        {
+          bytesPerSecond,
+          keep,
+          pauseMaxMs,
+          signal: terminal.interrupt,
+          onProgress: ({ streams, of, bytes }) => {
+            progress.update(streams, of, { read: formatSize(bytes) })
+          }
+        }
+      ).finally(() => {
+        progress.stop()
+      })
+      const { run, moment, streams, groups, bytes, removed, holes, trimmed, recoveryKeys, outdated } = report
+      if (run === 1) {
+        output.note(
+          `A restore needs one of these recovery keys: ${
+            recoveryKeys.join(', ')
+          }. Keep it on another machine than the nodes, and test it with catenary backup verify ${directory} --key FILE`
+        )
+      }
+      await output.summary(report, [
+        ...outdated.map(({ name, recoveryKeys }) =>
+          `${name} doesn't have the current recovery keys yet, so this run needs one of these for it: ${
+            recoveryKeys.join(', ')
+          }`
+        ),
+        ...trimmed.map(({ name, runs }) =>
+          `${name} has new erasures, and these runs have blocks that it has trimmed: ${
+            runs.join(', ')
+          }. To erase a key there as well, repeat the erasure with --backup ${directory}`
+        ),
+        ...holes.map(hole => `${describeHole(hole)}. Restore them from another backup, or trim them`),
+        ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
+        `backed up ${formatCount(streams, 'stream')} and ${
+          formatCount(groups, 'group')
+        } as of ${moment.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
+      ])
+    }
+  }
+)
+
+function describeHole ({ name, from, to }: BackupHole): string {
+  return `${name} lacks the heights ${from} to ${to - 1} in this run, because no node had their segments`
+}
+
+/** Adds a run from the data directories of stopped nodes, and says what it lacks. */
+async function backUpData (
+  directory: string,
+  data: readonly string[],
+  { options: { trustKey: trustKeys }, terminal: { cwd, interrupt: signal }, output }: LocalContext
+): Promise<void> {
+  const { backupFromData } = await import('../../../features/backup/from-data.js')
+  const report = await backupFromData(resolveLocation(cwd, directory), data.map(path => resolve(cwd, path)), {
+    trustKeys,
+    signal
+  })
+  const { run, moment, streams, groups, bytes, missing, holes, archived, isCatalogBehind, isTorn } = report
+  await output.summary(report, [
+    ...missing.map(({ name, reason }) => `${name} isn't in this run: ${reason}`),
+    ...holes.map(describeHole),
+    ...archived.map(name =>
+      `${name} has segments in the archive, which this command doesn't read. Restore it with --archive URL`
+    ),
+    ...isTorn ? ['this run can tear transactions: a restore of it may have only some of their records'] : [],
+    ...isCatalogBehind
+      ? [
+        'the catalog had later entries than these nodes store. If another node is left, add its directory and repeat this'
+      ]
+      : [],
+    `backed up ${formatCount(streams, 'stream')} and ${
+      formatCount(groups, 'group')
+    } with blocks up to ${moment.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
+  ])
+}

@@ -1,0 +1,49 @@
+/** The option `--archive`, with which a command reads an archive or a backup instead of a cluster. */
+import { resolve } from 'node:path'
+import { textOption } from '../../syntax/arguments.js'
+import type { Archive } from '../../../features/backup/offline/index.js'
+import type { LocalContext } from '../../command.js'
+
+export const archiveOptions = {
+  archive: textOption(
+    'read from this archive or backup instead of a cluster: s3://BUCKET/PREFIX, the https:// URL of a public bucket, or a directory'
+  ),
+  'accept-erased': {
+    type: 'boolean',
+    describe: 'with --archive: also skip blocks without data whose erasure the nodes have not signed there'
+  }
+} as const
+
+/** Returns what a command runs if it has `--archive`; undefined without it. */
+export function withArchive (
+  { archive: location, acceptErased }: { readonly archive?: string, readonly acceptErased?: boolean },
+  work: (archive: Archive, context: LocalContext) => Promise<void>
+): ((context: LocalContext) => Promise<void>) | undefined {
+  return location == null ? undefined : async context => {
+    const { options, output, terminal: { cwd, env, interrupt: signal } } = context
+    const { openArchive } = await import('../../../features/backup/offline/index.js')
+    const archive = await openArchive(location.includes('://') ? location : resolve(cwd, location), {
+      acceptErased,
+      onErased: ({ stream, from, to }) => {
+        output.say({ event: 'erased', stream, from, to }, [
+          to === from + 1
+            ? `the block at height ${from} has no data`
+            : `the blocks from height ${from} to ${to - 1} have no data`
+        ])
+      },
+      onFork: ({ stream, number }) => {
+        output.say({ event: 'fork', stream, number }, [
+          `the archive also has another history from segment ${number} on, which a recovery or a take-over has cut off. This is the later one`
+        ])
+      },
+      trustKeys: options.trustKey,
+      env,
+      signal
+    })
+    try {
+      await work(archive, context)
+    } finally {
+      archive.close()
+    }
+  }
+}

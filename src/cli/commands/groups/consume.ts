@@ -1,0 +1,243 @@
+import { AnySignal, onAbort, unlessAborted } from '../../../base/abort.js'
+import { systemClock } from '../../../base/clock.js'
+import { ClosedError } from '../../../base/errors.js'
+import { contentOf } from '../../../client/read/block-content.js'
+import { numberOption, textOption } from '../../syntax/arguments.js'
+import { defineCommand } from '../../command.js'
+import { groupOptionsOf, placeWords, whyPaused, withGroupOptions } from './group-arguments.js'
+import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../input/records.js'
+import { NoShellError, ShellCommand } from '../../process/shell-command.js'
+import { UsageError } from '../../syntax/usage-error.js'
+import type { Client, Delivery, GroupOptions, Stream } from '../../../api/surface.js'
+import type { Output, Terminal } from '../../output/terminal.js'
+
+interface ConsumeArguments {
+  readonly stream: string
+  readonly group: string
+  /** of the group, if it doesn't exist yet */
+  readonly options: GroupOptions
+  /** shell command that gets each block on standard input */
+  readonly exec?: string
+  readonly concurrency: number
+  /** maximum number of blocks, 0 for no limit */
+  readonly limit: number
+  readonly format?: string
+}
+
+const REASON_LENGTH_MAX = 1_000
+/** how often the lease of a waiting block is renewed */
+const WAIT_MS = 60_000
+/** how often the lease of a block is renewed while its command runs, which may take as long as it likes */
+const ALIVE_MS = 30_000
+
+export const command = defineCommand('consume <stream>', 'process blocks as a member of a group, until Ctrl-C', {
+  example: 'orders --group billing --from start --exec ./bill.sh',
+  required: '--group <group>',
+  options: cli =>
+    withGroupOptions(
+      cli.positional('stream', { type: 'string', demandOption: true, describe: "the stream's name or id" })
+    )
+      .option('group', {
+        ...textOption('name of the group, which is created if it does not exist'),
+        demandOption: true
+      })
+      .option(
+        'dead-letters',
+        textOption(
+          'stream that dead letters are copied to, with reason and origin; it is created if it does not exist'
+        )
+      )
+      .option(
+        'exec',
+        textOption(
+          'shell command that gets each block on standard input; if it fails, the block is redelivered later'
+        )
+      )
+      .option('concurrency', {
+        ...numberOption({ min: 1, max: 4_096, whole: true }, 'number of blocks to process concurrently'),
+        default: 1
+      })
+      .option('limit', {
+        ...numberOption(
+          { min: 0, max: Number.MAX_SAFE_INTEGER, unit: 'blocks', whole: true },
+          'maximum number of blocks; 0: no limit'
+        ),
+        default: 0
+      })
+      .option('format', textOption(`format of a line: ${FORMAT_WORDS}`, checkFormat)),
+  run: ({ stream, group, exec, concurrency, limit, format, deadLetters, json, ...settings }) => {
+    if (exec != null && format != null) {
+      throw new UsageError(
+        "--format can't be combined with --exec, which passes the data on standard input and the rest as variables such as CATENARY_HEIGHT"
+      )
+    }
+    if (json && format != null) {
+      throw new UsageError("--format can't be combined with --json")
+    }
+    return async ({ client, terminal, output }) => {
+      await consume(
+        client,
+        { stream, group, exec, concurrency, limit, format, options: { ...groupOptionsOf(settings), deadLetters } },
+        terminal,
+        output
+      )
+    }
+  }
+})
+
+/** Consumes until it is interrupted or reaches the limit: prints the blocks, or passes each to a command. */
+async function consume (
+  client: Client,
+  { stream: name, group, options, exec, concurrency, limit, format }: ConsumeArguments,
+  terminal: Terminal,
+  output: Output
+): Promise<void> {
+  const { interrupt } = terminal
+  const enough = new AnySignal(interrupt)
+  const { signal } = enough
+  const stream = await client.openStream(name, { signal })
+  const isRecord = stream.settings.content === 'records'
+  const print = format == null ? valueOf : parseFormat(format)
+  const handle = stream.group(group, options)
+  let left = limit === 0 ? Infinity : limit
+  /** those that are not being processed yet */
+  let free = left
+  let noShell: NoShellError | undefined
+  let changed = new AbortController()
+  const change = (): void => {
+    changed.abort()
+    changed = new AbortController()
+  }
+  onAbort(signal, change)
+  await handle.create({ signal })
+  const report = await handle.info({ signal })
+  const { floor } = report
+  output.say({ event: 'consuming', stream: name, group, from: floor, paused: report.paused }, [
+    `consuming ${name} in group ${group} from ${placeWords(floor)}`
+  ])
+
+  await handle.consume(async delivery => {
+    while (free === 0 && !signal.aborted) {
+      // one of the blocks in progress may fail
+      await systemClock.delay(WAIT_MS, changed.signal)
+      delivery.working()
+    }
+    if (signal.aborted || free === 0) {
+      await delivery.release()
+      return
+    }
+    free--
+    try {
+      if (exec == null) {
+        await output.write(
+          output.isJson
+            ? `${JSON.stringify(asObject(delivery, isRecord))}\n`
+            : Buffer.concat([Buffer.from(print(delivery.block, isRecord) as Uint8Array), Buffer.from('\n')])
+        )
+        if (interrupt.aborted && !(interrupt.reason instanceof ClosedError)) {
+          throw interrupt.reason // the reader of the output closed it earlier
+        }
+      } else {
+        const alive = setInterval(() => {
+          delivery.working()
+        }, ALIVE_MS)
+        try {
+          await runCommand(exec, delivery, stream, terminal)
+        } finally {
+          clearInterval(alive)
+        }
+      }
+      await delivery.ack()
+    } catch (err) {
+      free++
+      change()
+      if (err instanceof NoShellError) {
+        noShell = err
+        enough.abort(err)
+      } else if (!interrupt.aborted || delivery.isSettled) {
+        throw err
+      }
+      // a block whose command didn't start, or was ended by Ctrl-C, didn't fail: another member gets it as if it had
+      // not been delivered
+      await delivery.release()
+      return
+    }
+    if (--left <= 0) {
+      enough.abort(new Error('enough'))
+      change()
+    }
+  }, {
+    concurrency: Math.min(concurrency, left),
+    onError: () => {/* the command has reported it */},
+    onPause: pause => {
+      const [paused, resumesItself] = [pause?.reason ?? '', pause?.resumesItself ?? false]
+      output.say(
+        { event: pause == null ? 'resumed' : 'paused', stream: name, group, paused, resumesItself },
+        pause == null ? [`group ${group} has resumed`] : whyPaused(name, group, { paused, resumesItself })
+      )
+    },
+    signal
+  })
+  enough.release()
+  if (noShell != null) {
+    throw noShell
+  }
+}
+
+function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): object {
+  const { height, token, timestamp, partition, partitions } = block
+
+  return {
+    ...partitions > 1 ? { partition } : {},
+    height,
+    token,
+    timestamp,
+    deliveries,
+    fence,
+    ...contentOf(block.data, isRecord)
+  }
+}
+
+/** @throws an error with the command's last output on standard error, if it fails; {@link NoShellError} */
+async function runCommand (
+  command: string,
+  { block, deliveries, fence, signal }: Delivery,
+  stream: Stream,
+  { cwd, env, stderr }: Terminal
+): Promise<void> {
+  const isRecord = stream.settings.content === 'records'
+  const facts = {
+    CATENARY_PARTITION: String(block.partition),
+    CATENARY_HEIGHT: String(block.height),
+    CATENARY_TOKEN: block.token,
+    CATENARY_DELIVERIES: String(deliveries),
+    CATENARY_FENCE: String(fence)
+  }
+  const shell = new ShellCommand(command, { cwd, env: { ...env, ...facts }, stdio: ['pipe', 'inherit', 'pipe'] })
+  const { child } = shell
+  let errorOutput = ''
+  child.stderr?.on('data', (text: Buffer) => {
+    errorOutput = `${errorOutput}${text.toString()}`.slice(-REASON_LENGTH_MAX)
+    stderr.write(text)
+  })
+  // a command that doesn't read its input is no failure
+  child.stdin?.on('error', () => {})
+  child.stdin?.end(valueOf(block, isRecord))
+  const closed = new Promise<number | null>((resolve, reject) => {
+    child.once('error', err => {
+      reject(new NoShellError(err))
+    })
+    child.once('close', resolve)
+  })
+  const code = await unlessAborted(closed, signal).catch((err: unknown) => {
+    shell.kill('SIGTERM')
+    throw err
+  })
+  if (code !== 0) {
+    throw new Error(
+      errorOutput.trim() === ''
+        ? `the command failed ${code == null ? 'because of a signal' : `with exit code ${code}`}`
+        : errorOutput.trim()
+    )
+  }
+}

@@ -1,0 +1,198 @@
+/** Finds the copies that pipelines and dead-letter streams have made of blocks that are to be erased. */
+import {
+  CatenaryError,
+  CompactedError,
+  ErasedError,
+  KeyConflictError,
+  NotAllowedError,
+  StreamLockedError,
+  StreamNotFoundError,
+  TrimmedError
+} from '../../../base/errors.js'
+import { hasKey, wholeNameOf } from '../../../chain/index.js'
+import { derivedFrom } from '../../../features/pipelines/client/derived.js'
+import { isIn, joined, runsOf } from '../../../chain/heights.js'
+import { formatCount } from '../../syntax/sizes.js'
+import { openPartitionById } from '../../options/open-stream.js'
+import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
+import type { Client, Stream } from '../../../api/surface.js'
+import type { NamedBlocks } from '../../../client/admin/key-erasure.js'
+import type { CopyingPipeline } from '../../../features/pipelines/protocol/copies.pb.js'
+
+/** Blocks of one stream to erase: with tokens, because others may take their heights after a power failure. */
+export interface FoundBlocks {
+  readonly stream: Stream
+  readonly blocks: NamedBlocks
+  /** set if blocks below this height were trimmed, and weren't searched */
+  readonly unsearchedBelow?: Height | undefined
+  /** blocks that were erased before, whose copies are wanted as well */
+  readonly erased?: readonly HeightRange[]
+}
+
+export interface FoundCopies {
+  readonly copies: readonly FoundBlocks[]
+  /** one sentence for each place that couldn't be searched */
+  readonly unsearched: readonly string[]
+  /** the partitions that have or had the blocks or their copies */
+  readonly affected: readonly Stream[]
+}
+
+/** Returns the blocks that were made of the given ones, directly or through other streams. `key` selected these. */
+export async function findCopies (
+  client: Client,
+  found: readonly FoundBlocks[],
+  signal: AbortSignal,
+  key?: Uint8Array
+): Promise<FoundCopies> {
+  const { pipelines, unread } = await pipelinesOf(found, signal)
+  const unsearched = new Set(unread === 0 ? [] : [`${formatCount(unread, 'pipeline')} can't be read at the moment`])
+  for (const sentence of await withLostSources(client, pipelines, signal)) {
+    unsearched.add(sentence)
+  }
+  const copies: FoundBlocks[] = []
+  const sources = found.map(({ stream, blocks, erased = [] }) => ({
+    stream,
+    source: stream.id,
+    ranges: joined([...runsOf(blocks.map(({ height }) => height)), ...erased].sort((a, b) => a.from - b.from))
+  }))
+  // grows while it is read
+  for (const { stream: from, source, ranges } of sources) {
+    const readers = pipelines.filter(one => one.source === source)
+    // a trim or a compaction may have removed records with the key, so that nothing leads to their copies
+    const goneBelow = key == null || readers.length === 0
+      ? 0
+      : (await from.parts.first.provenDescriptor(signal)).firstKept?.height ?? 0
+    for (const { name, target, targetName } of ranges.length > 0 || goneBelow > 0 ? readers : []) {
+      try {
+        const stream = await openPartitionById(client, target, signal)
+        const known = sources.filter(other => other.source === target)
+        const isAlsoWanted = (data: Uint8Array, sourceHeight: Height): boolean =>
+          sourceHeight < goneBelow && stream.settings.content === 'records' && hasKey(data, key!)
+        const all = await derivedFrom(
+          { source, ranges, pipelines: [name], withErased: true, isAlsoWanted },
+          stream,
+          signal
+        )
+        const made = all.filter(({ height, sourceHeight }) =>
+          isIn(ranges, sourceHeight) && !known.some(other => isIn(other.ranges, height))
+        )
+        if (all.some(({ sourceHeight }) => !isIn(ranges, sourceHeight))) {
+          const whole = wholeNameOf(stream.settings)
+          unsearched.add(
+            `${whole} has records with this key that were made of blocks that ${
+              wholeNameOf(from.settings)
+            } no longer has. If the key means the same there: catenary stream erase ${whole} --record-key KEY --derived`
+          )
+        }
+        if (made.length === 0) {
+          continue
+        }
+        copies.push({ stream, blocks: made.filter(({ isErased }) => !isErased) })
+        sources.push({ stream, source: target, ranges: runsOf(made.map(({ height }) => height)) })
+      } catch (err) {
+        if (!(err instanceof CatenaryError)) {
+          throw err
+        }
+        const isHidden = err instanceof StreamNotFoundError || err instanceof NotAllowedError
+        const reason = isHidden ? "this key needs the permissions 'read' and 'erase' there" : err.message
+        unsearched.add(`${namesAfter(target, targetName, pipelines)} can't be searched: ${reason}`)
+      }
+    }
+  }
+
+  const affected = sources.filter(({ ranges }) => ranges.length > 0).map(({ stream }) => stream)
+
+  return { copies, unsearched: [...unsearched], affected }
+}
+
+/** Deletes each key of a table whose latest record is one of these blocks, so that views drop it. Returns how many. */
+export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal: AbortSignal): Promise<number> {
+  const { first: partition } = stream.parts
+  let deleted = 0
+  for (const { height, token } of blocks) {
+    try {
+      const { key, value } = (await partition.fetch(token!, { signal })).record()
+      if (key != null && value != null) {
+        await partition.append({ key }, { ifHeight: height, signal })
+        deleted++
+      }
+    } catch (err) {
+      // the key has a later record, the block is already gone, or views of the stream have ended
+      if (
+        ![KeyConflictError, ErasedError, CompactedError, TrimmedError, StreamLockedError].some(kind =>
+          err instanceof kind
+        )
+      ) {
+        throw err
+      }
+    }
+  }
+
+  return deleted
+}
+
+/** Names the targets that have results of lost blocks: these may be the same person's, and nothing leads to them. */
+async function withLostSources (
+  client: Client,
+  pipelines: readonly CopyingPipeline[],
+  signal: AbortSignal
+): Promise<string[]> {
+  const sentences: string[] = []
+  for (const { name, source, target, targetName } of pipelines) {
+    try {
+      const recoveries = await (await openPartitionById(client, source, signal)).recoveries({ signal })
+      const ranges = recoveries.map(({ cut, resumeAt }) => ({ from: cut, to: resumeAt }))
+      const made = ranges.length === 0
+        ? []
+        : await derivedFrom(
+          { source, ranges, pipelines: [name] },
+          await openPartitionById(client, target, signal),
+          signal
+        )
+      if (made.length > 0) {
+        sentences.push(
+          `${namesAfter(target, targetName, pipelines)} can't be fully searched: a recovery has cut off the source of ${
+            formatCount(made.length, 'block')
+          } in ${targetName}, from height ${made[0]!.height} on`
+        )
+      }
+    } catch (err) {
+      // the search itself reports a stream that can't be read
+      if (!(err instanceof CatenaryError)) {
+        throw err
+      }
+    }
+  }
+
+  return sentences
+}
+
+/** Returns the names of the streams that may have copies of these. */
+export async function streamsWithCopies (found: readonly FoundBlocks[], signal: AbortSignal): Promise<string[]> {
+  return [...new Set((await pipelinesOf(found, signal)).pipelines.map(({ targetName }) => targetName))].sort()
+}
+
+async function pipelinesOf (
+  found: readonly FoundBlocks[],
+  signal: AbortSignal
+): Promise<{ readonly pipelines: readonly CopyingPipeline[], readonly unread: number }> {
+  const pipelines = new Map<string, CopyingPipeline>()
+  let unread = 0
+  for (const { stream } of found) {
+    const copies = await stream.copies({ signal })
+    copies.pipelines.forEach(pipeline => pipelines.set(`${pipeline.target} ${pipeline.name}`, pipeline))
+    unread = Math.max(unread, copies.unread)
+  }
+
+  return { pipelines: [...pipelines.values()], unread }
+}
+
+/** Names a stream and those that copy it, whose copies can only be found through it. */
+function namesAfter (stream: StreamId, name: string, pipelines: readonly CopyingPipeline[]): string {
+  const reached = new Map([[stream, name]])
+  for (const [source] of reached) {
+    pipelines.filter(one => one.source === source).forEach(({ target, targetName }) => reached.set(target, targetName))
+  }
+
+  return [...reached.values()].join(', ')
+}

@@ -1,0 +1,24 @@
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { textOption } from '../../syntax/arguments.js'
+import { UsageError } from '../../syntax/usage-error.js'
+import type { MapBlock } from '../../../api/surface.js'
+import type { Terminal } from '../../output/terminal.js'
+
+/** of the commands `pipe` and `pipeline verify` */
+export const mapOption = textOption(
+  'JavaScript module whose default export returns the new data for a block, or undefined to leave the block out'
+)
+
+/** @throws {UsageError} if the module can't be loaded, or exports no function */
+export async function loadMap (file: string, { cwd }: Pick<Terminal, 'cwd'>): Promise<MapBlock> {
+  const found = await import(pathToFileURL(resolve(cwd, file)).href).catch((err: unknown) => {
+    throw new UsageError(`--map: could not load ${file}: ${(err as Error).message}`)
+  }) as { readonly default?: unknown, readonly map?: unknown }
+  const map = found.default ?? found.map
+  if (typeof map !== 'function') {
+    throw new UsageError(`--map: ${file} must export a function, as default or as map`)
+  }
+
+  return map as MapBlock
+}

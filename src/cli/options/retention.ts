@@ -1,0 +1,53 @@
+import { DURATION_UNITS_MS, durationOf } from '../../base/times.js'
+import { formatSize, parseSize } from '../syntax/sizes.js'
+import { UsageError } from '../syntax/usage-error.js'
+import type { RetentionOptions } from '../../api/surface.js'
+import type { Settings } from '../../chain/index.js'
+
+/** Parses `7d`, `50GiB` and `20segments`, each at most once, or `all`. @throws {UsageError} */
+export function parseRetention (given: readonly string[]): RetentionOptions {
+  if (given.length === 1 && given[0] === 'all') {
+    return {}
+  }
+
+  const retention: { bytes?: number, ageMs?: number, segments?: number } = {}
+  for (const text of given) {
+    const [name, value] = parseOne(text)
+    if (retention[name] != null) {
+      throw new UsageError(`duplicate limit: ${text}`)
+    }
+    retention[name] = value
+  }
+
+  return retention
+}
+
+function parseOne (text: string): [name: keyof RetentionOptions, value: number] {
+  const [, digits, unit] = /^(\d+) ?([a-z]+)$/i.exec(text.trim()) ?? []
+  const ms = durationOf(text)
+  const value = unit === 'segment' || unit === 'segments'
+    ? Number(digits)
+    : ms == null && /b$/i.test(unit ?? '')
+    ? parseSize(text)
+    : ms
+  if (value == null || !Number.isSafeInteger(value) || value < 1) {
+    throw new UsageError(
+      `invalid limit ${text}: expected an age such as 7d or 12h, a size such as 50GiB, a number such as 20segments, or all`
+    )
+  }
+
+  return [unit?.startsWith('segment') === true ? 'segments' : ms == null ? 'bytes' : 'ageMs', value]
+}
+
+/** Formats a retention as options accept it: `7d, 50.0 GiB`. */
+export function formatRetention (retention: Settings['retention']): string {
+  const { bytes = 0, ageMs = 0, segments = 0 } = retention ?? {}
+  const [unit, unitMs] = Object.entries(DURATION_UNITS_MS).reverse().find(([, each]) => ageMs % each === 0) ?? ['ms', 1]
+  const parts = [
+    ...(ageMs > 0 ? [`${ageMs / unitMs}${unit}`] : []),
+    ...(bytes > 0 ? [formatSize(bytes)] : []),
+    ...(segments > 0 ? [`${segments} segments`] : [])
+  ]
+
+  return parts.length === 0 ? 'all' : parts.join(', ')
+}

@@ -1,0 +1,111 @@
+/** Counts the copies of streams for the commands that show them, and describes the results. */
+import { systemClock } from '../../base/clock.js'
+import { withDeadline } from '../../base/deadline.js'
+import { CatenaryError, DeadlineError } from '../../base/errors.js'
+import { compareNames } from '../../chain/index.js'
+import { groupBy } from '../../base/group-by.js'
+import { formatCount } from '../syntax/sizes.js'
+import { wrapped } from './table.js'
+import type { Client, CopyCount } from '../../api/surface.js'
+import type { Clock } from '../../base/clock.js'
+
+/** limit for the count, in ms: these commands are needed most when the cluster is in trouble */
+const COUNT_TIMEOUT_MS = 8_000
+/** number of streams that a report names for each kind of risk */
+const NAMED_MAX = 10
+
+/**
+ * Counts the copies of streams. Returns the error if that fails, so that a command can still show everything else.
+ *
+ * @param streams - their ids; undefined for all streams and the catalog
+ */
+export async function tryToCount (
+  client: Pick<Client, 'countCopies'>,
+  streams: readonly string[] | undefined,
+  signal: AbortSignal,
+  clock: Pick<Clock, 'after'> = systemClock
+): Promise<CopyCount[] | CatenaryError> {
+  const late = (): Error => new DeadlineError(`no node has counted them within ${COUNT_TIMEOUT_MS / 1000} s`)
+  try {
+    return await withDeadline(
+      clock,
+      COUNT_TIMEOUT_MS,
+      { signal, late },
+      async signal => await client.countCopies({ streams, signal })
+    )
+  } catch (err) {
+    signal.throwIfAborted()
+    if (err instanceof CatenaryError) {
+      return err
+    }
+    throw err
+  }
+}
+
+/** Returns the streams that lack copies, or of whose copies one zone has a majority, ordered by name. */
+export function streamsAtRisk (counts: readonly CopyCount[]): CopyCount[] {
+  return counts.filter(({ shortSegments, zoneMajority }) => shortSegments > 0 || zoneMajority != null)
+    .sort((a, b) => compareNames(a.name, b.name))
+}
+
+/** Describes the copies of one stream, such as `1 of 3; 4 of 5 segments have too few`. */
+export function describeCopies (count: CopyCount): string {
+  const { copies, wanted, segments, shortSegments, archivedSegments, zoneMajority } = count
+  const parts = [`${copies} of ${wanted}`]
+  if (shortSegments > 0) {
+    parts.push(`too few in ${shortSegments} of ${formatCount(segments, 'segment')}`)
+  }
+  if (zoneMajority != null) {
+    parts.push(`${mayBeHalf(count) ? 'at least half' : 'a majority'} in ${zoneWords(zoneMajority.zone)}`)
+  }
+  if (archivedSegments > 0) {
+    parts.push(`${formatCount(archivedSegments, 'segment')} in the archive`)
+  }
+
+  return parts.join('; ')
+}
+
+/** Returns a paragraph for each kind of risk that these streams have. */
+export function describeRisks (counts: readonly CopyCount[]): string[] {
+  const atRisk = streamsAtRisk(counts)
+  const short = atRisk.filter(({ shortSegments }) => shortSegments > 0)
+  const lopsided = atRisk.filter(({ zoneMajority }) => zoneMajority != null)
+  const paragraphs = short.length === 0 ? [] : [describeShort(short)]
+  for (const ofZone of groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()) {
+    paragraphs.push(describeMajority(ofZone))
+  }
+
+  return paragraphs
+}
+
+function describeShort (short: readonly CopyCount[]): string {
+  const lines = short.slice(0, NAMED_MAX).map(count => wrapped(`- ${count.name}: ${describeCopies(count)}`))
+  if (short.length > NAMED_MAX) {
+    lines.push(`- and ${short.length - NAMED_MAX} more, which --json lists`)
+  }
+
+  return ['These streams have too few copies on the nodes that are up:', ...lines].join('\n')
+}
+
+/** Describes streams that have the same `zoneMajority`, and the same result of `mayBeHalf`. */
+function describeMajority (streams: readonly CopyCount[]): string {
+  const { zone, isAvoidable } = streams[0]!.zoneMajority!
+  const names = streams.slice(0, NAMED_MAX).map(({ name }) => name).join(', ')
+  const more = streams.length > NAMED_MAX ? ' and more' : ''
+  const advice = isAvoidable
+    ? 'Unless a stream is assigned to its nodes, its copies move once nodes of the other zones are up and have space.'
+    : 'To avoid that, use an odd replication and at least three zones, and add nodes to the smaller zones.'
+  const copies = `of the copies of ${formatCount(streams.length, 'stream')}`
+  const share = mayBeHalf(streams[0]!) ? `At least half ${copies} are` : `A majority ${copies} is`
+
+  return wrapped(`${share} in ${zoneWords(zone)}: ${names}${more}. The failure of that zone can stop them. ${advice}`)
+}
+
+/** Returns true for an even number of copies, of which a reported zone may have exactly half. */
+function mayBeHalf ({ wanted }: CopyCount): boolean {
+  return wanted % 2 === 0
+}
+
+function zoneWords (zone: string): string {
+  return zone === '' ? 'the zone without a name' : `zone ${zone}`
+}

@@ -1,0 +1,34 @@
+import type { StreamSize } from '../../client/stream-size.js'
+import type { NodeRow, StreamFacts, StreamRow } from '../worker/overview.js'
+
+/** Completes what the nodes report about a stream's open segment with what is known about the whole of it. */
+export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes: readonly NodeRow[]): StreamRow {
+  if (facts == null) {
+    return row.open?.number === 0 ? { ...row, size: { blocks: row.open.end, bytes: row.open.bytes } } : row
+  }
+  const { settings, locked } = facts
+  const known = { ...row, facts, size: sizeOf(row, facts), wanted: settings.replication }
+  if (locked == null) {
+    return known
+  }
+  const holders = nodes.filter(({ peerId, state }) =>
+    !locked.isArchived && state !== 'lost' && locked.nodes.includes(peerId)
+  )
+
+  return {
+    ...known,
+    end: locked.end,
+    wanted: locked.isArchived ? 0 : known.wanted,
+    copies: {
+      ...Object.fromEntries(holders.map(({ peerId, error }) => [peerId, error == null ? 'copy' : 'unreachable'])),
+      ...row.copies
+    }
+  }
+}
+
+/** Adds what the open segment has got since the facts were read. */
+function sizeOf ({ open: now }: StreamRow, { blocks, bytes, open: then }: StreamFacts): StreamSize {
+  return now == null || now.number !== then?.number || now.end < then.end
+    ? { blocks, bytes }
+    : { blocks: blocks + now.end - then.end, bytes: bytes + now.bytes - then.bytes }
+}

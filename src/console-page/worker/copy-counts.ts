@@ -1,0 +1,59 @@
+/**
+ * Keeps the counts of all streams' copies up to date. A count is work for the nodes, so it is only repeated as needed.
+ */
+import type { Client } from '../../api/client.js'
+import type { Clock } from '../../base/clock.js'
+import type { CountedCopies } from './overview.js'
+
+/** pauses between two counts, in ms: after a change of the cluster, while a stream is at risk, and otherwise */
+const AFTER_CHANGE_MS = 2_000
+const AT_RISK_MS = 5_000
+const CALM_MS = 60_000
+
+export class CopyCounts {
+  /** by the id of the stream */
+  byStream: ReadonlyMap<string, CountedCopies> = new Map()
+  readonly #client: Pick<Client, 'countCopies'>
+  readonly #clock: Clock
+  #last = { atMs: -Infinity, outline: '' }
+  #isCounting = false
+
+  constructor (client: Pick<Client, 'countCopies'>, clock: Clock) {
+    this.#client = client
+    this.#clock = clock
+  }
+
+  /**
+   * Counts the copies if that is due. Resolves with true if there are new counts.
+   *
+   * @param outline - differs from the previous one if a node or an open shard has changed its state
+   */
+  async update (streams: readonly string[], outline: string, signal: AbortSignal): Promise<boolean> {
+    const nowMs = this.#clock.nowMs()
+    if (this.#isCounting || streams.length === 0 || nowMs - this.#last.atMs < this.#pauseMs(outline)) {
+      return false
+    }
+
+    this.#last = { atMs: nowMs, outline }
+    this.#isCounting = true
+    // without a count, the page shows the copies of the open segments, and the unreachable nodes
+    const counts = await this.#client.countCopies({ streams, signal }).catch(() => [])
+    this.#isCounting = false
+    this.byStream = new Map(counts.map(({ stream, copies, wanted, segments, shortSegments, zoneMajority }) => [
+      stream,
+      { copies, wanted, segments, shortSegments, zoneMajority }
+    ]))
+
+    return true
+  }
+
+  #pauseMs (outline: string): number {
+    if (outline !== this.#last.outline) {
+      return AFTER_CHANGE_MS
+    }
+    const isAtRisk = [...this.byStream.values()]
+      .some(({ shortSegments, zoneMajority }) => shortSegments > 0 || zoneMajority?.isAvoidable === true)
+
+    return isAtRisk ? AT_RISK_MS : CALM_MS
+  }
+}

@@ -1,0 +1,35 @@
+/**
+ * Replaces the modules that append, consume and recover in the console's build, whose connector rejects all that
+ * anyway.
+ */
+import { InvalidArgumentError } from '../../base/errors.js'
+
+/** @throws {InvalidArgumentError} always */
+function leftOut (): never {
+  throw new InvalidArgumentError('The console is read-only, so it changes nothing. Use the command line')
+}
+
+export {
+  leftOut as AppendingWriter,
+  leftOut as AppendQueue,
+  leftOut as compact,
+  leftOut as Delivery,
+  leftOut as eraseKey,
+  leftOut as findCopies,
+  leftOut as isOpen,
+  leftOut as settleAfter,
+  leftOut as settleBatch,
+  leftOut as warnOnce,
+  leftOut as lastSequenceOf,
+  leftOut as Writer,
+  leftOut as DeadLetters,
+  leftOut as dialAppend,
+  leftOut as Member,
+  leftOut as MemberPool,
+  leftOut as StreamWriter,
+  leftOut as Pipeline,
+  leftOut as readByKey,
+  leftOut as Table,
+  leftOut as Recoverer,
+  leftOut as Transactions
+}

@@ -1,0 +1,70 @@
+/** What the page shows of a block. */
+import { toHex } from '../../chain/index.js'
+import { VerifiedBatch } from '../../client/read/block.js'
+import { preview } from '../value.js'
+import type { StreamRecord } from '../../chain/index.js'
+import type { ReadBatch } from '../../client/read/survivor-batch.js'
+import type { StreamBlock } from '../../client/read/block.js'
+import type { BlockDetail, BlockRow, Mark } from '../messages.js'
+
+/** bytes of a value that are shown unless the user asks for more */
+const VALUE_BYTES = 16 * 1024
+const NOTHING = new Uint8Array(0)
+
+export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): BlockRow {
+  const { key, value } = contentOf(block, isRecord)
+
+  return {
+    partition: block.partition,
+    height: block.height,
+    timestamp: block.timestamp,
+    key: key == null ? undefined : preview(key),
+    preview: preview(value ?? NOTHING),
+    bytes: value?.length ?? 0,
+    absent: block.isErased ? 'erased' : value == null ? 'tombstone' : undefined,
+    token: block.token,
+    mark
+  }
+}
+
+/** @param isWhole - include all of the value, however long */
+export function detailOf (block: StreamBlock, isRecord: boolean, mark: Mark, isWhole: boolean): BlockDetail {
+  const { key, value = NOTHING, headers = [] } = contentOf(block, isRecord)
+
+  return {
+    ...rowOf(block, isRecord, mark),
+    key: key == null ? undefined : preview(key, VALUE_BYTES),
+    // a copy, because the data aliases a frame of up to 1 MiB
+    value: value.slice(0, isWhole ? undefined : VALUE_BYTES),
+    headers: headers.map(({ name, value }) => [name, preview(value ?? NOTHING, VALUE_BYTES)]),
+    producer: toHex(block.producer),
+    sequence: block.sequence,
+    previous: toHex(block.prevHash)
+  }
+}
+
+/** Returns a function that selects blocks by the text in their key and their value; both ignore case. */
+export function matcher (key: string, text: string, isRecord: boolean): (block: StreamBlock) => boolean {
+  const [wantedKey, wantedText] = [key.toLowerCase(), text.toLowerCase()]
+  if (wantedKey === '' && wantedText === '') {
+    return () => true
+  }
+  const decoder = new TextDecoder()
+  const has = (data: Uint8Array | undefined, wanted: string): boolean =>
+    wanted === '' || (data != null && decoder.decode(data).toLowerCase().includes(wanted))
+
+  return block => {
+    const { key, value } = contentOf(block, isRecord)
+
+    return has(key, wantedKey) && has(value, wantedText)
+  }
+}
+
+/** Yields the data blocks of a batch, including those whose data was erased. */
+export function blocksOf (batch: ReadBatch): Iterable<StreamBlock> {
+  return (batch instanceof VerifiedBatch ? new VerifiedBatch({ ...batch, withErased: true }) : batch).blocks()
+}
+
+function contentOf (block: StreamBlock, isRecord: boolean): Partial<StreamRecord> {
+  return block.isErased ? {} : isRecord ? block.record() : { value: block.data }
+}

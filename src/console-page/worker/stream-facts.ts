@@ -1,0 +1,61 @@
+/** Reads what the reports of nodes don't say about a stream: its size, its settings, and whether it is locked. */
+import { systemClock } from '../../base/clock.js'
+import { readEach } from './read-each.js'
+import type { Client } from '../../api/client.js'
+import type { StreamFacts, StreamRow } from './overview.js'
+
+/** pause before a stream that could not be read, or a locked one, is read again, in ms */
+const AGAIN_MS = 15_000
+/** number of streams that one call reads */
+const STREAMS_AT_ONCE = 64
+
+/** Reads an open stream once for each segment, because only a new one changes its settings, trims or compacts it. */
+export class FactReader {
+  readonly #client: Client
+  /** by id: the segment that was open when the stream was read, and when that was */
+  readonly #known = new Map<string, { readonly number: number | undefined, readonly atMs: number }>()
+
+  constructor (client: Client) {
+    this.#client = client
+  }
+
+  /** Returns the facts of some of the streams for which they may have changed since an earlier call. */
+  async read (streams: readonly StreamRow[], signal: AbortSignal): Promise<readonly StreamFacts[]> {
+    const atMs = systemClock.nowMs()
+    const ageOf = ({ id }: StreamRow): number => atMs - (this.#known.get(id)?.atMs ?? -AGAIN_MS)
+    const due = streams.filter(row =>
+      (row.open != null && row.open.number === this.#known.get(row.id)?.number)
+        ? false
+        : this.#known.get(row.id)?.number != null || ageOf(row) >= AGAIN_MS
+    ).sort((a, b) => ageOf(b) - ageOf(a)).slice(0, STREAMS_AT_ONCE)
+    const { rows } = await readEach(due, signal, async (row, signal) => [await this.#factsOf(row, signal)])
+    // the page doesn't get the result of an aborted call
+    for (const { id } of signal.aborted ? [] : due) {
+      this.#known.set(id, { number: rows.find(facts => facts.id === id)?.open?.number, atMs })
+    }
+
+    return rows
+  }
+
+  async #factsOf ({ id, open }: StreamRow, signal: AbortSignal): Promise<StreamFacts> {
+    const stream = await this.#client.openPartition(id, { signal })
+    const info = open == null ? await stream.info({ last: 1, signal }) : undefined
+    const last = info?.locked === true ? info.segments.at(-1)! : undefined
+
+    return {
+      id,
+      open,
+      // a first segment needs no further request, which matters with thousands of small streams
+      ...open?.number === 0 ? { blocks: open.end, bytes: open.bytes } : await stream.size(signal, open),
+      settings: open == null || open.number === 0
+        ? stream.settings
+        : (await stream.provenSegment(signal, open.number)).descriptor.settings,
+      recoveries: open?.number === 0 ? [] : await stream.recoveries({ signal }),
+      locked: last && {
+        end: await stream.heightOf('end', { signal }),
+        nodes: last.shards.map(({ peerId }) => peerId),
+        isArchived: last.archived === true
+      }
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/** Reads the current values of a table for the page. */
+import { systemClock } from '../../base/clock.js'
+import { fromText, toHex } from '../../chain/index.js'
+import { partitionOfKey } from '../../chain/partitioner.js'
+import { KeyFinder } from '../../client/read/key-finder.js'
+import { checkPlacedKeys } from '../../protocols/find/service.js'
+import { TableWatch } from '../../features/tables/client/table-watch.js'
+import { rowOf } from './rows.js'
+import type { Stream } from '../../api/stream.js'
+import type { BlockRow, TableValues } from '../messages.js'
+
+/** The page has to read all of a table to list its values. In a larger one it only finds single keys. */
+const TABLE_BYTES_MAX = 32 * 1024 * 1024
+const KEYS_MAX = 200_000
+/** number of keys that the page gets: the first ones */
+const KEYS_SHOWN = 500
+/** how often the page gets an update, in ms */
+const UPDATE_MS = 1_000
+
+/** Sends the latest records of the keys that begin with a text, and again when they change, until the signal aborts. */
+export async function watchValues (
+  stream: Stream,
+  text: string,
+  signal: AbortSignal,
+  send: (values: Pick<TableValues, 'keys' | 'rows'>) => void
+): Promise<void> {
+  const prefix = fromText(text)
+  if ((await stream.size({ signal })).bytes <= TABLE_BYTES_MAX) {
+    await listValues(stream, prefix, signal, send)
+  }
+  checkPlacedKeys(text === '' ? [] : stream.parts.all)
+  const { context } = stream.parts.at(partitionOfKey(prefix, stream.parts.count))
+  const query = { key: prefix, from: 0, limit: 1, newestFirst: true, fresh: true, trust: 'majority' } as const
+  for (; !signal.aborted; await systemClock.delay(3 * UPDATE_MS, signal)) {
+    const { blocks = [] } = text === '' ? {} : await new KeyFinder(context, query).find(signal)
+    send({
+      keys: undefined,
+      rows: blocks.map(block => rowOf(block, true, 'verified')).filter(row => row.absent == null)
+    })
+  }
+}
+
+/** Resolves if the table gets too many keys, or the signal aborts. */
+async function listValues (
+  { parts }: Stream,
+  prefix: Uint8Array,
+  signal: AbortSignal,
+  send: (values: Pick<TableValues, 'keys' | 'rows'>) => void
+): Promise<void> {
+  const rows = new Map<string, BlockRow>()
+  let [isReady, hasChanged] = [false, false]
+  const update = (): void => {
+    if (isReady && hasChanged) {
+      hasChanged = false
+      send({ keys: rows.size, rows: [...rows.keys()].sort().slice(0, KEYS_SHOWN).map(key => rows.get(key)!) })
+    }
+  }
+  const stop = systemClock.every(UPDATE_MS, update)
+  try {
+    for await (const change of new TableWatch(parts.all, { trust: undefined, prefix }).changes([], false, signal)) {
+      hasChanged = true
+      if (change.type === 'put') {
+        rows.set(toHex(change.block.record().key!), rowOf(change.block, true, 'verified'))
+      } else if (change.type === 'delete') {
+        rows.delete(toHex(change.block.record().key!))
+      } else {
+        isReady = change.type === 'ready'
+        void (isReady ? update() : rows.clear())
+      }
+      if (rows.size > KEYS_MAX) {
+        return
+      }
+    }
+    // the stream is locked
+    update()
+    await systemClock.delay(Infinity, signal)
+  } finally {
+    stop()
+  }
+}

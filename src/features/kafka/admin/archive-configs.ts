@@ -1,0 +1,80 @@
+/** Maps Kafka's configs for tiered storage to a stream's options for the archive, which the catalog has. */
+import { KAFKA, KafkaError } from '../wire/errors.js'
+import { cleanupOf, SOURCE } from '../topics/topic-configs.js'
+import type { Settings, StreamId } from '../../../chain/index.js'
+import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
+
+const [ENABLE, LOCAL_MS] = ['remote.storage.enable', 'local.retention.ms']
+/** the values of `local.retention.ms` for no limit, and for the default */
+const [UNLIMITED, DEFAULT] = [-1, -2]
+/** a time to keep local copies that never ends, in ms: 100 years */
+const UNLIMITED_MS = 100 * 365 * 86_400_000
+
+export const ARCHIVE_CONFIGS: readonly string[] = [ENABLE, LOCAL_MS]
+
+/** @throws {KafkaError} if the configs ask for an archive that the topic can't have */
+export function checkArchiveConfigs (
+  { archive }: Pick<CatalogActor, 'archive'>,
+  configs: Configs,
+  hasKeyIndex = false
+): void {
+  const obstacle = !archive.enabled
+    ? 'the cluster has no archive. An operator enables one with: catenary archive enable'
+    : cleanupOf(configs).includes('compact') || hasKeyIndex
+    ? 'compacted topics are not archived, and neither are others with a key index. Copy it into another topic'
+    : undefined
+  if (obstacle != null && configs.get(ENABLE)?.toLowerCase() === 'true') {
+    throw new KafkaError(KAFKA.invalidConfig, `${ENABLE} can't be true, because ${obstacle}`)
+  }
+}
+
+/** Returns the names of the configs that a new topic's stream needs a command for. */
+export function nonDefaultArchiveConfigs (configs: Configs): string[] {
+  return ARCHIVE_CONFIGS.filter(name => !['true', `${DEFAULT}`].includes(configs.get(name)?.toLowerCase() ?? 'true'))
+}
+
+/** Sets the options of a topic's stream whose configs are among `names`. A config that isn't set means the default. */
+export async function setArchiveConfigs (
+  { catalogStream }: Pick<GatewayRuntime, 'catalogStream'>,
+  streamId: StreamId,
+  configs: Configs,
+  names: readonly string[]
+): Promise<void> {
+  if (!ARCHIVE_CONFIGS.some(name => names.includes(name))) {
+    return
+  }
+  const localMs = names.includes(LOCAL_MS) ? Number(configs.get(LOCAL_MS) ?? DEFAULT) : undefined
+  await catalogStream.submit({
+    streamArchiving: {
+      streamId,
+      isOff: names.includes(ENABLE) ? configs.get(ENABLE)?.toLowerCase() === 'false' : undefined,
+      keepLocalMs: localMs == null || localMs === DEFAULT
+        ? undefined
+        : Math.min(UNLIMITED_MS, localMs === UNLIMITED ? Infinity : localMs),
+      resetsKeepLocal: localMs === DEFAULT
+    }
+  })
+}
+
+/** Replaces the values of these configs by those in effect, which operators and native clients can change too. */
+export function withArchiveConfigs (
+  described: readonly DescribedConfig[],
+  { archive }: Pick<CatalogActor, 'archive'>,
+  { archiving }: Partial<NamedStream>,
+  { keyIndex }: Settings
+): DescribedConfig[] {
+  const localMs = archiving?.keepLocalMs ?? archive.keepLocalMs
+  const actual = new Map<string, readonly [value: unknown, isSet: boolean]>([
+    [ENABLE, [archiving?.isOff !== true && keyIndex !== true, archiving?.isOff === true]],
+    [LOCAL_MS, [localMs >= UNLIMITED_MS ? UNLIMITED : localMs, archiving?.keepLocalMs != null]]
+  ])
+
+  return described.map(config => {
+    const [value, isSet] = actual.get(config.name) ?? []
+    return !archive.enabled || isSet == null || (config.value === String(value) && !isSet)
+      ? config
+      : { ...config, value: String(value), configSource: isSet ? SOURCE.topic : SOURCE.cluster }
+  })
+}

@@ -1,0 +1,109 @@
+/**
+ * Answers the requests of tools that operate a cluster. The cluster places replicas and leaders itself, so most
+ * answers are those of a broker that has nothing to do.
+ */
+import { isPlacedOn } from '../../../placement/holders.js'
+import { distinctPartitions } from '../wire/distinct.js'
+import { KAFKA } from '../wire/errors.js'
+import { allowedPartition } from '../topics/topic-access.js'
+import { allTopics } from '../topics/topics.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { Metadata } from '../topics/metadata.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Handlers, Session } from '../session.js'
+
+/** stands for the node's data directory, whose path clients don't learn */
+const LOG_DIR = '/data'
+/** the kind of election that asks for the first replica */
+const PREFERRED = 0
+
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'shards' | 'storage'>
+
+export class ClusterAdmin {
+  readonly handlers: Handlers<
+    | 'DescribeLogDirs'
+    | 'ElectLeaders'
+  > = {
+    DescribeLogDirs: async (request, session) => this.#refusal(session) ?? await this.#logDirs(request, session),
+    ElectLeaders: async (request, session) => await this.#elect(request, session)
+  }
+
+  readonly #runtime: Runtime
+  readonly #metadata: Pick<Metadata, 'leaderOf' | 'shardsOf'>
+
+  constructor (runtime: Runtime, metadata: Metadata) {
+    this.#runtime = runtime
+    this.#metadata = metadata
+  }
+
+  #refusal ({ peer }: Session): { errorCode: number } | undefined {
+    return this.#runtime.access.may(peer, 'describe') ? undefined : { errorCode: KAFKA.clusterAuthorizationFailed }
+  }
+
+  /** Reports the partitions whose newest segment has a replica on this node. */
+  async #logDirs ({ topics }: RequestOf<'DescribeLogDirs'>, { peer }: Session): Promise<ResponseOf<'DescribeLogDirs'>> {
+    const { catalog, shards, storage } = this.#runtime
+    const unseen = distinctPartitions<number>(index => index)
+    const asked = topics ?? allTopics(catalog).map(({ name, stream }) => ({
+      topic: name,
+      partitions: catalog.partitionsOf(stream).map((_, index) => index)
+    }))
+    const held = await Promise.all(asked.map(async ({ topic, partitions }) => ({
+      name: topic,
+      partitions: await Promise.all(
+        unseen(topic, partitions).flatMap(partition => {
+          const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+          const owner = typeof named === 'number' ? undefined : shards.tail(named.stream)
+          return owner == null
+            ? []
+            : shards.bytesOf(owner).then(partitionSize => ({ partitionIndex: partition, partitionSize }))
+        })
+      )
+    })))
+
+    return {
+      results: [{
+        logDir: LOG_DIR,
+        topics: held.filter(({ partitions }) => partitions.length > 0),
+        totalBytes: storage.capacityBytes,
+        usableBytes: storage.roomBytes
+      }]
+    }
+  }
+
+  /** Holds no election: any leader is the preferred one, or else returns an assigned partition to that on its own. */
+  async #elect (
+    { topicPartitions, electionType }: RequestOf<'ElectLeaders'>,
+    session: Session
+  ): Promise<ResponseOf<'ElectLeaders'>> {
+    const { access, catalog } = this.#runtime
+    const { peer } = session
+    const unseen = distinctPartitions<number>(index => index)
+    // for all topics, Kafka leaves out the partitions that need no election
+    const asked = topicPartitions ?? allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream }))
+      .map(({ name }) => ({ topic: name, partitions: [] }))
+    const replicaElectionResults = await Promise.all(asked.map(async ({ topic, partitions }) => ({
+      topic,
+      partitionResult: await Promise.all(
+        unseen(topic, partitions).map(async partition => {
+          const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+          if (typeof named === 'number') {
+            return { partitionId: partition, errorCode: named }
+          }
+          const leader = await this.#metadata.leaderOf(named.stream, session)
+          const peers = named.assigned?.peers
+          const preferred = electionType === PREFERRED && isPlacedOn(this.#metadata.shardsOf(named), peers)
+            ? peers![0]
+            : leader
+          const isLed = leader != null && leader === preferred
+          return {
+            partitionId: partition,
+            errorCode: isLed ? KAFKA.electionNotNeeded : KAFKA.preferredLeaderNotAvailable
+          }
+        })
+      )
+    })))
+
+    return { ...this.#refusal(session), replicaElectionResults }
+  }
+}

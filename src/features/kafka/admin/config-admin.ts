@@ -1,0 +1,326 @@
+/** Lists, describes and changes the configs of topics and nodes. */
+import { withDeadline } from '../../../base/deadline.js'
+import { DeadlineError } from '../../../base/errors.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { idToHash, LARGE_BLOCK_BYTES_MAX } from '../../../chain/index.js'
+import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
+import { ARCHIVE_CONFIGS, checkArchiveConfigs, setArchiveConfigs, withArchiveConfigs } from './archive-configs.js'
+import { CONFIG_TYPE, itemsOf, RESOURCE, TOPIC_CONFIGS } from '../topics/config-definitions.js'
+import { distinct, repeatedKeys } from '../wire/distinct.js'
+import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
+import { isRecordResource } from './proof-configs.js'
+import { allowedPartition, awaitTopic, demandAdmin } from '../topics/topic-access.js'
+import {
+  checkConfigs,
+  cleanupOf,
+  COMPACT_CONFIGS,
+  configsFrom,
+  describeGroup,
+  describeNode,
+  describeTopic,
+  overriddenBy,
+  RETENTION_CONFIGS,
+  settingsFor,
+  SOURCE,
+  synonymsOf
+} from '../topics/topic-configs.js'
+import { allTopics, isTopicName } from '../topics/topics.js'
+import type { Partition } from '../../../client/partition.js'
+import type { Settings } from '../../../chain/index.js'
+import type { NamedStream } from '../../../cluster/catalog.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { ProofConfigs } from './proof-configs.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
+
+/** what IncrementalAlterConfigs does with a config */
+const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
+/** how many topics of a request are looked up or changed concurrently */
+const CONCURRENCY = 16
+/** how long a topic's current settings are looked for, in ms */
+const LOOKUP_TIMEOUT_MS = 2_000
+/** what a change of a topic costs a client's quota: about the size of its command */
+export const COMMAND_BYTES = 512
+
+type Runtime = Pick<
+  GatewayRuntime,
+  'self' | 'access' | 'catalog' | 'catalogStream' | 'changeQuota' | 'client' | 'clock' | 'members' | 'shards'
+>
+
+interface Resource {
+  readonly resourceType: number
+  readonly resourceName: string
+}
+
+type Change = ItemOf<ItemOf<RequestOf<'IncrementalAlterConfigs'>['resources']>['configs']>
+type AlteredResource = ItemOf<ResponseOf<'AlterConfigs'>['responses']>
+type DescribedResource = ItemOf<ResponseOf<'DescribeConfigs'>['results']>
+
+interface AlterRequest {
+  readonly resources: ReadonlyArray<Resource & { readonly configs: readonly Change[] }>
+  readonly validateOnly: boolean
+  /** configs that the request doesn't name are deleted */
+  readonly replacesAll: boolean
+}
+
+export class ConfigAdmin {
+  readonly handlers: Handlers<'DescribeConfigs' | 'AlterConfigs' | 'IncrementalAlterConfigs' | 'ListConfigResources'> =
+    {
+      DescribeConfigs: async (request, session) => await this.#describe(request, session),
+      AlterConfigs: async ({ resources, validateOnly }, session) =>
+        await this.#alter({
+          resources: resources.map(({ configs, ...resource }) => ({
+            ...resource,
+            configs: configs.map(config => ({ ...config, configOperation: SET }))
+          })),
+          validateOnly,
+          replacesAll: true
+        }, session),
+      IncrementalAlterConfigs: async (request, session) =>
+        await this.#alter({ ...request, replacesAll: false }, session),
+      ListConfigResources: (request, session) => this.#list(request, session)
+    }
+
+  readonly #runtime: Runtime
+  readonly #proofs: ProofConfigs
+
+  constructor (runtime: Runtime, proofs: ProofConfigs) {
+    this.#runtime = runtime
+    this.#proofs = proofs
+  }
+
+  #list (
+    { resourceTypes }: RequestOf<'ListConfigResources'>,
+    { peer, version }: Session
+  ): ResponseOf<'ListConfigResources'> {
+    const { access, catalog, members } = this.#runtime
+    const known: readonly number[] = Object.values(RESOURCE)
+    const types = version === 0 ? [RESOURCE.clientMetrics] : resourceTypes.length === 0 ? known : resourceTypes
+    if (!access.may(peer, 'describe')) {
+      return { errorCode: KAFKA.clusterAuthorizationFailed }
+    }
+    if (types.some(type => !known.includes(type))) {
+      return { errorCode: KAFKA.unsupportedVersion }
+    }
+    const topics = types.includes(RESOURCE.topic) ? allTopics(catalog) : []
+    const nodes = types.includes(RESOURCE.node) ? members.all() : []
+
+    return {
+      configResources: [
+        ...nodes.flatMap(({ peerId }) => catalog.member(peerId)?.number ?? [])
+          .map(id => ({ resourceType: RESOURCE.node, resourceName: `${id}` })),
+        ...topics.filter(({ stream }) => access.may(peer, 'find', { stream }))
+          .map(({ name }) => ({ resourceType: RESOURCE.topic, resourceName: name }))
+      ]
+    }
+  }
+
+  async #describe (
+    { resources, includeSynonyms }: RequestOf<'DescribeConfigs'>,
+    session: Session
+  ): Promise<ResponseOf<'DescribeConfigs'>> {
+    const { access, catalogStream } = this.#runtime
+    const { peer } = session
+    const asked = distinct(resources, keyOf)
+    const others = asked.filter(resource => !isRecordResource(resource))
+    if (others.length > 0 && access.may(peer, 'describe')) {
+      // the client may just have changed something through another node
+      await this.#withinLookupTime(catalogStream.catchUp())
+    }
+    const results = await inParallel(
+      others,
+      CONCURRENCY,
+      async ({ configurationKeys, ...resource }): Promise<DescribedResource> => {
+        const all = await this.#configsOf(resource, peer)
+        if (typeof all === 'number') {
+          const errorMessage = 'There are no configs for this resource, or the client may not read them'
+          return { ...resource, errorCode: all, errorMessage }
+        }
+        const keys = new Set(configurationKeys)
+        const configs = all.filter(({ name }) => keys.size === 0 || keys.has(name)).map(config => ({
+          ...config,
+          readOnly: resource.resourceType !== RESOURCE.topic,
+          isDefault: config.configSource === SOURCE.default,
+          synonyms: includeSynonyms ? synonymsOf(config, resource.resourceType === RESOURCE.topic) : []
+        }))
+        return { ...resource, configs }
+      }
+    )
+
+    return { results: [...results, ...await this.#proofs.describe(asked.filter(isRecordResource), session)] }
+  }
+
+  /** Returns all configs of a resource, or the error code for the client. */
+  async #configsOf ({ resourceType, resourceName }: Resource, peer: string): Promise<DescribedConfig[] | number> {
+    const { access, catalog, members, self } = this.#runtime
+    if (resourceType === RESOURCE.topic) {
+      const whole = isTopicName(resourceName)
+        ? allowedPartition(this.#runtime, peer, 'find', { topic: resourceName, partition: 0 })
+        : KAFKA.invalidTopic
+      if (typeof whole === 'number') {
+        return whole
+      }
+      const { configs, settings } = await this.#currentOf(whole)
+      const described = describeTopic(configs, {
+        ...settings,
+        replication: Math.min(settings.replication, members.all().length)
+      })
+      return withArchiveConfigs(described, catalog, whole, settings)
+    }
+    const nodeId = catalog.member(self)?.number ?? 0
+    const isGroup = resourceType === RESOURCE.group && resourceName !== ''
+    if (!isGroup && (resourceType !== RESOURCE.node || !['', `${nodeId}`].includes(resourceName))) {
+      return KAFKA.invalidRequest
+    }
+    if (!access.may(peer, 'describe')) {
+      return KAFKA.clusterAuthorizationFailed
+    }
+    const configs = isGroup
+      ? describeGroup()
+      : describeNode(catalog.kafkaDefaults, { nodeId, nodes: members.all().length })
+
+    return resourceName === '' ? configs.filter(({ configSource }) => configSource === SOURCE.cluster) : configs
+  }
+
+  /** Returns a topic's settings, and its configs as far as they still apply. */
+  async #currentOf ({ stream, genesis, kafkaConfigs }: NamedStream): Promise<{ configs: Configs, settings: Settings }> {
+    const { client, clock, shards } = this.#runtime
+    const stored = configsFrom(kafkaConfigs)
+    let settings = shards.tail(stream)?.descriptor.settings
+    // this node's shard may lag behind a change
+    if (settings == null || overriddenBy(stored, settings).size > 0) {
+      const signal = clock.timeout(LOOKUP_TIMEOUT_MS)
+      const info = await client.openPartition(stream, { signal }).then(async opened => {
+        await opened.tail({ fresh: true, signal }) // waits for the segment that a change has begun
+        return await opened.info({ last: 1, signal })
+      }).catch(() => undefined)
+      settings = info?.settings ?? settings
+    }
+
+    return settings == null
+      ? { configs: stored, settings: genesis.descriptor.settings }
+      : { configs: new Map([...stored, ...overriddenBy(stored, settings)]), settings }
+  }
+
+  /** Waits for work that only makes an answer more recent. */
+  async #withinLookupTime (work: Promise<void>): Promise<void> {
+    const late = (): Error => new DeadlineError('The catalog could not be read in time')
+    await withDeadline(this.#runtime.clock, LOOKUP_TIMEOUT_MS, { late }, async () => {
+      await work
+    }).catch(() => {/* the answer is what this node knows */})
+  }
+
+  async #alter (request: AlterRequest, { peer }: Session): Promise<ResponseOf<'AlterConfigs'>> {
+    const repeated = repeatedKeys(request.resources, keyOf)
+    const responses = await inParallel(
+      request.resources,
+      CONCURRENCY,
+      async ({ configs, ...resource }): Promise<AlteredResource> => {
+        try {
+          if (repeated.has(keyOf(resource)) || repeatedKeys(configs, ({ name }) => name).size > 0) {
+            throw new KafkaError(KAFKA.invalidRequest, 'The request names a resource or a config more than once')
+          }
+          if (resource.resourceType !== RESOURCE.topic) {
+            throw new KafkaError(
+              KAFKA.invalidRequest,
+              'Only the configs of topics can be changed. An operator sets their defaults with: catenary kafka defaults'
+            )
+          }
+          if (!isTopicName(resource.resourceName)) {
+            throw new KafkaError(KAFKA.invalidTopic, `${resource.resourceName} is not a valid name of a topic`)
+          }
+          await this.#alterTopic(
+            await awaitTopic(this.#runtime, peer, resource.resourceName),
+            configs,
+            request,
+            peer
+          )
+          return resource
+        } catch (err) {
+          return { ...resource, ...adminFailure(err, KAFKA.invalidConfig) }
+        }
+      }
+    )
+
+    return { responses }
+  }
+
+  /** Changes the settings of all partitions first, so that a repeated request finishes an interrupted one. */
+  async #alterTopic (
+    whole: NamedStream,
+    changes: readonly Change[],
+    { validateOnly, replacesAll }: AlterRequest,
+    peer: string
+  ): Promise<void> {
+    const { catalog, catalogStream, changeQuota, client } = this.#runtime
+    demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
+    const configs = changed(replacesAll ? new Map() : (await this.#currentOf(whole)).configs, changes)
+    const named = changes.map(({ name }) => name)
+    const stored = configsFrom(whole.kafkaConfigs)
+    let opened: Partition | undefined
+    const partition = async (): Promise<Partition> => opened ??= await client.openPartition(whole.stream)
+    if (replacesAll || [...ARCHIVE_CONFIGS, 'cleanup.policy'].some(name => named.includes(name))) {
+      const { keyIndex = false } = (await partition()).settings
+      checkArchiveConfigs(catalog, configs, keyIndex && !cleanupOf(stored).includes('compact'))
+    }
+    const isNamed = (names: readonly string[]): boolean =>
+      replacesAll || changes.some(({ name }) => names.includes(name))
+    const { retention, segmentBytes, compact, compression } = settingsFor(configs)
+    // a stream's limit never shrinks again, so only a value above it raises it
+    const needsLargerBlocks = named.includes('max.message.bytes') &&
+      Number(configs.get('max.message.bytes')) > blockBytesMaxOf((await partition()).settings)
+    const settings = {
+      ...isNamed(RETENTION_CONFIGS) ? { retention } : {},
+      ...isNamed(COMPACT_CONFIGS) ? { compact } : {},
+      // so that the topic can get more partitions again
+      ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
+      ...isNamed(['segment.bytes']) ? { segmentBytes } : {},
+      ...needsLargerBlocks ? { blockBytesMax: LARGE_BLOCK_BYTES_MAX } : {},
+      ...isNamed(['compression.type']) ? { compression } : {}
+    }
+    const topic = Object.keys(settings).length > 0 ? await client.openStream(whole.stream) : undefined
+    if (validateOnly) {
+      await topic?.checkAlter(settings, undefined)
+      return
+    }
+    const entries = [...new Set([...stored.keys(), ...configs.keys()])]
+      .filter(name => stored.get(name) !== configs.get(name)).map(name => ({ name, value: configs.get(name) }))
+    if (entries.length > 0 || ARCHIVE_CONFIGS.some(name => named.includes(name))) {
+      changeQuota.count(peer, whole, whole.name, COMMAND_BYTES)
+    }
+    await topic?.alter(settings)
+    await setArchiveConfigs(this.#runtime, whole.stream, configs, [...named, ...entries.map(({ name }) => name)])
+    if (entries.length > 0) {
+      await catalogStream.submit({ kafkaConfigsSet: { streamId: idToHash(whole.stream), entries } })
+    }
+  }
+}
+
+function keyOf ({ resourceType, resourceName }: Resource): string {
+  return `${resourceType} ${resourceName}`
+}
+
+/** Returns configs with changes applied. @throws {KafkaError} naming the invalid change */
+function changed (before: Configs, changes: readonly Change[]): Configs {
+  const configs = new Map(before)
+  for (const { name, configOperation, value } of changes) {
+    const definition = TOPIC_CONFIGS.get(name)
+    if (configOperation === DELETE) {
+      configs.delete(name)
+    } else if (value == null || ![SET, APPEND, SUBTRACT].includes(configOperation)) {
+      throw new KafkaError(KAFKA.invalidRequest, `The change of ${name} has no value, or an unknown operation`)
+    } else if (configOperation === SET) {
+      configs.set(name, value)
+    } else if (definition?.type === CONFIG_TYPE.list) {
+      const items = new Set(itemsOf(configs.get(name) ?? definition.default ?? ''))
+      itemsOf(value).forEach(item => configOperation === APPEND ? items.add(item) : items.delete(item))
+      configs.set(name, [...items].join())
+    } else {
+      throw new KafkaError(KAFKA.invalidConfig, `${name} is not a list, so it can only be set or deleted`)
+    }
+  }
+
+  return checkConfigs([...configs].map(([name, value]) => ({ name, value })))
+}

@@ -1,0 +1,157 @@
+/**
+ * Moves the start of partitions for Kafka clients. The catalog keeps the exact offset, because a stream is only trimmed
+ * by whole segments.
+ */
+import { inParallel } from '../../../base/in-parallel.js'
+import { SingleFlight } from '../../../base/single-flight.js'
+import { idToHash, PARTITIONS_MAX } from '../../../chain/index.js'
+import { distinctPartitions } from '../wire/distinct.js'
+import { adminFailure, KAFKA } from '../wire/errors.js'
+import { allowedPartition, isAdminOf, isConfirmedLeader, startOf } from '../topics/topic-access.js'
+import { policyOf } from '../topics/topic-policy.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+
+/** as an offset: the end of the partition */
+const HIGH_WATERMARK = -1
+/** least time between a node's commands, in ms: the catalog takes only a limited number, whatever clients ask for */
+const COMMAND_INTERVAL_MS = 250
+const TRIM_CONCURRENCY = 16
+
+type Runtime = Pick<
+  GatewayRuntime,
+  | 'self'
+  | 'access'
+  | 'catalog'
+  | 'catalogStream'
+  | 'client'
+  | 'clock'
+  | 'logger'
+  | 'segments'
+  | 'sealHistory'
+  | 'shards'
+>
+
+type AskedPartition = ItemOf<ItemOf<RequestOf<'DeleteRecords'>['topics']>['partitions']>
+type Result = Omit<ItemOf<ItemOf<ResponseOf<'DeleteRecords'>['topics']>['partitions']>, 'partitionIndex'>
+
+export class DeleteRecords {
+  readonly handlers: Handlers<'DeleteRecords'> = {
+    DeleteRecords: async (request, session) => await this.#delete(request, session)
+  }
+
+  readonly #runtime: Runtime
+  /** the starts that the next command moves */
+  readonly #pending = new Map<StreamId, Height>()
+  readonly #storing = new SingleFlight(async () => {
+    await this.#store()
+  })
+  #storedAtMs = -Infinity
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  async #delete ({ topics }: RequestOf<'DeleteRecords'>, { peer }: Session): Promise<ResponseOf<'DeleteRecords'>> {
+    const unseen = distinctPartitions<AskedPartition>(({ partitionIndex }) => partitionIndex)
+    const moved: StreamId[] = []
+    const results = await Promise.all(topics.map(async ({ name, partitions }) => ({
+      name,
+      partitions: await Promise.all(
+        unseen(name, partitions).map(async ({ partitionIndex, offset }) => {
+          const named = allowedPartition(this.#runtime, peer, 'find', { topic: name, partition: partitionIndex })
+          const result = typeof named === 'number'
+            ? { errorCode: named }
+            : await this.#move(name, named.stream, offset, peer)
+              .catch((err: unknown): Result => ({ errorCode: adminFailure(err, KAFKA.invalidRequest).errorCode }))
+          if (typeof named !== 'number' && result.errorCode == null) {
+            moved.push(named.stream)
+          }
+          return { partitionIndex, lowWatermark: -1, ...result }
+        })
+      )
+    })))
+    await inParallel(moved, TRIM_CONCURRENCY, async stream => {
+      await this.#trim(stream).catch((err: unknown) => {
+        this.#runtime.logger('kafka')(
+          'could not trim stream %s, and the next DeleteRecords will retry: %e',
+          stream,
+          err
+        )
+      })
+    })
+
+    return { topics: results }
+  }
+
+  async #move (topic: string, stream: StreamId, offset: Height, peer: string): Promise<Result> {
+    const { access, catalog, catalogStream, client, self, shards } = this.#runtime
+    const whole = catalog.byName(topic)!
+    if (!isAdminOf(this.#runtime, peer, whole) || !access.may(self, 'trim', { stream })) {
+      await catalogStream.recheck() // the permission may just have been granted through another node
+    }
+    const owner = shards.tail(stream)
+    if (!isAdminOf(this.#runtime, peer, whole)) {
+      return { errorCode: KAFKA.topicAuthorizationFailed }
+    }
+    if (
+      shards.isLocked(stream) || !access.may(self, 'trim', { stream }) || !policyOf(catalog, topic).mayDeleteRecords
+    ) {
+      return { errorCode: KAFKA.policyViolation }
+    }
+    if (owner?.role !== 'master' || !await isConfirmedLeader(owner)) {
+      return { errorCode: KAFKA.notLeader }
+    }
+    const dataEnd = owner.dataEnd ??
+      ((await (await client.openPartition(stream)).tail({ fresh: true })).height ?? -1) + 1
+    const start = startOf(this.#runtime, stream)
+    const end = Math.max(start, dataEnd)
+    const height = offset === HIGH_WATERMARK ? end : offset
+    if (height < 0 || height > end) {
+      return { errorCode: KAFKA.offsetOutOfRange }
+    }
+    if (height > start) {
+      this.#pending.set(stream, Math.max(height, this.#pending.get(stream) ?? 0))
+      await this.#storing.run()
+    }
+    const lowWatermark = startOf(this.#runtime, stream)
+
+    // an earlier command may have included this start, and failed
+    return lowWatermark < height ? { errorCode: KAFKA.requestTimedOut } : { lowWatermark }
+  }
+
+  async #store (): Promise<void> {
+    const { catalogStream, clock } = this.#runtime
+    if (this.#pending.size === 0) {
+      return
+    }
+    await clock.delay(Math.max(0, Math.ceil(this.#storedAtMs + COMMAND_INTERVAL_MS - clock.nowMs())))
+    const starts = [...this.#pending].map(([stream, height]) => ({ streamId: idToHash(stream), height }))
+    this.#pending.clear()
+    this.#storedAtMs = clock.nowMs()
+    while (starts.length > 0) {
+      await catalogStream.submit({ kafkaStartsMoved: { starts: starts.splice(0, PARTITIONS_MAX) } })
+    }
+  }
+
+  /**
+   * Trims the whole segments before the start, once they hold half a segment of data. Trimming seals the open segment,
+   * so without that condition each call would find a small segment to trim, and leave another one.
+   */
+  async #trim (stream: StreamId): Promise<void> {
+    const { client, segments, sealHistory, shards } = this.#runtime
+    const owner = shards.tail(stream)
+    const oldest = await sealHistory.find(stream, { number: 0 })
+    const kept = await sealHistory.find(stream, { height: startOf(this.#runtime, stream) })
+    if (owner == null || kept == null || kept.number === oldest?.number) {
+      return
+    }
+    const { capacity } = (oldest == null ? undefined : await segments.descriptorOf(oldest.segment)) ?? owner.descriptor
+    if (kept.baseBytes - (oldest?.baseBytes ?? 0) >= capacity / 2) {
+      await (await client.openPartition(stream)).trim({ before: kept.baseHeight })
+    }
+  }
+}

@@ -1,0 +1,274 @@
+/**
+ * Assigns partitions to nodes. The catalog records an assignment, the partition's master continues it on those nodes,
+ * and they copy its earlier segments. A move is listed until they have them all.
+ */
+import { groupBy } from '../../../base/group-by.js'
+import { inParallel } from '../../../base/in-parallel.js'
+import { idToHash, namedBySeal, SHARDS_MAX } from '../../../chain/index.js'
+import { activeMembers, areOnSameNodes } from '../../../placement/holders.js'
+import { covers } from '../../redundancy/count-copies.js'
+import { COMMAND_BYTES } from './config-admin.js'
+import { distinctPartitions } from '../wire/distinct.js'
+import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
+import { allowedPartition, demandAdmin, isAdminOf } from '../topics/topic-access.js'
+import { allTopics, partitionOf, partitionsOf } from '../topics/topics.js'
+import type { Descriptor } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
+import type { NamedStream } from '../../../cluster/catalog.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { Metadata } from '../topics/metadata.js'
+import type { Move } from '../topics/replicas.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+
+/** how many partitions of a request are changed concurrently */
+const CONCURRENCY = 16
+/** how long a request waits for its moves, and how often it looks, in ms. Later ones are listed as in progress */
+const [MOVES_WAIT_MS, MOVES_EVERY_MS] = [5_000, 50]
+/** how many segments a cancellation looks back for the nodes that a partition had before its move */
+const LOOK_BACK_SEGMENTS = 1_024
+
+type Runtime = Pick<
+  GatewayRuntime,
+  'self' | 'access' | 'catalog' | 'catalogStream' | 'changeQuota' | 'client' | 'clock' | 'hub' | 'members'
+>
+type Request = RequestOf<'AlterPartitionReassignments'>
+type Asked = ItemOf<ItemOf<Request['topics']>['partitions']> & { readonly topic: string }
+
+/** Where a partition continues. */
+interface Layout {
+  /** its nodes, the preferred leader first; none if the cluster chooses them */
+  readonly peers: readonly string[]
+  readonly replication: number
+}
+
+/** Returns the peer ids of a partition's replicas. @throws {KafkaError} unless they are so many available nodes */
+export function peersOf (
+  { catalog, hub, members, self }: Pick<Runtime, 'catalog' | 'hub' | 'members' | 'self'>,
+  ids: readonly number[],
+  count = ids.length
+): string[] {
+  const available = activeMembers(members.all()).filter(({ peerId }) => peerId === self || hub.isUp(peerId))
+  const nodes = new Map(available.map(({ peerId }) => [catalog.member(peerId)?.number, peerId]))
+  const peers = [...new Set(ids)].flatMap(id => nodes.get(id) ?? [])
+  if (ids.length !== count || peers.length !== count || count < 1 || count > SHARDS_MAX) {
+    throw new KafkaError(
+      KAFKA.invalidReplicaAssignment,
+      `A partition needs ${
+        Math.min(Math.max(1, count), SHARDS_MAX)
+      } different replicas among the nodes that are up and not leaving: ${[...nodes.keys()].join(', ')}`
+    )
+  }
+
+  return peers
+}
+
+export class Reassignments {
+  readonly handlers: Handlers<'AlterPartitionReassignments' | 'ListPartitionReassignments'> = {
+    AlterPartitionReassignments: async (request, session) => await this.#alter(request, session),
+    ListPartitionReassignments: async (request, session) => await this.#list(request, session)
+  }
+
+  readonly #runtime: Runtime
+  readonly #metadata: Pick<Metadata, 'counts' | 'idsOf' | 'leaderOf' | 'replicasOf' | 'shardsOf'>
+
+  constructor (runtime: Runtime, metadata: Metadata) {
+    this.#runtime = runtime
+    this.#metadata = metadata
+  }
+
+  async #alter (request: Request, session: Session): Promise<ResponseOf<'AlterPartitionReassignments'>> {
+    const { topics, timeoutMs, allowReplicationFactorChange } = request
+    const unseen = distinctPartitions<Omit<Asked, 'topic'>>(({ partitionIndex }) => partitionIndex)
+    const moved: NamedStream[] = []
+    const responses = []
+    for (const { name: topic, partitions } of topics) {
+      const results = await inParallel(unseen(topic, partitions), CONCURRENCY, async ({ partitionIndex, replicas }) => {
+        try {
+          moved.push(await this.#assign({ topic, partitionIndex, replicas }, request, session))
+          return { partitionIndex }
+        } catch (err) {
+          return { partitionIndex, ...adminFailure(err, KAFKA.invalidReplicaAssignment) }
+        }
+      })
+      responses.push({ name: topic, partitions: results })
+    }
+    await this.#awaitMoves(moved, Math.min(timeoutMs / 2, MOVES_WAIT_MS), session.signal)
+
+    return { allowReplicationFactorChange, responses }
+  }
+
+  /** Waits until the partitions are on their nodes, for a limited time. */
+  async #awaitMoves (partitions: readonly NamedStream[], waitMs: number, signal: AbortSignal): Promise<void> {
+    const { catalog, clock } = this.#runtime
+    const untilMs = clock.nowMs() + waitMs
+    let moving = partitions
+    while (moving.length > 0 && clock.nowMs() < untilMs && !signal.aborted) {
+      await this.#metadata.counts.recount(moving.map(({ stream }) => stream))
+      moving = moving.flatMap(({ stream }) => catalog.byStream(stream) ?? []).filter(named => !this.#hasArrived(named))
+      if (moving.length > 0) {
+        await clock.delay(MOVES_EVERY_MS, signal)
+      }
+    }
+  }
+
+  /** Returns true if a partition has no assignment, or if this node sees it on its assigned nodes. */
+  #hasArrived (named: NamedStream): boolean {
+    const { length } = named.assigned?.peers ?? []
+
+    return length === 0 || (length === this.#metadata.shardsOf(named).length && this.#moveOf(named) == null)
+  }
+
+  /** Begins or cancels the move of a partition, and returns the partition. */
+  async #assign (
+    { topic, partitionIndex: partition, replicas }: Asked,
+    { allowReplicationFactorChange }: Request,
+    { peer, signal }: Session
+  ): Promise<NamedStream> {
+    const { access, catalog, changeQuota, client, self } = this.#runtime
+    const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+    if (typeof named === 'number') {
+      throw new KafkaError(named, `${topic} has no partition ${partition}, or the client may not use it`)
+    }
+    const whole = partitionOf(catalog, topic, 0)!
+    await this.#metadata.counts.recount([named.stream])
+    const { all, move } = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
+    const isSame = this.#metadata.idsOf(all).join() === replicas?.join() && move == null
+    if (isSame && isAdminOf(this.#runtime, peer, whole) && !access.may(self, 'alter', { stream: whole.stream })) {
+      return named // tools repeat the present assignment, which needs no permission of the nodes
+    }
+    demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
+    const peers = replicas == null ? undefined : peersOf(this.#runtime, replicas)
+    if (peers == null && move == null) {
+      throw new KafkaError(KAFKA.noReassignmentInProgress, `Partition ${partition} of ${topic} is not being moved`)
+    }
+    if (peers != null && !allowReplicationFactorChange && peers.length !== this.#metadata.shardsOf(named).length) {
+      throw new KafkaError(KAFKA.invalidReplicationFactor, 'The request does not allow another number of replicas')
+    }
+    changeQuota.count(peer, named, topic, COMMAND_BYTES)
+    const opened = await client.openPartition(named.stream, { signal })
+    const layout = peers == null
+      ? await this.#layoutBefore(named, opened, signal)
+      : { peers, replication: peers.length }
+    await this.#continueOn(layout, named, opened, signal)
+
+    return named
+  }
+
+  /**
+   * Records the nodes first, so that one seal gives the partition both its nodes and their number. If the partition
+   * refuses that number, as over its quota, it gets its previous assignment back.
+   */
+  async #continueOn (
+    { peers, replication }: Layout,
+    { stream, assigned }: NamedStream,
+    partition: Partition,
+    signal: AbortSignal
+  ): Promise<void> {
+    const assign = async (to: readonly string[]): Promise<void> => {
+      await this.#runtime.catalogStream.submit({ shardsAssigned: { streamId: idToHash(stream), peers: to } })
+    }
+
+    await partition.checkAlter({ replication }, signal)
+    await assign(peers)
+    try {
+      await partition.alter({ replication }, { signal })
+    } catch (err) {
+      await assign(assigned?.peers.filter(peer => this.#runtime.members.has(peer)) ?? [])
+      throw err
+    }
+  }
+
+  /**
+   * Returns the layout to which a canceled move returns: the replication that the partition had before, and its nodes
+   * of that time. If these nodes aren't all available with the records of that time, the cluster chooses the nodes.
+   *
+   * If only nodes that are down may lack those records, the move may have ended long ago. The partition then keeps its
+   * replication, so that a cancellation never deletes copies on which an operator relies.
+   */
+  async #layoutBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Layout> {
+    const { number, shards, master, settings: { replication } } = await this.#segmentBefore(named, partition, signal)
+    const { self, hub, members } = this.#runtime
+    const nodes = this.#metadata.counts.get(named.stream)?.nodes ?? []
+    const from = Math.min(...nodes.flatMap(({ segments }) => segments[0]?.from ?? []))
+    const hasEarlierRecords = (peer: string): boolean =>
+      covers(nodes.find(({ peerId }) => peerId === peer)?.segments ?? [], { from, to: number + 1 })
+    const assigned = named.assigned?.peers ?? []
+    if (assigned.filter(peer => peer === self || hub.isUp(peer)).every(hasEarlierRecords)) {
+      return { peers: [], replication: Math.max(replication, assigned.length) }
+    }
+
+    const active = activeMembers(members.all()).map(({ peerId }) => peerId)
+    const peers = [...new Set([shards[master]!, ...shards].map(({ peerId }) => peerId))]
+    const canReturn = peers.every(peer => active.includes(peer) && hasEarlierRecords(peer))
+
+    return { peers: canReturn ? peers : [], replication }
+  }
+
+  /** Returns the last segment before a partition's move to its assigned nodes began. */
+  async #segmentBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Descriptor> {
+    const target = (named.assigned?.peers ?? []).map(peerId => ({ peerId }))
+    const newest = await partition.provenDescriptor(signal)
+    const inSync = this.#metadata.counts.get(named.stream)?.nodes.filter(node => node.hasNewest && node.hasHistory)
+    if (!areOnSameNodes(newest.shards, target) && areOnSameNodes(newest.shards, inSync ?? [])) {
+      return newest // it has not left its nodes yet
+    }
+
+    const from = Math.max(0, newest.number - LOOK_BACK_SEGMENTS)
+    const { descriptor: first } = await partition.provenSegment(signal, from)
+    const seals = from < newest.number ? await partition.seals(from, newest.number, signal) : []
+    const segments = [
+      first,
+      ...seals.flatMap(({ frameBytes }) => namedBySeal(named.stream, frameBytes)?.descriptor ?? [])
+    ]
+    // The stream may have left an assigned node again, because that node has failed.
+    const onTarget = segments.findLastIndex(({ shards }) => areOnSameNodes(shards, target))
+
+    return segments.slice(0, Math.max(0, onTarget)).findLast(({ shards }) => !areOnSameNodes(shards, target)) ?? newest
+  }
+
+  async #list (
+    { topics }: RequestOf<'ListPartitionReassignments'>,
+    session: Session
+  ): Promise<ResponseOf<'ListPartitionReassignments'>> {
+    const { access, catalog, catalogStream } = this.#runtime
+    if (!access.may(session.peer, 'describe')) {
+      return { errorCode: KAFKA.clusterAuthorizationFailed }
+    }
+    await catalogStream.catchUp() // another node may just have accepted a move
+    const asked = topics && new Map(topics.map(({ name, partitionIndexes }) => [name, new Set(partitionIndexes)]))
+    const assigned = allTopics(catalog)
+      .filter(({ stream }) => access.may(session.peer, 'find', { stream }))
+      .flatMap(({ name }) =>
+        partitionsOf(catalog, name).map((named, partitionIndex) => ({ name, named, partitionIndex }))
+      )
+      .filter(({ named }) => (named.assigned?.peers.length ?? 0) > 0)
+      .filter(({ name, partitionIndex }) => asked == null || asked.get(name)?.has(partitionIndex) === true)
+    // the lookup of a leader finds the partition's newest segment
+    await Promise.all(assigned.map(async ({ named }) => await this.#metadata.leaderOf(named.stream, session)))
+    await this.#metadata.counts.recount(assigned.map(({ named }) => named.stream))
+
+    const moving = assigned.flatMap(({ name, named, partitionIndex }) => {
+      const { all, move } = this.#metadata.replicasOf(named, undefined)
+      if (move == null) {
+        return []
+      }
+      const replicas = this.#metadata.idsOf(all)
+      const addingReplicas = this.#metadata.idsOf(move.adding)
+      const removingReplicas = this.#metadata.idsOf(move.removing)
+      return { name, partition: { partitionIndex, replicas, addingReplicas, removingReplicas } }
+    })
+
+    return {
+      topics: [...groupBy(moving, ({ name }) => name)].map(([name, ofTopic]) => ({
+        name,
+        partitions: ofTopic.map(({ partition }) => partition)
+      }))
+    }
+  }
+
+  #moveOf (named: NamedStream): Move | undefined {
+    return this.#metadata.replicasOf(named, undefined).move
+  }
+}

@@ -1,0 +1,342 @@
+/** Creates, extends and removes topics for clients. */
+import { isUserId } from '../../../access/users.js'
+import { retry } from '../../../base/retry.js'
+import { withDeadline } from '../../../base/deadline.js'
+import { BusyError, StreamUnavailableError } from '../../../base/errors.js'
+import { LARGE_BLOCK_BYTES_MAX, SHARDS_MAX, whyNotPartitions } from '../../../chain/index.js'
+import { resolveSettings } from '../../../client/options.js'
+import { shardsWanted } from '../../../placement/holders.js'
+import { ANONYMOUS } from '../anonymous.js'
+import { checkArchiveConfigs, nonDefaultArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
+import { distinct, repeatedKeys } from '../wire/distinct.js'
+import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
+import { peersOf } from './reassignments.js'
+import { awaitTopic, demandAdmin, demandNodeAdmin } from '../topics/topic-access.js'
+import {
+  checkConfigs,
+  describeTopic,
+  REPLICATION_DEFAULT,
+  settingsFor,
+  storedConfigs
+} from '../topics/topic-configs.js'
+import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from '../topics/topics.js'
+import type { Settings, StreamId } from '../../../chain/index.js'
+import type { Assignments } from '../../../node/services/stream-creator.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { Configs } from '../topics/topic-configs.js'
+
+/** how long a client that has only named a topic waits for it, in ms */
+const NAMED_TIMEOUT_MS = 2_000
+/** how long a change is repeated, in ms; less than the clients' usual timeouts */
+const RETRY_MS = 10_000
+const NONCE_BYTES = 16
+
+type Runtime = Pick<
+  GatewayRuntime,
+  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'hub' | 'members'
+>
+
+type NewTopic = ItemOf<RequestOf<'CreateTopics'>['topics']>
+type CreatedTopic = ItemOf<ResponseOf<'CreateTopics'>['topics']>
+type DeletedTopic = ItemOf<ResponseOf<'DeleteTopics'>['responses']>
+
+export class TopicAdmin {
+  readonly handlers: Handlers<'CreateTopics' | 'CreatePartitions' | 'DeleteTopics'> = {
+    CreateTopics: async (request, session) => await this.#createTopics(request, session),
+    CreatePartitions: async (request, session) => await this.#createPartitions(request, session),
+    DeleteTopics: async (request, session) => await this.#deleteTopics(request, session)
+  }
+
+  readonly #runtime: Runtime
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /** Creates a topic that a client has named in a request for metadata. */
+  async createNamed (name: string, { peer }: Session): Promise<void> {
+    const { access, catalog, clock } = this.#runtime
+    const late = (): Error => new BusyError(`Topic ${name} is being created`)
+    await withDeadline(clock, NAMED_TIMEOUT_MS, { late }, async () => {
+      await access.check(peer, 'create', { name })
+      const configs = new Map<string, string>()
+      await this.#create(
+        settingsOf(name, configs, REPLICATION_DEFAULT, peer),
+        catalog.kafkaDefaults.partitions,
+        configs,
+        peer
+      )
+    })
+  }
+
+  async #createTopics (
+    { topics, timeoutMs, validateOnly }: RequestOf<'CreateTopics'>,
+    session: Session
+  ): Promise<ResponseOf<'CreateTopics'>> {
+    const repeated = repeatedKeys(topics, ({ name }) => name)
+
+    return {
+      topics: await Promise.all(
+        distinct(topics, ({ name }) => name).map(async (topic): Promise<CreatedTopic> => {
+          const { name } = topic
+          try {
+            checkOnce(repeated, name)
+            return {
+              name,
+              ...await this.#within(timeoutMs, async () => await this.#createTopic(topic, validateOnly, session))
+            }
+          } catch (err) {
+            return { name, ...adminFailure(err, KAFKA.invalidConfig) }
+          }
+        })
+      )
+    }
+  }
+
+  async #createTopic (topic: NewTopic, validateOnly: boolean, { peer }: Session): Promise<CreatedTopic> {
+    const { access, catalog, catalogStream, clock, members } = this.#runtime
+    const { name } = topic
+    if (!isTopicName(name) || isReserved(name)) {
+      throw new KafkaError(
+        KAFKA.invalidTopic,
+        isReserved(name)
+          ? `${name} is reserved for one of Kafka's internal topics, which don't exist here`
+          : `${name} is not a valid name: use up to 249 letters, digits, dots, underscores and hyphens`
+      )
+    }
+    await access.check(peer, 'create', { name })
+    if (partitionsOf(catalog, name).length > 0) {
+      await catalogStream.catchUp() // another node may just have removed it
+    }
+    if (partitionsOf(catalog, name).length > 0) {
+      throw new KafkaError(KAFKA.topicAlreadyExists, `Topic ${name} exists`)
+    }
+    const twin = (/[._]/.test(name) ? allTopics(catalog) : []).find(other =>
+      other.name.length === name.length && other.name !== name &&
+      other.name.replaceAll('.', '_') === name.replaceAll('.', '_') &&
+      access.may(peer, 'find', { stream: other.stream })
+    )
+    if (twin != null) {
+      throw new KafkaError(
+        KAFKA.invalidTopic,
+        `${name} would get the same names in metrics as ${twin.name}. Use another name`
+      )
+    }
+    const { count, replication, assigned } = this.#layoutOf(topic)
+    const configs = checkConfigs(topic.configs)
+    checkArchiveConfigs(catalog, configs)
+    const settings = settingsOf(name, configs, replication, peer)
+    const archiving = nonDefaultArchiveConfigs(configs)
+    if (archiving.length > 0) {
+      demandNodeAdmin(this.#runtime, { name }, KAFKA.invalidConfig)
+    }
+    if (!validateOnly) {
+      const stream = await this.#create(settings, count, configs, peer, assigned)
+      await setArchiveConfigs(this.#runtime, stream, configs, archiving)
+    }
+
+    return {
+      topicId: validateOnly ? clock.randomHex(NONCE_BYTES) : topicId(partitionsOf(catalog, name)),
+      numPartitions: count,
+      replicationFactor: Math.min(replication, members.all().length),
+      configs: describeTopic(configs, settings).map(({ name, value, configSource }) => ({ name, value, configSource }))
+    }
+  }
+
+  /** Returns the numbers of a new topic's partitions and replicas, and their nodes. @throws {KafkaError} */
+  #layoutOf (
+    { name, numPartitions, replicationFactor, assignments }: NewTopic
+  ): { count: number, replication: number, assigned: Assignments | undefined } {
+    const { catalog, members } = this.#runtime
+    let assigned: Assignments | undefined
+    if (assignments.length > 0) {
+      if (numPartitions !== -1 || replicationFactor !== -1) {
+        throw new KafkaError(
+          KAFKA.invalidRequest,
+          'With an assignment, the numbers of partitions and replicas must be -1'
+        )
+      }
+      const indexes = new Set(assignments.map(({ partitionIndex }) => partitionIndex))
+      if (assignments.some((_, index) => !indexes.has(index))) {
+        throw new KafkaError(KAFKA.invalidReplicaAssignment, 'An assignment must number its partitions from 0')
+      }
+      ;[numPartitions, replicationFactor] = [assignments.length, assignments[0]!.brokerIds.length]
+      assigned = new Map(
+        assignments.map(one => [one.partitionIndex, peersOf(this.#runtime, one.brokerIds, replicationFactor)])
+      )
+    }
+    const count = numPartitions === -1 ? catalog.kafkaDefaults.partitions : numPartitions
+    const reason = whyNotPartitions(name, count, { withGroups: false })
+    if (reason != null) {
+      throw new KafkaError(KAFKA.invalidPartitions, `Can't create ${name}: ${reason}`)
+    }
+    const most = Math.min(SHARDS_MAX, members.all().length)
+    if (replicationFactor !== -1 && (replicationFactor < 1 || replicationFactor > most)) {
+      throw new KafkaError(
+        KAFKA.invalidReplicationFactor,
+        `A topic in this cluster has 1 to ${most} replicas, not ${replicationFactor}`
+      )
+    }
+
+    return { count, replication: replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor, assigned }
+  }
+
+  /** Runs a change within a request's timeout. As in Kafka, it isn't begun without any time, and may end later. */
+  async #within<T> (timeoutMs: number, change: () => Promise<T>): Promise<T> {
+    const late = (): Error => new KafkaError(KAFKA.requestTimedOut, `The request's timeout of ${timeoutMs} ms is over`)
+    if (timeoutMs <= 0) {
+      throw late()
+    }
+
+    return await withDeadline(this.#runtime.clock, timeoutMs, { late }, change)
+  }
+
+  async #create (
+    settings: Settings,
+    count: number,
+    configs: Configs,
+    peer: string,
+    on?: Assignments
+  ): Promise<StreamId> {
+    const { creator, clock } = this.#runtime
+    const nonce = clock.randomHex(NONCE_BYTES)
+    const request = { settings: { ...settings, ...count > 1 ? { partitions: count } : {} }, nonce }
+    const { stream } = await this.#retrying(async () =>
+      await creator.create(request, peer, configs.size === 0 ? undefined : storedConfigs(configs), on)
+    )
+
+    return stream
+  }
+
+  /** Repeats a change while other nodes are briefly unavailable, which most Kafka clients don't do themselves. */
+  async #retrying<T> (change: () => Promise<T>): Promise<T> {
+    const isFinal = (err: unknown): boolean => !(err instanceof StreamUnavailableError)
+
+    return await retry(change, { clock: this.#runtime.clock, forMs: RETRY_MS, isFinal })
+  }
+
+  async #createPartitions (
+    { topics, timeoutMs, validateOnly }: RequestOf<'CreatePartitions'>,
+    session: Session
+  ): Promise<ResponseOf<'CreatePartitions'>> {
+    const repeated = repeatedKeys(topics, ({ name }) => name)
+
+    return {
+      results: await Promise.all(
+        distinct(topics, ({ name }) => name).map(async topic => {
+          const { name } = topic
+          try {
+            checkOnce(repeated, name)
+            await this.#within(timeoutMs, async () => await this.#addPartitions(topic, validateOnly, session))
+            return { name }
+          } catch (err) {
+            return { name, ...adminFailure(err, KAFKA.invalidPartitions) }
+          }
+        })
+      )
+    }
+  }
+
+  async #addPartitions (
+    { name, count, assignments }: ItemOf<RequestOf<'CreatePartitions'>['topics']>,
+    validateOnly: boolean,
+    { peer }: Session
+  ): Promise<void> {
+    const { catalog, client, creator, members } = this.#runtime
+    const { stream } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
+    const added = count - catalog.partitionCount(stream)
+    if (added === 0) {
+      throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
+    }
+    await creator.checkAddPartitions({ stream, partitions: count }, peer)
+    demandNodeAdmin(this.#runtime, { name, stream }, KAFKA.policyViolation)
+    let assigned: Assignments | undefined
+    if (assignments != null) {
+      if (assignments.length !== added) {
+        throw new KafkaError(
+          KAFKA.invalidReplicaAssignment,
+          `${added} partitions are added, but ${assignments.length} are assigned`
+        )
+      }
+      const { settings } = await (await client.openPartition(stream)).info({ last: 1 })
+      const replicas = shardsWanted(settings, members.all())
+      assigned = new Map(
+        assignments.map(({ brokerIds }, at) => [count - added + at, peersOf(this.#runtime, brokerIds, replicas)])
+      )
+    }
+    if (!validateOnly) {
+      await this.#retrying(async () => await (await client.openPartition(stream)).allowPartitions(count))
+      await this.#retrying(async () => await creator.addPartitions({ stream, partitions: count }, peer, assigned))
+    }
+  }
+
+  async #deleteTopics (
+    { topics, topicNames, timeoutMs }: RequestOf<'DeleteTopics'>,
+    { peer, version }: Session
+  ): Promise<ResponseOf<'DeleteTopics'>> {
+    const { access, catalog } = this.#runtime
+    const asked = version >= 6 ? topics : topicNames.map(name => ({ name, topicId: '' }))
+    const repeated = repeatedKeys(asked, ({ topicId, name }) => name ?? topicId)
+
+    return {
+      responses: await Promise.all(
+        distinct(asked, ({ topicId, name }) => name ?? topicId).map(
+          async ({ name, topicId }): Promise<DeletedTopic> => {
+            const first = name == null ? topicById(catalog, topicId) : undefined
+            const topic = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : name
+            try {
+              checkOnce(repeated, name ?? topicId)
+              if ((name != null) === isTopicId(topicId)) {
+                throw new KafkaError(KAFKA.invalidRequest, 'A topic must be given either by its name or by its id')
+              }
+              if (topic == null) {
+                throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+              }
+              return {
+                name: topic,
+                topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, peer))
+              }
+            } catch (err) {
+              return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest) }
+            }
+          }
+        )
+      )
+    }
+  }
+
+  /** Removes a topic, and returns its id. @param id - the id that it must have, unless that is zero */
+  async #delete (topic: string, id: string, peer: string): Promise<string> {
+    const { catalogStream, client } = this.#runtime
+    const whole = await awaitTopic(this.#runtime, peer, topic)
+    if (isTopicId(id) && id !== topicId([whole])) {
+      throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
+    }
+    demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
+    await (await client.openPartition(whole.stream)).remove()
+    await catalogStream.catchUp() // another node may have taken the command
+
+    return topicId([whole])
+  }
+}
+
+/** Returns the settings of a new topic. The client becomes its admin, unless it is anonymous or a named user. */
+function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
+  return resolveSettings(name, {
+    ...settingsFor(configs),
+    blockBytesMax: LARGE_BLOCK_BYTES_MAX, // a batch below any `max.message.bytes` may unpack to such a record
+    placedKeys: false, // Kafka Streams chooses the partitions of its changelogs itself
+    replication,
+    content: 'records',
+    ...peer === ANONYMOUS || isUserId(peer) ? { admins: [] } : {}
+  }, peer)
+}
+
+function checkOnce (repeated: ReadonlySet<string>, topic: string): void {
+  if (repeated.has(topic)) {
+    throw new KafkaError(KAFKA.invalidRequest, `The request names ${topic} more than once`)
+  }
+}

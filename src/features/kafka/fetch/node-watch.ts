@@ -1,0 +1,44 @@
+/**
+ * Notices when a node stops serving Kafka clients. Some clients, such as kafkajs, look for their group's new
+ * coordinator only after an error from a node that they still reach. Until then, they send heartbeats to the node that
+ * was lost.
+ */
+import type { Clock } from '../../../base/clock.js'
+
+const EVERY_MS = 500
+
+export class NodeWatch {
+  readonly #clock: Clock
+  readonly #serving: () => Iterable<string>
+  #known = new Set<string>()
+  #lost = new AbortController()
+  #stop = (): void => {}
+
+  /** @param serving - returns the peer ids of the nodes that serve Kafka clients now */
+  constructor (clock: Clock, serving: () => Iterable<string>) {
+    this.#clock = clock
+    this.#serving = serving
+  }
+
+  /** aborts as soon as one of the nodes that serve clients now no longer does */
+  get lost (): AbortSignal {
+    return this.#lost.signal
+  }
+
+  start (): void {
+    this.#stop = this.#clock.every(EVERY_MS, () => {
+      const serving = new Set(this.#serving())
+      const isLost = [...this.#known].some(peer => !serving.has(peer))
+      this.#known = serving
+      if (isLost) {
+        const before = this.#lost
+        this.#lost = new AbortController()
+        before.abort()
+      }
+    })
+  }
+
+  stop (): void {
+    this.#stop()
+  }
+}

@@ -1,0 +1,200 @@
+/**
+ * Finds records by their own times, which no index has and which need not ascend. So a search reads the records one
+ * after the other, and remembers the greatest time of what it has read. In a large partition, it leaves out the blocks
+ * that were written more than {@link AHEAD_MS_MAX} before the wanted time.
+ */
+import { LRUCache } from 'lru-cache'
+import { firstIndex } from '../../../base/first-index.js'
+import { KAFKA, KafkaError } from '../wire/errors.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
+
+/** what a search reads at a time */
+export const SEARCHED_BYTES = 4 * 1024 * 1024
+/** The oldest 64 MiB of a partition are always searched. */
+export const OLDEST_STRETCHES = 16
+/** how far a record's own time may be ahead of its writing, in ms: as far as the clocks of nodes may differ */
+export const AHEAD_MS_MAX = 60_000
+/** stretches that a node remembers, which describe 1 TiB */
+const STRETCHES_MAX = 262_144
+
+/** A partition's records from `start` up to `end`. */
+export interface Searched {
+  readonly stream: StreamId
+  /** false if each record has the time of its block */
+  readonly hasOwnTimes: boolean
+  readonly start: Height
+  readonly end: Height
+  /** Yields the frames of data from the one that contains a height. */
+  frames(from: Height): AsyncIterable<Frame>
+  /** Returns the time of each block in ms; -1 for an erased one. */
+  timesOf(frame: Frame): readonly number[]
+}
+
+export interface TimedOffset {
+  /** -1 if there is no such record */
+  readonly offset: Height
+  readonly timestamp: number
+}
+
+const NONE: TimedOffset = { offset: -1, timestamp: -1 }
+
+/** Consecutive blocks that a search has read, with the greatest time of their records. */
+interface Stretch {
+  readonly from: Height
+  readonly to: Height
+  readonly greatest: number
+}
+
+export class TimeSearch {
+  readonly #clock: Clock
+  /** by stream, in the order of their first heights */
+  readonly #stretches = new LRUCache<StreamId, readonly Stretch[]>({
+    maxSize: STRETCHES_MAX,
+    sizeCalculation: ({ length }) => length
+  })
+
+  constructor (clock: Clock) {
+    this.#clock = clock
+  }
+
+  /**
+   * Returns the first record whose time isn't before the given one, in ms.
+   *
+   * @param untilMs - when the search gives up, by the monotonic clock. The next one continues where it has stopped
+   * @throws {KafkaError} at which clients repeat their request, if the search has given up
+   */
+  async firstSince (partition: Searched, timestamp: number, untilMs: number): Promise<TimedOffset> {
+    const { start, end, hasOwnTimes } = partition
+    if (!hasOwnTimes) {
+      const from = await firstWrittenSince(partition, timestamp)
+      return (await this.#search(partition, from, timestamp, untilMs)).found
+    }
+    const oldest = await this.#search(partition, start, timestamp, untilMs, OLDEST_STRETCHES)
+    if (oldest.found !== NONE || oldest.next >= end) {
+      return oldest.found
+    }
+    const writtenMs = Math.min(timestamp, this.#clock.nowMicros() / 1000) - AHEAD_MS_MAX
+    const from = Math.max(oldest.next, await firstWrittenSince(partition, writtenMs))
+
+    return (await this.#search(partition, from, timestamp, untilMs)).found
+  }
+
+  /** Looks at each record from a height on, except in the stretches that are known to have only earlier ones. */
+  async #search (
+    partition: Searched,
+    from: Height,
+    timestamp: number,
+    untilMs: number,
+    stretchesMax = Infinity
+  ): Promise<{ readonly found: TimedOffset, readonly next: Height }> {
+    let next = from
+    for (let count = 0; count < stretchesMax && next < partition.end; count++) {
+      const known = this.#stretchAt(partition.stream, next)
+      if (known != null && known.greatest < timestamp) {
+        next = known.to
+        continue
+      }
+      let found = NONE
+      let greatest = -1
+      const scanned = await scan(partition, next, SEARCHED_BYTES, record => {
+        greatest = Math.max(greatest, record.timestamp)
+        found = record.timestamp >= timestamp ? record : NONE
+        return found !== NONE
+      })
+      if (found !== NONE || scanned.next >= partition.end) {
+        return { found, next: scanned.next }
+      }
+      this.#note(partition, { from: next, to: scanned.next, greatest })
+      next = scanned.next
+      if (this.#clock.nowMs() >= untilMs) {
+        throw new KafkaError(KAFKA.leaderNotAvailable, `The search for a time has only reached offset ${next} so far`)
+      }
+    }
+
+    return { found: NONE, next }
+  }
+
+  #stretchAt (stream: StreamId, height: Height): Stretch | undefined {
+    const stretches = this.#stretches.get(stream) ?? []
+    const stretch = stretches[firstIndex(stretches.length, index => stretches[index]!.from > height) - 1]
+
+    return stretch != null && height < stretch.to ? stretch : undefined
+  }
+
+  #note ({ stream, start, hasOwnTimes }: Searched, stretch: Stretch): void {
+    if (!hasOwnTimes) {
+      return
+    }
+    const others = (this.#stretches.get(stream) ?? []).filter(({ from, to }) => to > start && from !== stretch.from)
+    const index = firstIndex(others.length, index => others[index]!.from > stretch.from)
+    this.#stretches.set(stream, others.toSpliced(index, 0, stretch))
+  }
+}
+
+/** Returns a height below which all blocks were written before a time, in ms. The times of blocks never decrease. */
+async function firstWrittenSince (partition: Searched, timeMs: number): Promise<Height> {
+  let low = partition.start
+  let high = partition.end
+  while (low < high) {
+    const middle = low + Math.floor((high - low) / 2)
+    const frame = await firstFrameFrom(partition, middle)
+    if (frame == null || Math.floor(frame.timestamp / 1000) >= timeMs) {
+      high = middle
+    } else {
+      low = frame.end
+    }
+  }
+
+  return low
+}
+
+async function firstFrameFrom (partition: Searched, from: Height): Promise<Frame | undefined> {
+  for await (const frame of partition.frames(from)) {
+    if (frame.end > from) {
+      return frame
+    }
+  }
+
+  return undefined
+}
+
+/** Returns the first record with the greatest time, among the oldest and the newest ones. */
+export async function withGreatestTime (partition: Searched): Promise<TimedOffset> {
+  let found = NONE
+  const compare = (record: TimedOffset): boolean => {
+    found = record.timestamp > found.timestamp ? record : found
+    return false
+  }
+  const { next, blocks } = await scan(partition, partition.start, SEARCHED_BYTES, compare)
+  // if the newest blocks are much larger than the oldest, skip ahead until the rest fits
+  for (let [from, count] = [next, blocks]; from < partition.end; count = Math.ceil(count / 2)) {
+    from = (await scan(partition, Math.max(from, partition.end - count), SEARCHED_BYTES, compare)).next
+  }
+
+  return found
+}
+
+/**
+ * Passes records to `isLast` until it returns true, or this many bytes were read. Returns the height after the last
+ * frame, or the partition's end if nothing follows, and the number of blocks that were passed.
+ */
+async function scan (
+  partition: Searched,
+  from: Height,
+  bytesMax: number,
+  isLast: (record: TimedOffset) => boolean
+): Promise<{ readonly next: Height, readonly blocks: number }> {
+  let [bytes, blocks] = [0, 0]
+  for await (const frame of from < partition.end ? partition.frames(from) : []) {
+    const isFound = partition.timesOf(frame).some((timestamp, index) =>
+      frame.height + index >= from && ++blocks > 0 && isLast({ offset: frame.height + index, timestamp })
+    )
+    bytes += frame.length
+    if (isFound || bytes >= bytesMax) {
+      return { next: frame.end, blocks }
+    }
+  }
+
+  return { next: partition.end, blocks }
+}

@@ -1,0 +1,537 @@
+/** Appends the record batches that clients produce. */
+import {
+  checkRecordFrame,
+  FRAME_BYTES_MAX,
+  frameBytesMax,
+  majority,
+  recordRulesOf,
+  splitFrame
+} from '../../../chain/index.js'
+import {
+  BusyError,
+  NotMasterError,
+  OverloadedError,
+  ProducerForgottenError,
+  StreamLockedError
+} from '../../../base/errors.js'
+import { SearchingError } from '../../../node/services/evicted-producers.js'
+import { Lane, LARGE_COUNTS_AS_BYTES } from '../../../protocols/wire/admission.js'
+import { stagedFrameBytesMax } from '../../transactions/rules/limits.js'
+import { isLargeRecord, parseBatch, producerOf, toFrames } from '../wire/batch.js'
+import { BatchTurns } from './batch-turns.js'
+import { UNPACKED_BYTES_MAX, windowWork } from '../wire/compression.js'
+import { distinctPartitions } from '../wire/distinct.js'
+import { KAFKA, KafkaError, produceCode } from '../wire/errors.js'
+import { Producers } from './producers.js'
+import { quotaWaitMs } from '../server/quota-wait.js'
+import { RequestDeadline } from './request-deadline.js'
+import { allowedPartition, awaitPartitions, startOf } from '../topics/topic-access.js'
+import { nameOfId } from '../topics/topic-ids.js'
+import { checkLargeRecords, checkRecords, policyOf, RecordError } from '../topics/topic-policy.js'
+import { partitionOf } from '../topics/topics.js'
+import type { AppendRequest } from '../../../protocols/append/service.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
+import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
+import type { Ack } from '../../../replication/types.js'
+import type { Counter } from '../../../base/meter.js'
+import type { Batch, FramesOptions } from '../wire/batch.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { Numbers, Place } from './producers.js'
+import type { RequestBudget } from '../server/request-budget.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { Staging } from '../transactions/staging.js'
+import type { TransactionalProducers } from '../transactions/transactional-producers.js'
+
+const PRODUCER_ID_BYTES = 6
+/** least time for a write that waits for no other replica, in ms: a request's timeout only covers that wait */
+const OWN_WRITE_MS = 30_000
+/** how long the refusal of a batch waits while the node looks for its producer's earlier batches, in ms */
+const SEARCH_WAIT_MS = 2_000
+/** how often a batch with `acks=0` that waits for its quota looks at it again, in ms */
+const QUOTA_LOOK_EVERY_MS = 100
+/** limit for requests without one, in ms */
+const TIMEOUT_MS_MAX = 600_000
+/** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
+const FREE_WINDOW_WORK = 256 * 1024
+/** after its request has waited this long for an overloaded node, in ms, a client is told to pause */
+const THROTTLED_AFTER_MS = 1_000
+/** The pause is short, so that the node doesn't run out of work. */
+const THROTTLE_MS = 100
+/** what a batch counts as, in requests: a client can't merge those that wait, so more of them have to share a sync */
+const BATCH_WEIGHT = 1 / 4
+
+const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
+
+/** errors after which a client sends the same batch again */
+const RETRIED: readonly number[] = [
+  KAFKA.notLeader,
+  KAFKA.unknownTopicOrPartition,
+  KAFKA.notEnoughReplicas,
+  KAFKA.kafkaStorageError
+]
+
+type Runtime =
+  Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'admission' | 'shards' | 'segments' | 'clock'> &
+  Pick<GatewayRuntime, 'evictedProducers'> &
+  {
+    readonly services: Pick<GatewayRuntime['services'], 'append'>
+  }
+
+export interface ProduceOptions {
+  /** counts records that were written */
+  readonly written: Counter
+  readonly budget: Pick<RequestBudget, 'charge' | 'pauseMs'>
+  readonly staging: Pick<Staging, 'stage' | 'unfinished'>
+  readonly transactional: Pick<TransactionalProducers, 'init'>
+  /** called with errors that clients can do nothing about */
+  readonly onError: (err: Error, topic: string) => void
+}
+
+type PartitionResponse = ItemOf<ItemOf<ResponseOf<'Produce'>['responses']>['partitionResponses']>
+
+/** What the batches of one request share. */
+interface Writing {
+  readonly transactionalId: string | null
+  readonly ack: Ack
+  readonly timeoutMs: number
+  readonly session: Session
+  readonly turns: BatchTurns
+  readonly deadline: RequestDeadline
+  /** waits for recent grants and topics, once for all batches */
+  readonly awaitCatalog: () => Promise<boolean>
+  /**
+   * returns true if the client was within its quotas when the first batch was written. A request waits for them as a
+   * whole, so that batch must not use them up for the others
+   */
+  readonly mayOverdraw: () => boolean
+}
+
+export class Produce {
+  readonly handlers: Handlers<'Produce' | 'InitProducerId' | 'DescribeProducers'> = {
+    Produce: async (request, session) => await this.#produce(request, session),
+    InitProducerId: async (request, session) => await this.#init(request, session),
+    DescribeProducers: async (request, session) => await this.#describe(request, session)
+  }
+
+  readonly #runtime: Runtime
+  readonly #options: ProduceOptions
+  readonly #producers: Producers
+  /** by the signal of a connection */
+  readonly #turns = new WeakMap<AbortSignal, { readonly turns: BatchTurns, readonly lane: Lane }>()
+
+  constructor (runtime: Runtime, options: ProduceOptions) {
+    this.#runtime = runtime
+    this.#options = options
+    this.#producers = new Producers(runtime.clock, runtime.evictedProducers)
+  }
+
+  /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
+  delayMs ({ topicData }: RequestOf<'Produce'>, { peer }: Session): number {
+    const { catalog, access } = this.#runtime
+    const streams = (): StreamId[] =>
+      topicData.flatMap(({ name, topicId, partitionData }) =>
+        partitionData.flatMap(({ index }) =>
+          partitionOf(catalog, name || nameOfId(catalog, topicId), index)?.stream ?? []
+        )
+      )
+
+    return quotaWaitMs(access.rates, peer, 'append', streams)
+  }
+
+  /** Without a transactional id, a client always gets a new id, and its former one stays valid. */
+  async #init (request: RequestOf<'InitProducerId'>, session: Session): Promise<ResponseOf<'InitProducerId'>> {
+    if (request.transactionalId == null && (request.producerId === -1) !== (request.producerEpoch === -1)) {
+      return { errorCode: KAFKA.invalidRequest, producerEpoch: -1 }
+    }
+
+    return request.transactionalId != null
+      ? await this.#options.transactional.init(request.transactionalId, request, session)
+      : { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
+  }
+
+  async #describe (
+    { topics }: RequestOf<'DescribeProducers'>,
+    { peer, signal }: Session
+  ): Promise<ResponseOf<'DescribeProducers'>> {
+    // Flink aborts the transactions that it finds here, so an incomplete list must be an error
+    const unfinished = this.#runtime.access.may(peer, 'describe')
+      ? await this.#options.staging.unfinished(signal).catch(() => undefined)
+      : []
+    const unseen = distinctPartitions<number>(index => index)
+    const byStream = this.#producers.byStream()
+
+    return {
+      topics: topics.map(({ name, partitionIndexes }) => ({
+        name,
+        partitions: unseen(name, partitionIndexes).map(partitionIndex => {
+          const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+          const owner = typeof named === 'number' ? undefined : this.#runtime.shards.tail(named.stream)
+          if (typeof named === 'number' || owner?.role !== 'master' || unfinished == null) {
+            return { partitionIndex, errorCode: typeof named === 'number' ? named : KAFKA.notLeader }
+          }
+          const activeProducers = (byStream.get(named.stream) ?? []).map(({ id, epoch, sequence, atMs }) => ({
+            producerId: id,
+            producerEpoch: epoch,
+            lastSequence: sequence,
+            lastTimestamp: atMs,
+            coordinatorEpoch: -1
+          }))
+          const transactional = unfinished.flatMap(({ producer, targets }) =>
+            producer == null || !targets.includes(named.stream) ? [] : {
+              producerId: producer.id,
+              producerEpoch: producer.epoch,
+              coordinatorEpoch: -1,
+              currentTxnStartOffset: owner.commitEnd
+            }
+          )
+          return { partitionIndex, activeProducers: [...activeProducers, ...transactional] }
+        })
+      }))
+    }
+  }
+
+  // no await before all batches have taken their place in the connection's turns, so that records are written in the
+  // order of the requests
+  async #produce (request: RequestOf<'Produce'>, session: Session): Promise<ResponseOf<'Produce'> | undefined> {
+    const { transactionalId, acks, timeoutMs, topicData } = request
+    const ack = ACKS.get(acks)
+    const { admission, clock } = this.#runtime
+    const { turns, lane } = this.#turns.get(session.signal) ??
+      { turns: new BatchTurns(clock, this.#options.budget), lane: new Lane() }
+    this.#turns.set(session.signal, { turns, lane })
+    // a client that gets no response wouldn't learn that its records were dropped
+    const patience = ack === 'none'
+      ? {}
+      : { timeoutMs: Math.max(timeoutMs, OWN_WRITE_MS), isAbandoned: () => session.signal.aborted }
+    const demand = { ...patience, weight: BATCH_WEIGHT }
+    const arrivedMs = clock.nowMs()
+    let waitedMs = 0
+    let granted: Promise<boolean> | undefined
+    const awaitCatalog = async (): Promise<boolean> =>
+      await (granted ??= awaitPartitions(
+        this.#runtime,
+        session.peer,
+        'append',
+        topicData.flatMap(({ name: topic, partitionData }) =>
+          partitionData.map(({ index }) => ({ topic, partition: index }))
+        )
+      ))
+    const deadline = new RequestDeadline(clock)
+    let isWithinQuota: boolean | undefined
+    // the connection has waited for the quota, and a client without responses would never repeat a refused batch
+    const mayOverdraw = (): boolean => isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
+    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
+    const results = topicData.map(({ name, partitionData }) => ({
+      name,
+      partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
+        const place = { peer: session.peer, topic: name, partition: index }
+        const bytes = records ?? new Uint8Array(0)
+        try {
+          if (ack == null) {
+            throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
+          }
+          return await admission.run(
+            lane,
+            {
+              ...demand,
+              bytes: isLargeRecord(bytes) ? LARGE_COUNTS_AS_BYTES : bytes.length,
+              stream: `${name}/${index}`
+            },
+            async () => {
+              waitedMs = clock.nowMs() - arrivedMs
+              const quotaMs = (): number => ack === 'none' ? this.#overdrawnMs(place) : 0
+              return await turns.run(session, async () => await this.#write(place, bytes, writing), quotaMs)
+            }
+          )
+        } catch (err) {
+          if (err instanceof OverloadedError) {
+            this.#refused(place, bytes, produceCode(err))
+          }
+          if (session.signal.aborted && err === session.signal.reason) {
+            return { index, errorCode: KAFKA.requestTimedOut, baseOffset: -1 }
+          }
+          return { index, ...this.#failure(err as Error, name), baseOffset: -1 }
+        }
+      })
+    }))
+    const responses = await Promise.all(
+      results.map(async ({ name, partitions }) => ({ name, partitionResponses: await Promise.all(partitions) }))
+    )
+    deadline.release()
+    if (ack !== 'none') {
+      return waitedMs < THROTTLED_AFTER_MS ? { responses } : { responses, throttleTimeMs: THROTTLE_MS }
+    }
+    if (responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => errorCode != null))) {
+      // without an answer, this is the only way to make a client look for the new leader
+      throw new KafkaError(KAFKA.unknownServerError, 'A request with acks 0 failed')
+    }
+
+    return undefined
+  }
+
+  /** Returns how long a batch has to wait because earlier ones have exceeded the quota as far as they may, in ms. */
+  #overdrawnMs ({ peer, topic, partition }: Place): number {
+    const { catalog, access: { rates } } = this.#runtime
+    const stream = rates.isBounded ? partitionOf(catalog, topic, partition)?.stream : undefined
+    const over = stream == null ? undefined : rates.over(peer, 'append', stream, { mayOverdraw: true })
+
+    return over == null ? 0 : Math.min(over.retryAfterMs, QUOTA_LOOK_EVERY_MS)
+  }
+
+  #failure (err: Error, topic: string): PartitionResponse {
+    const error = produceCode(err)
+    if (error == null) {
+      this.#options.onError(err, topic)
+    }
+
+    const recordErrors = err instanceof RecordError
+      ? [{ batchIndex: err.index, batchIndexErrorMessage: err.message }]
+      : []
+
+    return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message, recordErrors }
+  }
+
+  /** Records that a batch will be sent again, so that later ones don't overtake it. */
+  #refused (place: Place, records: Uint8Array, errorCode: number | undefined): void {
+    const producer = RETRIED.includes(errorCode!) ? producerOf(records) : undefined
+    if (producer != null) {
+      this.#producers.refused(producer, place)
+    }
+  }
+
+  async #write (place: Place, records: Uint8Array, request: Writing): Promise<PartitionResponse> {
+    const named = allowedPartition(this.#runtime, place.peer, 'append', place)
+    if (typeof named === 'number') {
+      if (!await request.awaitCatalog() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
+        this.#refused(place, records, KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
+        throw new BusyError(`Topic ${place.topic}, or the permission of ${place.peer} for it, is still propagating`)
+      }
+      this.#refused(place, records, named)
+      return { index: place.partition, errorCode: named, baseOffset: -1 }
+    }
+    try {
+      const { stream } = named
+      const { baseOffset, logAppendTimeMs } = await this.#append(this.#ownerOf(stream), place, records, request)
+      return { index: place.partition, baseOffset, logAppendTimeMs, logStartOffset: startOf(this.#runtime, stream) }
+    } catch (err) {
+      this.#refused(place, records, produceCode(err))
+      if (err instanceof SearchingError) {
+        // the client's next attempt then gets a definite answer
+        await request.deadline.within(SEARCH_WAIT_MS, err.ended).catch(() => {})
+      }
+      throw err
+    }
+  }
+
+  /**
+   * Appends a batch. Its offset is -1 if it was written before and is trimmed, or if its records aren't consecutive,
+   * because a former leader has written only the first of them.
+   */
+  async #append (
+    owner: SegmentOwner,
+    place: Place,
+    records: Uint8Array,
+    request: Writing
+  ): Promise<Pick<PartitionResponse, 'baseOffset' | 'logAppendTimeMs'>> {
+    const { catalog, clock } = this.#runtime
+    const { stream, descriptor: { settings, shards } } = owner
+    const policy = policyOf(catalog, place.topic)
+    if (records.length > policy.batchBytesMax) {
+      throw new KafkaError(
+        KAFKA.messageTooLarge,
+        `The batch has ${records.length} bytes, and the topic's max.message.bytes is ${policy.batchBytesMax}`
+      )
+    }
+    const ack = request.ack === 'quorum' && policy.replicasMin > majority(shards.length) ? 'all' : request.ack
+    const timeoutMs = request.ack === 'quorum' && shards.length > 1
+      ? request.timeoutMs
+      : Math.max(request.timeoutMs, OWN_WRITE_MS)
+    const batch = parseBatch(records, request.session.version)
+    const numbers: Numbers = batch.producer == null || batch.isTransactional
+      ? { name: '', sequence: 0 }
+      : this.#producers.numbersOf(batch.producer, batch.baseTime, owner, place)
+    const bytesMax = frameBytesMax(owner.descriptor)
+    const frames = this.#toFrames(batch, request, {
+      content: settings.content ?? 'bytes',
+      frameBytesMax: batch.isTransactional ? stagedFrameBytesMax(bytesMax) : bytesMax,
+      largeBytesMax: settings.blockBytesMax,
+      producer: numbers.producer,
+      sequence: numbers.sequence,
+      mayPack: settings.compression !== 'none' && !batch.isTransactional
+    })
+    const nowMs = Math.floor(clock.nowMicros() / 1000)
+    const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)
+    try {
+      checkLargeRecords(frames, records.length, policy, settings)
+      // clients count offsets up from the first one, so no segment may end within a batch. One grows for a large record
+      if (
+        !batch.isTransactional && batchBytes > owner.batchBytesMax && frames.every(({ length }) => length <= bytesMax)
+      ) {
+        throw new KafkaError(
+          KAFKA.recordListTooLarge,
+          `The batch takes ${batchBytes} bytes, and a segment holds ${owner.batchBytesMax}. Send smaller batches`
+        )
+      }
+      checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
+      // the append checks each frame too, but would write those before an invalid one
+      for (const frame of settings.keyIndex === true && (batch.isTransactional || frames.length > 1) ? frames : []) {
+        checkRecordFrame(frame, recordRulesOf(settings))
+      }
+    } catch (err) {
+      this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
+      throw err
+    }
+    if (batch.isTransactional) {
+      const baseOffset = await this.#stage(owner, batch, frames, request)
+      return policy.hasAppendTime ? { baseOffset, logAppendTimeMs: nowMs } : { baseOffset }
+    }
+    const writing = Promise.all(
+      frames.map(async (frame, index) =>
+        await this.#place(
+          {
+            stream,
+            frame,
+            batchBytes: index === 0 ? batchBytes : undefined,
+            // counted with the last frame, so that a quota refuses all of them or none
+            used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
+            mayOverdraw: request.mayOverdraw(),
+            ack,
+            follows: Math.max(0, frame.sequence - 1),
+            mayBeFrom: owner.end,
+            recalled: numbers.recalled,
+            mayIntroduce: index === 0 && numbers.mayIntroduce,
+            producerName: numbers.name,
+            ackTimeoutMs: timeoutMs
+          },
+          place.peer,
+          { isFirst: index === 0, isLast: index === frames.length - 1, isResumed: numbers.isResumed }
+        )
+      )
+    ).catch((err: unknown) => {
+      if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
+        this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
+      }
+      throw err instanceof ProducerForgottenError && numbers.isNewEpoch !== true
+        ? new BusyError(`The partition doesn't know this producer yet. Send its unacknowledged batches again, in order`)
+        : err
+    })
+    const heights = await request.deadline.within(Math.min(timeoutMs, TIMEOUT_MS_MAX), writing)
+    const isWhole = heights.every((height, at) => at === 0 || height === heights[at - 1]! + frames[at - 1]!.count)
+    const first = isWhole ? heights[0]! : -1
+    this.#options.written.add(batch.count)
+    if (batch.producer != null) {
+      this.#producers.written(batch.producer, batch.count, stream, place)
+    }
+
+    if (!policy.hasAppendTime) {
+      return { baseOffset: first }
+    }
+    // the time is only approximate if the batch's segment has ended meanwhile
+    const time = this.#runtime.shards.tail(stream)?.store.frameAt(first)?.timestamp
+
+    return { baseOffset: first, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
+  }
+
+  /** Passes a batch to its transaction's coordinator. Returns a lower bound for its offset. */
+  async #stage (owner: SegmentOwner, batch: Batch, frames: readonly Frame[], request: Writing): Promise<Height> {
+    const { transactionalId: id, ack, session } = request
+    const { producer, count } = batch
+    try {
+      if (id == null || producer == null || ack !== 'quorum') {
+        throw new KafkaError(
+          KAFKA.invalidRequest,
+          'A transactional batch needs a transactional id, a producer and acks=all'
+        )
+      }
+      const offset = await this.#options.staging.stage({
+        id,
+        producer,
+        target: owner.stream,
+        end: owner.commitEnd,
+        frames,
+        mayOverdraw: request.mayOverdraw()
+      }, session)
+      this.#options.written.add(count)
+      return offset
+    } catch (err) {
+      this.#options.budget.charge(session, batch.codec === 0 ? 0 : frames.reduce((sum, { length }) => sum + length, 0))
+      throw err
+    }
+  }
+
+  /** Converts a batch, and counts the work of its decompression, or of copying a large one. */
+  #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
+    if (batch.codec === 0) {
+      // admission lets several large records begin in one turn
+      turns.count(batch.records.length > FRAME_BYTES_MAX ? batch.records.length : 0)
+      return toFrames(batch, options)
+    }
+
+    try {
+      const frames = toFrames(batch, options)
+      const bytes = frames.reduce((sum, { length }) => sum + length, 0)
+      const work = Math.max(bytes, windowWork(batch.codec, batch.records))
+      turns.count(work)
+      // quotas count only the bytes that are written
+      if (work > bytes + FREE_WINDOW_WORK) {
+        this.#options.budget.charge(session, work - bytes)
+      }
+      return frames
+    } catch (err) {
+      // the decoder may have run up to its limit, and no quota counts a rejected batch
+      turns.count(UNPACKED_BYTES_MAX)
+      this.#options.budget.charge(session, UNPACKED_BYTES_MAX)
+      throw err
+    }
+  }
+
+  #ownerOf (stream: StreamId): SegmentOwner {
+    const { shards } = this.#runtime
+    const owner = shards.tail(stream)
+    if (shards.isLocked(stream)) {
+      throw new StreamLockedError(stream)
+    }
+    if (owner?.role !== 'master') {
+      throw new NotMasterError(stream, owner?.master)
+    }
+
+    return owner
+  }
+
+  /**
+   * Appends a frame of a batch. As in Kafka, a batch is a repeat only if it begins and ends like one that was written.
+   * A large batch may have been written in part, or cut into other frames. Returns the height of its first record, or
+   * -1 as `#append` does.
+   */
+  async #place (
+    request: AppendRequest,
+    peer: string,
+    part: { readonly isFirst: boolean, readonly isLast: boolean, readonly isResumed?: boolean }
+  ): Promise<Height> {
+    const { frame } = request
+    const { isFirst, isLast, isResumed } = part
+    const { height, sequence, lastSequence } = await this.#runtime.services.append.place(request, peer)
+    if (height == null && isResumed === true) {
+      throw new KafkaError(
+        KAFKA.requestTimedOut,
+        'The partition is trimmed, so it is unknown whether it had this batch'
+      )
+    }
+    if (
+      lastSequence < frame.sequence || (isFirst && sequence !== frame.sequence) ||
+      (isLast && (isFirst ? lastSequence !== frame.lastSequence : lastSequence > frame.lastSequence))
+    ) {
+      throw new KafkaError(KAFKA.outOfOrderSequence, 'An earlier batch has used some of these sequences')
+    }
+    const first = height == null ? -1 : height + frame.sequence - sequence
+    if (lastSequence >= frame.lastSequence) {
+      return first
+    }
+    const count = lastSequence - frame.sequence + 1
+    const rest = { ...request, frame: splitFrame(frame, count)[1], follows: lastSequence }
+
+    return await this.#place(rest, peer, { ...part, isFirst: false }) === first + count ? first : -1
+  }
+}

@@ -1,0 +1,166 @@
+/** Accepts connections on one address, with TLS or without: the first byte tells which. */
+import { createServer } from 'node:net'
+import { createServer as createTlsServer } from 'node:tls'
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { SilentConnections } from '../../../base/silent-connections.js'
+import { readCertificate } from './certificate-files.js'
+import { isLoopback } from '../../../node/start/listener.js'
+import type { Socket } from 'node:net'
+import type { Server as TlsServer } from 'node:tls'
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
+import type { Listener } from '../../../node/start/listener.js'
+import type { CertificateFiles } from '../../../node/start/options.js'
+
+/** until a client has sent its first byte and, with TLS, completed its handshake */
+const OPENING_MS = 10_000
+/** most connections that haven't done so yet */
+export const UNOPENED_MAX = 512
+const RELOAD_MS = 60_000
+/** of a TLS handshake; a Kafka request begins with its length, whose first byte is 0 */
+const HANDSHAKE = 22
+
+export interface AcceptorOptions {
+  readonly listener: Listener
+  readonly certificate: CertificateFiles | undefined
+  /** file of the CAs whose certificates are requested from clients @default none are requested */
+  readonly clientCa?: string | undefined
+  /** @param isPrivate - no third party can read what is sent */
+  readonly onConnection: (socket: Socket, isPrivate: boolean) => void
+  /** is called for each TCP connection */
+  readonly onAccepted?: () => void
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+/** What the gateway needs of an acceptor. */
+export type Accepting = Pick<Acceptor, 'start' | 'close' | 'stop'>
+
+export class Acceptor {
+  readonly #options: AcceptorOptions
+  readonly #server = createServer(socket => {
+    this.#accept(socket)
+  })
+  readonly #tls: TlsServer
+  readonly #sockets = new Set<Socket>()
+  /** connections without a first byte or in their handshake */
+  readonly #opening: SilentConnections
+  /** the TCP sockets below TLS handshakes, by the client's address and port */
+  readonly #handshakes = new Map<string, Socket>()
+  #stopReloading = (): void => {}
+  #closed: Promise<void> = Promise.resolve()
+
+  constructor (options: AcceptorOptions) {
+    this.#options = options
+    this.#opening = new SilentConnections({
+      most: UNOPENED_MAX,
+      firstByteMs: OPENING_MS,
+      timeoutMs: OPENING_MS,
+      clock: options.clock
+    })
+    // a client may also come without a certificate, so the gateway checks those that it gets
+    this.#tls = createTlsServer({ requestCert: options.clientCa != null, rejectUnauthorized: false }, socket => {
+      socket.on('error', () => {
+        socket.destroy() // after an invalid record, Node.js leaves the socket open
+      })
+      this.#opened(socket, true)
+    })
+    this.#tls.on('tlsClientError', (err, socket) => {
+      options.log.trace('the TLS handshake with %s failed: %e', socket.remoteAddress, err)
+    })
+  }
+
+  /** @throws {InvalidArgumentError} if it can't listen there, or can't use the certificate */
+  async start (): Promise<void> {
+    const { listener: { host, port }, certificate, clientCa, clock, log } = this.#options
+    if (certificate != null) {
+      let present = await readCertificate(certificate, clientCa)
+      this.#tls.setSecureContext(present)
+      this.#stopReloading = clock.every(RELOAD_MS, () => {
+        readCertificate(certificate, clientCa).then(next => {
+          if (next.cert !== present.cert || next.key !== present.key || next.ca !== present.ca) {
+            present = next
+            this.#tls.setSecureContext(next)
+            log('using the new certificate in %s', certificate.cert)
+          }
+        }).catch((err: unknown) => {
+          log.error('%e', err)
+        })
+      })
+    }
+    await new Promise<void>((resolve, reject) => {
+      this.#server.once('error', err => {
+        reject(
+          new InvalidArgumentError(`Could not serve Kafka clients at ${host}:${port}: ${err.message}`, { cause: err })
+        )
+      })
+      this.#server.listen(port, host, resolve)
+    })
+  }
+
+  /** Accepts no more connections. */
+  close (): void {
+    this.#stopReloading()
+    if (this.#server.listening) {
+      this.#closed = new Promise(resolve => {
+        this.#server.close(() => {
+          resolve()
+        })
+      })
+    }
+  }
+
+  /** Ends all connections that are still open. */
+  async stop (): Promise<void> {
+    this.close()
+    this.#sockets.forEach(socket => {
+      socket.destroy()
+    })
+    await this.#closed
+  }
+
+  #accept (socket: Socket): void {
+    const { certificate, onAccepted, log } = this.#options
+    const endpoint = endpointOf(socket)
+    onAccepted?.()
+    this.#sockets.add(socket)
+    this.#opening.add(socket)
+    socket.on('error', err => {
+      log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
+    })
+    socket.once('close', () => {
+      this.#sockets.delete(socket)
+      if (this.#handshakes.get(endpoint) === socket) {
+        this.#handshakes.delete(endpoint)
+      }
+    })
+    socket.once('readable', () => {
+      const first = socket.read(1) as Buffer | null
+      if (first == null) {
+        return // it has ended
+      }
+      socket.unshift(first)
+      if (first[0] !== HANDSHAKE) {
+        this.#opened(socket, isLoopback(socket.remoteAddress ?? ''))
+      } else if (certificate != null) {
+        this.#handshakes.set(endpoint, socket)
+        this.#tls.emit('connection', socket)
+      } else {
+        log('a Kafka client at %s uses TLS, for which this node has no certificate', socket.remoteAddress)
+        socket.destroy()
+      }
+    })
+  }
+
+  #opened (socket: Socket, isPrivate: boolean): void {
+    const endpoint = endpointOf(socket)
+    this.#opening.delete(this.#handshakes.get(endpoint) ?? socket)
+    this.#handshakes.delete(endpoint)
+    this.#options.onConnection(socket, isPrivate)
+  }
+}
+
+/** Identifies a connection: a TLS socket has the same endpoint as the socket below it. */
+function endpointOf ({ remoteAddress, remotePort }: Socket): string {
+  return `${remoteAddress} ${remotePort}`
+}

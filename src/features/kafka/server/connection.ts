@@ -1,0 +1,564 @@
+/**
+ * One client's connection: reads its requests, and sends the responses in their order. A complete request is carried
+ * out even if the socket ends first, because a producer with `acks=0` closes it right after its last request.
+ */
+import { once } from 'node:events'
+import { onAbort, unlessAborted } from '../../../base/abort.js'
+import { nextTurn } from '../../../base/clock.js'
+import { ProtocolError } from '../../../base/errors.js'
+import { Lane } from '../../../protocols/wire/admission.js'
+import { APIS } from '../wire/apis.js'
+import { decodeHeader, decodeRequest, encodeResponse } from '../wire/codec.js'
+import { KAFKA } from '../wire/errors.js'
+import { ApiVersionsApi } from '../wire/messages/api-versions.js'
+import { ProduceApi } from '../wire/messages/produce.js'
+import { BARE_HEADER, encodeBare } from '../users/bare-messages.js'
+import { ReceivedBytes } from './received-bytes.js'
+import { Rounds } from './rounds.js'
+import { hasVersion } from '../wire/schema.js'
+import type { Socket } from 'node:net'
+import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
+import type { Admission } from '../../../protocols/wire/admission.js'
+import type { ApiName, ApiOf, RequestOf, ResponseOf } from '../wire/apis.js'
+import type { RequestHeader } from '../wire/codec.js'
+import type { RequestBudget } from './request-budget.js'
+import type { RequestMemory } from './request-memory.js'
+import type { Handlers, Session } from '../session.js'
+
+/** a port scan's first bytes look like the length of a gigabyte */
+export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
+/** Clients put the batches for all partitions of a node into one request, and repeat it unchanged if it is refused. */
+export const PRODUCE_BYTES_MAX = 64 * 1024 * 1024
+/** limit for clients without any permission */
+export const STRANGER_BYTES_MAX = 64 * 1024
+/**
+ * requests of a connection that are processed or wait for their responses; beyond that, nothing more is read. A client
+ * without any permission has one
+ */
+const REQUESTS_MAX = 32
+/** bytes of those requests, like a native writer's window: more only wait in memory, which makes the node slower */
+export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
+/** requests that are begun before everything else on the node gets its turn: thousands of small ones can be buffered */
+const REQUESTS_A_TURN = 8
+/** requests that never wait for memory: all connections together have 16 MiB of them at most */
+const SMALL_BYTES_MAX = 4 * 1024
+const FIRST_REQUEST_MS = 10_000
+const IDLE_MS = 10 * 60_000
+/** how long a client may take to send the rest of a request, whose memory is reserved meanwhile */
+const INCOMPLETE_MS_MAX = 30_000
+/** how long a client may leave a response unread */
+const UNREAD_MS_MAX = 60_000
+
+/** how long the gateway waits for running requests when it stops */
+const LAST_RESPONSES_MS = 500
+
+/** each request begins with its length */
+const LENGTH_BYTES = 4
+/** and continues with the key of its API */
+const KEY_END = 6
+const HEADER_BYTES_MIN = 10
+/** these wait for their turn on an overloaded node. The others are cheap, or keep groups and transactions alive */
+const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
+
+export interface ConnectionOptions {
+  readonly socket: Socket
+  readonly listener: number
+  readonly isPrivate: boolean
+  /** peer id of clients that don't log in */
+  readonly peer: string
+  readonly handlers: Partial<Handlers>
+  /** By API: returns how long the client has to wait for its quota before this request is processed, in ms. */
+  readonly delaysMs: { readonly [Name in ApiName]?: (request: RequestOf<Name>, session: Session) => number }
+  /** returns true if the peer has any permission */
+  readonly hasAnyRight: (peer: string) => boolean
+  readonly onLogin?: (peer: string) => void
+  readonly admission: Pick<Admission, 'pass' | 'run'>
+  /** returns true while Produce requests should begin in rounds @default never */
+  readonly needsRounds?: () => boolean
+  readonly memory: RequestMemory
+  readonly budget: RequestBudget
+  readonly onResponse: (api: string, errors: readonly number[]) => void
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+export class Connection {
+  /** when it was opened, by the monotonic clock */
+  readonly openedMs: number
+  exchange: Session['connection']['exchange']
+  /** peer id that the client has proven */
+  #peer: string
+  readonly #host: string
+  #endLogin = (): void => {}
+  readonly #options: ConnectionOptions
+  /** aborts when no further request is carried out */
+  readonly #end = new AbortController()
+  /** aborts when no further bytes will arrive */
+  readonly #leaving = new AbortController()
+  /** aborts when no further response can be sent */
+  readonly #closed = new AbortController()
+  /** the node is about to stop, so requests no longer wait for quotas and budgets */
+  #isStopping = false
+  /** is called whenever the connection has begun all complete requests, and reads on */
+  #onReading = (): void => {}
+  /** ends the current wait for a quota or a budget */
+  #endWait = (): void => {}
+  #hasHadRequest = false
+  #closesAfterResponse = false
+  #afterResponse: (() => void) | undefined
+  #interrupt = (): void => {}
+  readonly #received = new ReceivedBytes()
+  readonly #lane = new Lane()
+  readonly #rounds: Rounds
+  #inFlight = 0
+  /** requests that were begun since the node last had time for something else */
+  #begun = 0
+  #inFlightBytes = 0
+  /** how long the next request has waited for its client's quota, in ms */
+  #throttleMs = 0
+  /** releases the memory of the first request in `#received`, once it is counted */
+  #releaseFirst: (() => void) | undefined
+  #stopIncomplete: (() => void) | undefined
+  /** a quota or a full node stops the reading until a timer or another request ends */
+  #isWaiting = false
+  #stopTimer: () => void
+  /** settled when all responses so far were sent */
+  #sent: Promise<void> = Promise.resolve()
+  /** settled when all Produce requests so far have ended */
+  #produced: Promise<void> = Promise.resolve()
+
+  constructor (options: ConnectionOptions) {
+    const { socket, clock, peer } = options
+    this.openedMs = clock.nowMs()
+    this.#options = options
+    this.#rounds = new Rounds(clock, options.needsRounds ?? (() => false))
+    this.#peer = peer
+    this.#host = socket.remoteAddress ?? ''
+    this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
+      socket.destroy()
+    })
+    onAbort(this.#leaving.signal, () => {
+      this.#interrupt()
+    })
+    onAbort(this.#end.signal, () => {
+      this.#leaving.abort()
+      this.#stopIncomplete?.()
+      this.#releaseFirst?.()
+      this.#releaseFirst = undefined
+      this.#onReading()
+    })
+    socket.allowHalfOpen = true // a client that has closed only its half still gets its responses
+    socket.setNoDelay(true)
+    socket.on('data', chunk => {
+      this.#received.add(chunk)
+      this.#receive()
+    })
+    socket.on('error', err => {
+      options.log.trace('the connection of %s failed: %e', socket.remoteAddress, err)
+    })
+    socket.on('end', () => {
+      this.#leaving.abort()
+      this.#receive()
+    })
+    socket.on('close', () => {
+      this.#stopTimer()
+      this.#endLogin()
+      this.#closed.abort()
+      // a socket that was paused still has the bytes that it has read ahead
+      socket.removeAllListeners('data')
+      for (let chunk = socket.read() as Buffer | null; chunk != null; chunk = socket.read() as Buffer | null) {
+        this.#received.add(chunk)
+      }
+      this.#leaving.abort()
+      this.#receive()
+    })
+    socket.on('timeout', () => {
+      socket.destroy()
+    })
+    socket.resume()
+  }
+
+  /** true unless the client, or the anonymous peer, has a permission */
+  get isStranger (): boolean {
+    return !this.#options.hasAnyRight(this.#peer)
+  }
+
+  /** Calls `call` once the socket is closed, and no further request of the client is carried out. */
+  onEnd (call: () => void): void {
+    onAbort(this.#closed.signal, () => {
+      onAbort(this.#end.signal, call)
+    })
+  }
+
+  /**
+   * Resolves when the Produce requests that have arrived so far have ended, including those that are still in the
+   * system's buffer. From now on, no request waits for a quota or a budget.
+   */
+  async finishWrites (): Promise<void> {
+    const { clock } = this.#options
+    this.#isStopping = true
+    this.#endWait()
+    let receivedBytes = -1
+    while (receivedBytes !== this.#received.total && !this.#end.signal.aborted) {
+      receivedBytes = await new Promise<number>(resolve => {
+        this.#onReading = () => resolve(this.#received.total)
+        this.#receive()
+      })
+      // the socket is read between two turns
+      await nextTurn(clock)
+      await nextTurn(clock)
+    }
+    await this.#produced
+  }
+
+  /**
+   * Drops the requests that haven't begun, ends all waits, sends the responses that are ready by then, and closes the
+   * connection.
+   */
+  async close (): Promise<void> {
+    const { socket, clock } = this.#options
+    this.#end.abort()
+    socket.pause()
+    await unlessAborted(this.#sent, clock.timeout(LAST_RESPONSES_MS)).catch(() => {})
+    socket.destroy()
+  }
+
+  /** Closes the connection once the next response is sent. */
+  closeAfterResponse (): void {
+    this.#closesAfterResponse = true
+  }
+
+  /** Only for requests that are processed one at a time, after the earlier responses. */
+  afterResponse (call: () => void): void {
+    this.#afterResponse = call
+  }
+
+  logIn (peer: string, lifetimeMs: number): void {
+    const { clock, socket } = this.#options
+    this.#peer = peer
+    this.#options.onLogin?.(peer)
+    this.#endLogin()
+    if (!socket.destroyed) {
+      this.#endLogin = clock.after(lifetimeMs, () => {
+        socket.destroy()
+      })
+    }
+  }
+
+  /** Processes all requests that have arrived completely, and reads on if the connection can take more. */
+  #receive (): void {
+    const { socket } = this.#options
+    const { isStranger } = this
+    try {
+      for (let size = this.#nextSize(isStranger); size != null; size = this.#nextSize(isStranger)) {
+        this.#handle(size)
+      }
+    } catch (err) {
+      this.#received.clear() // nothing after an invalid request is carried out
+      this.#fail(err as Error)
+    }
+    if (this.#leaving.signal.aborted) {
+      this.#endIfDone()
+      return
+    }
+    // nothing is read for a request whose memory isn't counted
+    const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + PRODUCE_BYTES_MAX
+    if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
+      socket.pause()
+    } else if (!socket.destroyed) {
+      socket.resume() // a destroyed socket would discard the bytes that it has read ahead
+      this.#onReading()
+    }
+  }
+
+  /** Ends the connection of a client that has left, unless a request still runs or waits for its turn. */
+  #endIfDone (): void {
+    if (this.#inFlight === 0 && !this.#isWaiting && !this.#end.signal.aborted) {
+      this.#end.abort()
+      this.#options.socket.destroySoon()
+    }
+  }
+
+  /** Returns the size of the next request, including its length, if it can be processed now. */
+  #nextSize (isStranger: boolean): number | undefined {
+    if (this.#received.length < LENGTH_BYTES || this.#isWaiting || this.#end.signal.aborted) {
+      return undefined
+    }
+    const length = this.#received.peek(LENGTH_BYTES).readInt32BE()
+    const lengthMin = this.exchange === 'bare' ? 0 : HEADER_BYTES_MIN
+    if (length < lengthMin || length > (isStranger ? STRANGER_BYTES_MAX : this.#bytesMax())) {
+      throw new ProtocolError(`A request has ${length} bytes`)
+    }
+    const size = LENGTH_BYTES + length
+
+    return this.#reserve(size) && this.#hasArrived(size) && !this.#isBusy(isStranger) && this.#hasTurn()
+      ? size
+      : undefined
+  }
+
+  /** Returns the limit for the next request: the highest one until the key of its API has arrived. */
+  #bytesMax (): number {
+    const key = this.#received.length < KEY_END
+      ? ProduceApi.key
+      : this.#received.peek(KEY_END).readInt16BE(LENGTH_BYTES)
+
+    return key === ProduceApi.key && this.exchange == null ? PRODUCE_BYTES_MAX : REQUEST_BYTES_MAX
+  }
+
+  /** Counts the memory of the next request, once. Returns false if the request has to wait for it. */
+  #reserve (size: number): boolean {
+    const { memory } = this.#options
+    const isSmall = size <= SMALL_BYTES_MAX
+    // every connection may have one small request, so that heartbeats and logins continue
+    if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#peer, size)) {
+      this.#releaseFirst ??= memory.take(this.#peer, size)
+      return true
+    }
+    // a small request continues when this connection's other requests are answered
+    if (!isSmall) {
+      this.#isWaiting = true
+      memory.onAdmitted(this.#peer, size, () => {
+        this.#continue()
+      })
+    }
+
+    return false
+  }
+
+  /** Returns true if the next request is complete. Otherwise, limits the time for its rest. */
+  #hasArrived (size: number): boolean {
+    const { clock, socket } = this.#options
+    if (this.#received.length >= size) {
+      this.#stopIncomplete?.()
+      this.#stopIncomplete = undefined
+      return true
+    }
+    this.#stopIncomplete ??= clock.every(INCOMPLETE_MS_MAX, () => {
+      if (!socket.isPaused()) {
+        this.#fail(new ProtocolError(`A request of ${size} bytes was not complete after ${INCOMPLETE_MS_MAX} ms`))
+      }
+    })
+
+    return false
+  }
+
+  #isBusy (isStranger: boolean): boolean {
+    return this.#inFlight >= (isStranger || this.exchange != null ? 1 : REQUESTS_MAX) ||
+      this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX
+  }
+
+  /** Returns false if the next request has to wait for the node's other work, or for its client's budget. */
+  #hasTurn (): boolean {
+    const { clock, budget } = this.#options
+    if (this.#begun < REQUESTS_A_TURN) {
+      return !this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))
+    }
+    this.#isWaiting = true
+    clock.defer(() => {
+      this.#begun = 0
+      this.#continue()
+    })
+
+    return false
+  }
+
+  /** Stops reading for this time, in ms. Returns false if it is 0. */
+  #waits (ms: number): boolean {
+    if (ms <= 0 || this.#isStopping) {
+      return false
+    }
+    this.#isWaiting = true
+    const disarm = this.#options.clock.after(ms, () => {
+      this.#endWait()
+    })
+    this.#endWait = () => {
+      disarm()
+      this.#endWait = () => {}
+      this.#continue()
+    }
+
+    return true
+  }
+
+  #continue (): void {
+    this.#isWaiting = false
+    this.#receive()
+  }
+
+  /** Passes the next request to the handler of its API. */
+  #handle (size: number): void {
+    const bytes = this.#received.peek(size).subarray(LENGTH_BYTES, size)
+    const header = this.exchange === 'bare' ? BARE_HEADER : decodeHeader(bytes)
+    const api = APIS.get(header.key)
+    if (this.exchange != null && api?.name !== 'SaslAuthenticate') {
+      throw new ProtocolError(
+        `Client ${header.clientId} sent request ${api?.name ?? header.key} while it was logging in`
+      )
+    }
+    if (api?.name === 'ApiVersions' && header.version > api.versions.max) {
+      const response = { errorCode: KAFKA.unsupportedVersion, apiKeys: versionsOf(this.#options.handlers) }
+      this.#received.remove(size)
+      this.#send<'ApiVersions'>(ApiVersionsApi, { ...header, version: 0 }, Promise.resolve(response), size)
+    } else if (api != null && hasVersion(api.versions, header.version)) {
+      this.#process(api, header, bytes)
+    } else {
+      throw unsupported(header)
+    }
+  }
+
+  /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
+  #process<Name extends ApiName> (api: ApiOf<Name>, header: RequestHeader, bytes: Uint8Array): void {
+    const { socket, listener, isPrivate, handlers, delaysMs, admission } = this.#options
+    const handler = handlers[api.name]
+    if (handler == null) {
+      throw unsupported(header)
+    }
+    const size = LENGTH_BYTES + bytes.length
+    const request = header === BARE_HEADER
+      ? { authBytes: bytes } as unknown as RequestOf<Name>
+      : decodeRequest(api, header.version, bytes)
+    const session: Session = {
+      peer: this.#peer,
+      clientId: header.clientId,
+      version: header.version,
+      listener,
+      host: this.#host,
+      isPrivate,
+      logIn: (peer, lifetimeMs) => {
+        this.logIn(peer, lifetimeMs)
+      },
+      connection: this,
+      signal: this.#end.signal,
+      leaving: this.#leaving.signal,
+      onInterruption: call => {
+        this.#interrupt = call
+      }
+    }
+    if (!this.#hasHadRequest) {
+      this.#hasHadRequest = true
+      this.#stopTimer()
+      socket.setTimeout(IDLE_MS)
+    }
+    const waitMs = delaysMs[api.name]?.(request, session) ?? 0
+    if (this.#waits(waitMs)) {
+      this.#throttleMs += waitMs
+      return
+    }
+    const throttleMs = this.#throttleMs
+    this.#throttleMs = 0
+
+    this.#received.remove(size)
+    this.#begun++
+    const run = async (): Promise<ResponseOf<Name> | undefined> => {
+      const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
+      if (api.name === 'Fetch') {
+        await admission.pass(lane, {}) // it may wait for records
+      }
+      const response = await admission.run(
+        api.name === 'Fetch' ? undefined : lane,
+        {},
+        async () => await handler(request, session)
+      )
+      return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
+    }
+    if (api.name === 'Produce') {
+      this.#send(api, header, this.#rounds.run(size, run), size)
+      this.#produced = this.#sent
+    } else if (api.name === 'Heartbeat') {
+      this.#send(api, header, run(), size)
+    } else {
+      // the response is made only when the ones before were taken, so that a slow client costs no memory
+      this.#send(api, header, this.#sent.then(run), size)
+    }
+  }
+
+  #send<Name extends ApiName> (
+    api: ApiOf<Name>,
+    header: RequestHeader,
+    response: Promise<ResponseOf<Name> | undefined>,
+    size: number
+  ): void {
+    const { budget, onResponse } = this.#options
+    const release = this.#releaseFirst!
+    this.#releaseFirst = undefined
+    this.#inFlight++
+    this.#inFlightBytes += size
+    response.catch(() => {}) // it is awaited after those before it
+    this.#sent = this.#sent.then(async () => {
+      const message = await response
+      if (message != null) {
+        const { parts, errors } = header === BARE_HEADER
+          ? encodeBare(message)
+          : encodeResponse(api, header.version, header.correlation, message)
+        const bytes = parts.reduce((sum, part) => sum + part.length, size)
+        budget.answered(
+          { peer: this.#peer, host: this.#host },
+          api.name,
+          bytes,
+          errors.length + Number(this.isStranger)
+        )
+        onResponse(api.name, errors)
+        await this.#write(parts)
+        if (this.#options.socket.writableLength === 0 && !this.#options.socket.destroyed) {
+          this.#afterResponse?.()
+        }
+        this.#afterResponse = undefined
+        if (this.#closesAfterResponse) {
+          this.#end.abort()
+          this.#options.socket.destroySoon()
+        }
+      }
+    }).catch((err: unknown) => {
+      this.#fail(err as Error)
+    }).finally(() => {
+      this.#inFlight--
+      this.#inFlightBytes -= size
+      release()
+      this.#receive()
+    })
+  }
+
+  /** Resolves when the client has taken most of it. */
+  async #write (parts: readonly Uint8Array[]): Promise<void> {
+    const { socket, clock } = this.#options
+    if (!socket.writable) {
+      return
+    }
+    socket.cork()
+    const isTaken = parts.map(part => socket.write(part)).every(Boolean)
+    socket.uncork()
+    if (isTaken || socket.destroyed) {
+      return
+    }
+    const disarm = clock.after(UNREAD_MS_MAX, () => {
+      socket.destroy()
+    })
+    try {
+      await once(socket, 'drain', { signal: this.#closed.signal })
+    } finally {
+      disarm()
+    }
+  }
+
+  #fail (err: Error): void {
+    const { socket, log } = this.#options
+    if (!this.#end.signal.aborted && !socket.destroyed) {
+      log('closing the connection of a Kafka client at %s: %e', this.#host, err)
+      socket.destroy()
+    }
+  }
+}
+
+/** Returns the APIs that are served, with their versions. */
+export function versionsOf (handlers: Partial<Handlers>): ResponseOf<'ApiVersions'>['apiKeys'] {
+  return [...APIS.values()].filter(({ name }) => name in handlers).sort((a, b) => a.key - b.key).map(
+    ({ key, versions }) => ({ apiKey: key, minVersion: versions.min, maxVersion: versions.max })
+  )
+}
+
+function unsupported ({ key, version, clientId }: RequestHeader): ProtocolError {
+  const name = APIS.get(key)?.name ?? key
+
+  return new ProtocolError(`Client ${clientId} sent request ${name} version ${version}, which is not supported`)
+}

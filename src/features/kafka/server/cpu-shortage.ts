@@ -1,0 +1,66 @@
+/** Tells whether CPU time limits this node, so that it should do its work in fewer, larger steps. */
+import { readFileSync } from 'node:fs'
+// oxlint-disable-next-line no-restricted-imports -- it measures the use of the CPU, which a clock doesn't know
+import { performance } from 'node:perf_hooks'
+import type { Clock } from '../../../base/clock.js'
+
+const SAMPLE_MS = 250
+const BUSY_SHARE = 0.7
+
+/** Time that was used, and time that could have been used, both since some earlier moment. */
+type Usage = readonly [used: number, available: number]
+
+export class CpuShortage {
+  readonly #clock: Clock
+  readonly #usages: (nowMs: number) => readonly Usage[]
+  #before: readonly Usage[] = []
+  #sampledMs = -Infinity
+  #isShort = false
+
+  /** @param usages - @default those of the main thread, and on Linux of the machine and the container's limit */
+  constructor (clock: Clock, usages = systemUsages) {
+    this.#clock = clock
+    this.#usages = usages
+  }
+
+  /** true if any of these was mostly busy since the last sample, which is taken at most four times a second */
+  get isShort (): boolean {
+    const nowMs = this.#clock.nowMs()
+    if (nowMs - this.#sampledMs >= SAMPLE_MS) {
+      const usages = this.#usages(nowMs)
+      this.#isShort = this.#before.some(([used, available], at) =>
+        usages[at]![0] - used > BUSY_SHARE * (usages[at]![1] - available)
+      )
+      this.#before = usages
+      this.#sampledMs = nowMs
+    }
+
+    return this.#isShort
+  }
+}
+
+/** A figure that this system doesn't have is NaN, which is never busy. */
+function systemUsages (nowMs: number): readonly Usage[] {
+  const { active, idle } = performance.eventLoopUtilization()
+  const { user, system } = process.cpuUsage()
+  // not `os.cpus()`, which also asks each core for its frequency
+  const [, ...ticks] = numbersIn('/proc/stat')
+  const allTicks = ticks.slice(0, 8).reduce((sum, each) => sum + each, 0)
+  const [quota = NaN, period = NaN] = ['cpu.max', 'cpu/cpu.cfs_quota_us', 'cpu/cpu.cfs_period_us']
+    .flatMap(name => numbersIn(`/sys/fs/cgroup/${name}`))
+
+  return [
+    [active, active + idle],
+    [allTicks - ticks[3]! - ticks[4]!, allTicks], // without idle time and waits for the disk
+    [(user + system) / 1000, quota > 0 ? nowMs * quota / period : NaN]
+  ]
+}
+
+/** Returns the fields of a file's first line; none if there is no such file. */
+function numbersIn (path: string): number[] {
+  try {
+    return readFileSync(path, 'latin1').split('\n', 1)[0]!.split(/ +/).map(Number)
+  } catch {
+    return []
+  }
+}

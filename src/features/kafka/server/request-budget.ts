@@ -1,0 +1,74 @@
+/**
+ * Limits the work that one client can cause with requests that no quota counts, like Kafka's request quotas. A client
+ * is a peer at an address, with all its connections; a login has four times as much at all its addresses together.
+ * Costs are in bytes, so that they don't depend on the machine.
+ */
+import { RateLimiter } from '../../../base/rate-limiter.js'
+import { ANONYMOUS } from '../anonymous.js'
+import { API_USES } from './api-uses.js'
+import type { ApiName } from '../wire/apis.js'
+import type { Clock } from '../../../base/clock.js'
+import type { Session } from '../session.js'
+
+export const BUDGET_BYTES = 32 * 1024 * 1024
+const BYTES_PER_SECOND = 8 * 1024 * 1024
+/** least cost of a request: a client can send a thousand per second */
+export const REQUEST_COST_BYTES = 8 * 1024
+/** cost of each error in a response, of which a request can cause one for every few of its bytes */
+const ERROR_COST_BYTES = 512
+const ADDRESSES_PER_LOGIN = 4
+/** shortest pause, in ms: all connections of a client wake up after each */
+const PAUSE_MS_MIN = 50
+/** requests that need a permission, and that busy clients send all the time: they have no least cost if they succeed */
+const FREQUENT = ['Produce', 'Fetch', 'Heartbeat', 'OffsetCommit']
+
+type Client = Pick<Session, 'peer' | 'host'>
+
+export class RequestBudget {
+  readonly #limiter: RateLimiter
+  readonly #logins: RateLimiter
+
+  constructor (clock: Clock) {
+    this.#limiter = new RateLimiter({ clock, perSecond: BYTES_PER_SECOND, most: BUDGET_BYTES })
+    this.#logins = new RateLimiter({
+      clock,
+      perSecond: ADDRESSES_PER_LOGIN * BYTES_PER_SECOND,
+      most: ADDRESSES_PER_LOGIN * BUDGET_BYTES
+    })
+  }
+
+  /** Returns how long the client's next request has to wait, in ms. */
+  pauseMs (client: Client): number {
+    const ms = Math.max(this.#limiter.backInMs(keyOf(client)), this.#logins.backInMs(client.peer))
+
+    return ms === 0 ? 0 : Math.max(PAUSE_MS_MIN, ms)
+  }
+
+  /** Counts work that the size of the request doesn't show. */
+  charge (client: Client, bytes: number): void {
+    this.#limiter.use(keyOf(client), bytes)
+    // every client is anonymous until it has logged in
+    if (client.peer !== ANONYMOUS) {
+      this.#logins.use(client.peer, bytes)
+    }
+  }
+
+  /**
+   * Counts a request that was answered.
+   *
+   * @param bytes - of the request and its response together
+   * @param errors - number of errors in the response
+   */
+  answered (client: Client, api: ApiName, bytes: number, errors: number): void {
+    const least = errors === 0 && FREQUENT.includes(api) ? 0 : REQUEST_COST_BYTES
+    const isRated = ['rate', 'records'].includes(API_USES[api].charge)
+    const cost = Math.max(least, (isRated ? 0 : bytes) + errors * ERROR_COST_BYTES)
+    if (cost > 0) {
+      this.charge(client, cost)
+    }
+  }
+}
+
+function keyOf ({ peer, host }: Client): string {
+  return `${peer} ${host}`
+}

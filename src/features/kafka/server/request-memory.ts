@@ -1,0 +1,56 @@
+/** Limits the bytes of all requests that are being received or processed. Half of the memory is a reserve. */
+import { FairShares } from '../../../base/fair-shares.js'
+
+/** bytes that a peer can have from the reserve: with their default settings, clients send requests of up to 1 MiB */
+export const RESERVED_BYTES_PER_PEER = 2 * 1024 * 1024
+
+interface Waiting {
+  readonly bytes: number
+  readonly call: () => void
+}
+
+export class RequestMemory {
+  readonly #shares: FairShares
+  readonly #waitingByPeer = new Map<string, Waiting[]>()
+
+  constructor (bytesMax: number) {
+    this.#shares = new FairShares({
+      shared: bytesMax / 2,
+      reserve: bytesMax / 2,
+      reservePerUser: RESERVED_BYTES_PER_PEER
+    })
+  }
+
+  /** Returns true if the peer may begin a request of this size now. */
+  admits (peer: string, bytes: number): boolean {
+    return this.#shares.admits(peer, bytes)
+  }
+
+  /** Counts a request. Returns the function that releases it, which must be called once. */
+  take (peer: string, bytes: number): () => void {
+    this.#shares.add(peer, bytes)
+
+    return () => {
+      this.#shares.add(peer, -bytes)
+      this.#wake()
+    }
+  }
+
+  /** Calls once when a request of this size is admitted, after the peer's earlier requests. */
+  onAdmitted (peer: string, bytes: number, call: () => void): void {
+    const waiting = this.#waitingByPeer.get(peer) ?? []
+    waiting.push({ bytes, call })
+    this.#waitingByPeer.set(peer, waiting)
+  }
+
+  #wake (): void {
+    for (const [peer, waiting] of this.#waitingByPeer) {
+      while (waiting[0] != null && this.admits(peer, waiting[0].bytes)) {
+        waiting.shift()!.call()
+      }
+      if (waiting.length === 0) {
+        this.#waitingByPeer.delete(peer)
+      }
+    }
+  }
+}

@@ -1,0 +1,68 @@
+/**
+ * Lets the Produce requests of one connection begin together while the node is short of CPU time. A Java producer has
+ * five in flight, and otherwise each travels nearly alone. In a round they share their messages to the followers, their
+ * syncs and their wake-ups (docs/decisions/0071-writes-travel-in-rounds.md).
+ */
+import type { Clock } from '../../../base/clock.js'
+
+/** smaller requests come from clients that keep up, and only wait behind larger ones */
+export const ROUND_BYTES_MIN = 12 * 1024
+/** how long a round waits for the requests with which the client reacts to the last one, in ms */
+const REFILL_MS = 2
+/** A round that takes longer than this, in ms, waits for something else than CPU time, and holds back nothing. */
+const ROUND_MS_MAX = 250
+
+export class Rounds {
+  readonly #clock: Clock
+  readonly #isNeeded: () => boolean
+  /** each begins a request, and resolves when that has ended */
+  readonly #waiting: Array<() => Promise<unknown>> = []
+  /** the requests that the client had in flight when the last round ended */
+  #expected = 0
+  #state: 'idle' | 'filling' | 'running' = 'idle'
+  #disarm = (): void => {}
+
+  constructor (clock: Clock, isNeeded: () => boolean) {
+    this.#clock = clock
+    this.#isNeeded = isNeeded
+  }
+
+  /** Calls `work` now or in the next round, in the order of the calls, and settles like it. */
+  run<T> (bytes: number, work: () => Promise<T>): Promise<T> {
+    if (this.#waiting.length === 0 && (bytes < ROUND_BYTES_MIN || !this.#isNeeded())) {
+      return work()
+    }
+
+    return new Promise((resolve, reject) => {
+      this.#waiting.push(async () => await work().then(resolve, reject))
+      this.#plan()
+    })
+  }
+
+  #plan (): void {
+    if (this.#state === 'running' || this.#waiting.length === 0) {
+      return
+    }
+    if (this.#waiting.length >= this.#expected) {
+      this.#disarm()
+      this.#disarm = this.#clock.defer(this.#begin) // after the other requests that have arrived
+    } else if (this.#state === 'idle') {
+      this.#disarm = this.#clock.after(REFILL_MS, this.#begin)
+    }
+    this.#state = 'filling'
+  }
+
+  readonly #begin = (): void => {
+    this.#state = 'running'
+    const round = this.#waiting.splice(0).map(begin => begin())
+    const { promise: ended, resolve: end } = Promise.withResolvers<unknown>()
+    const disarm = this.#clock.after(ROUND_MS_MAX, () => end(undefined))
+    void Promise.all(round).then(end)
+    void ended.then(() => {
+      disarm()
+      this.#state = 'idle'
+      this.#expected = round.length + this.#waiting.length
+      this.#plan()
+    })
+  }
+}

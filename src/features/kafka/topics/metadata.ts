@@ -1,0 +1,405 @@
+/** Reports the cluster's nodes, topics, and which node is the leader of each partition. */
+import PQueue from 'p-queue'
+import { isStreamName } from '../../../chain/index.js'
+import { addWithin } from '../../../base/add-within.js'
+import { withDeadline } from '../../../base/deadline.js'
+import { BusyError, DeadlineError } from '../../../base/errors.js'
+import { distinct } from '../wire/distinct.js'
+import { KAFKA } from '../wire/errors.js'
+import { RecentCounts } from './recent-counts.js'
+import { replicasOf } from './replicas.js'
+import { splitAddress } from '../../../node/start/listener.js'
+import { awaitPartitions, clusterOperations, partitionsIn, topicOperations } from './topic-access.js'
+import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
+import type { Shard, StreamId } from '../../../chain/index.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { NewestListed } from '../../redundancy/protocol/redundancy.pb.js'
+import type { Replicas } from './replicas.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { NamedStream } from '../../../cluster/catalog.js'
+
+/** how many leaders are looked up with other nodes concurrently, for all clients together */
+const LOOKUPS_MAX = 16
+/** how long a request waits for the lookup of a leader, in ms; then it gets the last known one */
+const LOOKUP_WAIT_MS = 2_000
+/** most partitions in a response to DescribeTopicPartitions, as in Kafka */
+const PAGE_PARTITIONS_MAX = 2_000
+/** the kinds of nodes that DescribeCluster asks for */
+const [BROKERS, CONTROLLERS] = [1, 2]
+/** so long after its creation, a stream's first master may not have reported yet, in microseconds */
+const NEW_MICROS = 10_000_000
+const NO_LEADER = -1
+/** most problems that are remembered, so that each is logged once */
+const PROBLEMS_MAX = 1024
+
+type Runtime = Pick<
+  GatewayRuntime,
+  | 'self'
+  | 'cluster'
+  | 'members'
+  | 'access'
+  | 'catalog'
+  | 'catalogStream'
+  | 'census'
+  | 'clock'
+  | 'shards'
+  | 'directory'
+  | 'findMaster'
+  | 'hub'
+  | 'logger'
+>
+
+export interface MetadataOptions {
+  /** addresses at which a node that is up serves Kafka clients, including this one */
+  readonly listenersOf: (peer: string) => readonly string[]
+  /** Creates a topic that a client has named. Resolves once it can be used; rejects if the client may not create it. */
+  readonly create: (topic: string, session: Session) => Promise<unknown>
+}
+
+type Broker = Required<ItemOf<ResponseOf<'Metadata'>['brokers']>>
+type TopicResponse = ItemOf<ResponseOf<'Metadata'>['topics']>
+type DescribedTopic = ItemOf<ResponseOf<'DescribeTopicPartitions'>['topics']>
+
+/** Partitions of a topic that a response describes. */
+interface FoundTopic {
+  readonly name: string
+  readonly all: readonly NamedStream[]
+  /** the index of the first described partition, and the described ones */
+  readonly from: number
+  readonly page: readonly NamedStream[]
+}
+
+export class Metadata {
+  readonly handlers: Handlers<'Metadata' | 'DescribeCluster' | 'DescribeTopicPartitions'> = {
+    Metadata: async (request, session) => await this.#metadata(request, session),
+    DescribeCluster: (request, session) => this.#describeCluster(request, session),
+    DescribeTopicPartitions: async (request, session) => await this.#describePartitions(request, session)
+  }
+
+  readonly counts: RecentCounts
+  readonly #runtime: Runtime
+  readonly #options: MetadataOptions
+  readonly #problems = new Set<string>()
+  readonly #queue = new PQueue({ concurrency: LOOKUPS_MAX })
+  /** lookups that wait or run */
+  readonly #lookups = new Map<StreamId, Promise<string | undefined>>()
+
+  constructor (runtime: Runtime, options: MetadataOptions) {
+    this.#runtime = runtime
+    this.#options = options
+    this.counts = new RecentCounts(runtime)
+  }
+
+  /** Returns the nodes that serve clients of this listener, by peer id. */
+  nodes (listener: number): Map<string, Broker> {
+    const { members, catalog } = this.#runtime
+
+    return new Map(
+      members.all().flatMap(({ peerId, zone }) => {
+        const address = this.#options.listenersOf(peerId)[listener]
+        const nodeId = catalog.member(peerId)?.number
+        return address == null || nodeId == null
+          ? []
+          : [[peerId, { nodeId, ...splitAddress(address), rack: zone === '' ? null : zone }]]
+      })
+    )
+  }
+
+  /** Returns the peer id of a partition's leader, if this node knows it or, with a session, finds it out. */
+  async leaderOf (stream: string, session?: Session): Promise<string | undefined> {
+    const { self, shards, catalog, clock, directory } = this.#runtime
+    if (shards.isLocked(stream)) {
+      return self // it has no master, and any node can read it
+    }
+    const known = shards.tail(stream)?.master ?? directory.masterOf(stream)?.peerId
+    const { descriptor, createdAt = 0 } = catalog.byStream(stream)?.genesis ?? {}
+    if (known == null && clock.nowMicros() - createdAt < NEW_MICROS) {
+      return descriptor?.shards[descriptor.master]?.peerId
+    }
+
+    return known ?? (session == null ? undefined : await this.#lookUp(stream))
+  }
+
+  /** Returns the shards of a partition's newest segment, as far as this node knows. */
+  shardsOf (named: NamedStream): readonly Shard[] {
+    return this.#newestOf(named).shards
+  }
+
+  /** Returns a partition's newest segment. A count may know it before its announcement has reached this node. */
+  #newestOf ({ stream, genesis: { descriptor } }: NamedStream): Pick<NewestListed, 'shards' | 'replication'> {
+    const announced = this.#runtime.census.newestOf(stream)
+    const counted = this.counts.get(stream)?.newest
+    if (counted != null && counted.baseHeight >= (announced?.baseHeight ?? 0)) {
+      return counted
+    }
+
+    return announced ?? { shards: descriptor.shards, replication: descriptor.settings.replication }
+  }
+
+  /** Returns the ids by which Kafka clients know these nodes. */
+  idsOf (peers: readonly string[]): number[] {
+    return peers.flatMap(peer => this.#runtime.catalog.member(peer)?.number ?? [])
+  }
+
+  /** Asks other nodes for a leader. A lookup serves all clients, and continues after they have stopped waiting. */
+  async #lookUp (stream: StreamId): Promise<string | undefined> {
+    const { self, catalog, clock, directory, findMaster, shards } = this.#runtime
+    const lookup = this.#lookups.get(stream) ?? this.#queue.add(async () => {
+      const master = await findMaster(stream, self).catch(() => undefined)
+      this.#lookups.delete(stream)
+      return master?.peerId
+    })
+    this.#lookups.set(stream, lookup)
+    const late = (): Error => new DeadlineError(`The leader of ${stream} is still being looked up`)
+
+    return await withDeadline(clock, LOOKUP_WAIT_MS, { late }, async () => await lookup).catch(() => {
+      const first = catalog.byStream(stream)?.genesis.descriptor
+      const last = directory.cache.tailOf(stream)?.master ?? first?.shards[first.master]?.peerId
+      // a replica without a leader knows better
+      return shards.tail(stream) == null ? last : undefined
+    })
+  }
+
+  async #metadata (request: RequestOf<'Metadata'>, session: Session): Promise<ResponseOf<'Metadata'>> {
+    const { topics, allowAutoTopicCreation, includeClusterAuthorizedOperations, includeTopicAuthorizedOperations } =
+      request
+    const { self, cluster, catalog, access } = this.#runtime
+    const { peer } = session
+    const isAll = topics == null || (topics.length === 0 && session.version === 0)
+    // a peer without permissions sees no topics, unless it has just got one
+    const asked = partitionsIn(isAll && !access.may(peer, 'describe') ? [{}] : topics)
+    const isCurrent = await awaitPartitions(this.#runtime, peer, 'find', asked)
+    if (!access.isFollowed) {
+      // closes the connection: this node knows neither the topics nor the other nodes
+      throw new BusyError('This node has not read the catalog of its cluster yet')
+    }
+    const denial = (code: number): number => isCurrent || code === KAFKA.invalidTopic ? code : KAFKA.leaderNotAvailable
+    const listed = isAll
+      ? this.#visibleTopics(peer).map(name => ({ topicId: '', name }))
+      : distinct(topics, ({ topicId, name }) => isTopicId(topicId) ? topicId : name ?? '')
+    const found = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<FoundTopic | TopicResponse> => {
+      const first = isTopicId(id) ? topicById(catalog, id) : undefined
+      const byId = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : undefined
+      const topic = isTopicId(id) ? byId : name
+      if (topic == null) {
+        return { errorCode: denial(KAFKA.unknownTopicId), topicId: id }
+      }
+      const mayCreate = allowAutoTopicCreation && !isAll && catalog.kafkaDefaults.autoCreateTopics
+      const partitions = await this.#partitionsFor(topic, mayCreate, session)
+      if (typeof partitions === 'number') {
+        return { errorCode: denial(partitions), name: topic, topicId: id }
+      }
+
+      return { name: topic, all: partitions, from: 0, page: partitions }
+    }))
+    await this.#countCopies(found)
+    const nodes = this.nodes(session.listener)
+    const answers = await Promise.all(found.map(async (topic): Promise<TopicResponse> => {
+      if (!isFound(topic)) {
+        return topic
+      }
+
+      return {
+        name: topic.name,
+        topicId: topicId(topic.all),
+        partitions: await this.#partitions(topic, nodes, session),
+        topicAuthorizedOperations: includeTopicAuthorizedOperations
+          ? topicOperations(this.#runtime, peer, topic.all[0]!)
+          : undefined
+      }
+    }))
+
+    return {
+      brokers: [...nodes.values()],
+      clusterId: cluster,
+      controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
+      topics: answers,
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations
+        ? clusterOperations(this.#runtime, peer)
+        : undefined
+    }
+  }
+
+  #describeCluster (
+    { endpointType, includeClusterAuthorizedOperations }: RequestOf<'DescribeCluster'>,
+    { listener, peer }: Session
+  ): ResponseOf<'DescribeCluster'> {
+    const { self, cluster } = this.#runtime
+    if (endpointType !== BROKERS) {
+      return {
+        errorCode: endpointType === CONTROLLERS ? KAFKA.mismatchedEndpointType : KAFKA.unsupportedEndpointType,
+        errorMessage: 'All nodes are brokers'
+      }
+    }
+    const nodes = this.nodes(listener)
+
+    return {
+      clusterId: cluster,
+      controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
+      brokers: [...nodes.values()].map(({ nodeId, ...address }) => ({ brokerId: nodeId, ...address })),
+      clusterAuthorizedOperations: includeClusterAuthorizedOperations
+        ? clusterOperations(this.#runtime, peer)
+        : undefined
+    }
+  }
+
+  async #describePartitions (
+    { topics, responsePartitionLimit, cursor }: RequestOf<'DescribeTopicPartitions'>,
+    session: Session
+  ): Promise<ResponseOf<'DescribeTopicPartitions'>> {
+    const names = topics.length === 0 ? this.#visibleTopics(session.peer) : [...new Set(topics.map(({ name }) => name))]
+    if (cursor != null && (cursor.partitionIndex < 0 || (topics.length > 0 && !names.includes(cursor.topicName)))) {
+      return { topics: names.map(name => ({ errorCode: KAFKA.invalidRequest, name })) }
+    }
+    const found: Array<FoundTopic | DescribedTopic> = []
+    let left = Math.max(1, Math.min(responsePartitionLimit, PAGE_PARTITIONS_MAX))
+    let nextCursor: typeof cursor = null
+    for (const name of names.filter(name => name >= (cursor?.topicName ?? '')).sort()) {
+      if (left === 0) {
+        nextCursor ??= { topicName: name, partitionIndex: 0 }
+        break
+      }
+      const all = await this.#partitionsFor(name, false, session)
+      if (typeof all === 'number') {
+        found.push({ errorCode: all, name })
+        continue
+      }
+      const from = name === cursor?.topicName ? cursor.partitionIndex : 0
+      const page = all.slice(from, from + left)
+      left -= page.length
+      nextCursor = from + page.length < all.length ? { topicName: name, partitionIndex: from + page.length } : null
+      found.push({ name, all, from, page })
+    }
+    await this.#countCopies(found)
+    const nodes = this.nodes(session.listener)
+    const described = await Promise.all(found.map(async (topic): Promise<DescribedTopic> => {
+      if (!isFound(topic)) {
+        return topic
+      }
+      const partitions = await this.#partitions(topic, nodes, session)
+
+      return {
+        name: topic.name,
+        topicId: topicId(topic.all),
+        partitions: partitions.map(partition => ({
+          ...partition,
+          errorCode: KAFKA.none,
+          eligibleLeaderReplicas: [],
+          lastKnownElr: []
+        })),
+        topicAuthorizedOperations: topicOperations(this.#runtime, session.peer, topic.all[0]!)
+      }
+    }))
+
+    return { topics: described, nextCursor }
+  }
+
+  /** Counts the copies of all partitions of a response together. */
+  async #countCopies (topics: readonly object[]): Promise<void> {
+    await this.counts.refresh(topics.filter(isFound).flatMap(({ page }) => page.map(({ stream }) => stream)))
+  }
+
+  async #partitions (
+    { from, page }: FoundTopic,
+    nodes: ReadonlyMap<string, Broker>,
+    session: Session
+  ): Promise<Array<ItemOf<TopicResponse['partitions']>>> {
+    return await Promise.all(
+      page.map(async (named, index) => await this.#partition(named, from + index, nodes, session))
+    )
+  }
+
+  #visibleTopics (peer: string): string[] {
+    const { access, catalog } = this.#runtime
+
+    return allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream })).map(({ name }) => name)
+  }
+
+  /** Returns a topic's partitions, or the error that the client gets. */
+  async #partitionsFor (topic: string, mayCreate: boolean, session: Session): Promise<readonly NamedStream[] | number> {
+    const { catalog, access } = this.#runtime
+    if (!isTopicName(topic)) {
+      return KAFKA.invalidTopic
+    }
+    const whole = catalog.byName(topic)
+    if (whole != null && !access.may(session.peer, 'find', { stream: whole.stream })) {
+      return KAFKA.topicAuthorizationFailed
+    }
+    const existing = (): readonly NamedStream[] | number => {
+      const partitions = partitionsOf(catalog, topic)
+      return partitions.length > 0 ? partitions : KAFKA.leaderNotAvailable
+    }
+    if (whole != null) {
+      return existing()
+    }
+    const isAllowed = isStreamName(topic) && access.may(session.peer, 'create', { name: topic })
+    if (mayCreate && isAllowed && !isReserved(topic)) {
+      await this.#options.create(topic, session).catch(() => {}) // clients ask again while the topic is unknown
+      return existing()
+    }
+
+    // clients that may not use a topic don't learn whether it exists
+    return isAllowed || access.may(session.peer, 'find', { name: topic })
+      ? KAFKA.unknownTopicOrPartition
+      : KAFKA.topicAuthorizationFailed
+  }
+
+  async #partition (
+    named: NamedStream,
+    partitionIndex: number,
+    nodes: ReadonlyMap<string, Broker>,
+    session: Session
+  ): Promise<ItemOf<TopicResponse['partitions']>> {
+    const master = await this.leaderOf(named.stream, session)
+    const leader = master == null ? undefined : nodes.get(master)?.nodeId
+    // `nodes` is older than the lookup, during which the master may have connected
+    if (master != null && this.#isUp(master) && this.#options.listenersOf(master).length <= session.listener) {
+      this.#logOnce(
+        `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`
+      )
+    }
+    const { all, inSync } = this.replicasOf(named, leader == null ? undefined : master)
+
+    return {
+      errorCode: leader == null ? KAFKA.leaderNotAvailable : KAFKA.none,
+      partitionIndex,
+      leaderId: leader ?? NO_LEADER,
+      replicaNodes: this.idsOf(all),
+      isrNodes: this.idsOf(inSync),
+      offlineReplicas: this.idsOf(all.filter(peer => !this.#isUp(peer)))
+    }
+  }
+
+  /** Describes the replicas of a partition by the last count of its copies. */
+  replicasOf (named: NamedStream, leader: string | undefined): Replicas {
+    const { members } = this.#runtime
+    const { shards, replication } = this.#newestOf(named)
+
+    return replicasOf({
+      shards,
+      replication,
+      assigned: named.assigned?.peers,
+      leader,
+      count: this.counts.get(named.stream),
+      members: members.all(),
+      isUp: peer => this.#isUp(peer)
+    })
+  }
+
+  #isUp (peer: string): boolean {
+    return peer === this.#runtime.self || this.#runtime.hub.isUp(peer)
+  }
+
+  #logOnce (problem: string): void {
+    if (!this.#problems.has(problem)) {
+      addWithin(this.#problems, problem, PROBLEMS_MAX)
+      this.#runtime.logger('kafka').error('%s', problem)
+    }
+  }
+}
+
+function isFound (topic: object): topic is FoundTopic {
+  return 'page' in topic
+}

@@ -1,0 +1,97 @@
+/** Remembers the counts of copies, so that many requests for metadata cause few requests between nodes. */
+import { withDeadline } from '../../../base/deadline.js'
+import { DeadlineError } from '../../../base/errors.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { areOnSameNodes } from '../../../placement/holders.js'
+import type { StreamId } from '../../../chain/index.js'
+import type { CopyCount } from '../../redundancy/protocol/redundancy.pb.js'
+import type { GatewayRuntime } from '../runtime.js'
+
+/** number of partitions whose last counts are remembered: as many as a cluster can have */
+const REMEMBERED_MAX = 65_536
+/** how long a count serves further requests if the partition's replicas had everything, in ms */
+const COMPLETE_FOR_MS = 1_000
+/** how long any other count serves further requests, in ms */
+const SHORT_FOR_MS = 50
+/** how long a request waits for the first count of a partition, in ms */
+const FIRST_WAIT_MS = 1_000
+/** how long it waits for a later count, in ms. A frozen node must not keep clients from finding the next leader */
+const RECOUNT_WAIT_MS = 100
+
+interface Counted {
+  readonly count: CopyCount
+  readonly askedMs: number
+}
+
+export class RecentCounts {
+  readonly #runtime: Pick<GatewayRuntime, 'census' | 'clock'>
+  readonly #counted = lruCache<StreamId, Counted>(REMEMBERED_MAX)
+  readonly #counting = new Map<StreamId, Promise<unknown>>()
+
+  constructor (runtime: Pick<GatewayRuntime, 'census' | 'clock'>) {
+    this.#runtime = runtime
+  }
+
+  /** Returns the last count of a partition, if there is one. */
+  get (stream: StreamId): CopyCount | undefined {
+    return this.#counted.get(stream)?.count
+  }
+
+  /** Counts those of these partitions that have no recent count. If that takes long, it continues in the background. */
+  async refresh (streams: readonly StreamId[]): Promise<void> {
+    const outdated = streams.filter(stream => !this.#isRecent(stream))
+    if (outdated.length === 0) {
+      return
+    }
+    this.#begin(outdated.filter(stream => !this.#counting.has(stream)))
+    const counting = new Set(outdated.flatMap(stream => this.#counting.get(stream) ?? []))
+    const waitMs = outdated.every(stream => this.#counted.has(stream)) ? RECOUNT_WAIT_MS : FIRST_WAIT_MS
+    const late = (): Error => new DeadlineError('The copies are still being counted')
+
+    await withDeadline(this.#runtime.clock, waitMs, { late }, async () => await Promise.all(counting))
+      .catch((err: unknown) => {
+        if (!(err instanceof DeadlineError)) {
+          throw err
+        }
+      })
+  }
+
+  /** Counts partitions now, however long that takes. */
+  async recount (streams: readonly StreamId[]): Promise<void> {
+    const { census, clock } = this.#runtime
+    const askedMs = clock.nowMs()
+    for (const count of await census.count(streams)) {
+      // a count that had to wait for a silent node must not replace a later one
+      if (askedMs >= (this.#counted.get(count.stream)?.askedMs ?? -Infinity)) {
+        this.#counted.set(count.stream, { count, askedMs })
+      }
+    }
+  }
+
+  #begin (streams: readonly StreamId[]): void {
+    if (streams.length === 0) {
+      return
+    }
+    const counting = this.recount(streams).finally(() => {
+      streams.forEach(stream => this.#counting.delete(stream))
+    })
+    streams.forEach(stream => this.#counting.set(stream, counting))
+  }
+
+  #isRecent (stream: StreamId): boolean {
+    const { census, clock } = this.#runtime
+    const counted = this.#counted.get(stream)
+    if (counted == null) {
+      return false
+    }
+    const { nodes, shortSegments } = counted.count
+    const ageMs = clock.nowMs() - counted.askedMs
+    if (ageMs >= COMPLETE_FOR_MS) {
+      return false
+    }
+    const inSync = nodes.filter(({ hasNewest }) => hasNewest)
+
+    return ageMs < SHORT_FOR_MS ||
+      (shortSegments === 0 && areOnSameNodes(inSync, census.newestOf(stream)?.shards ?? []))
+  }
+}

@@ -1,0 +1,63 @@
+/**
+ * Lets requests wait for recent grants and topics. Clients never repeat a request that was refused for lack of a
+ * permission, and few do so for an unknown topic, so a node must not refuse one because it lags behind the catalog.
+ */
+import { BusyError } from '../../../base/errors.js'
+import { RESOURCE } from './config-definitions.js'
+import { awaitPartitions, knowsGrants, partitionsIn } from './topic-access.js'
+import type { Right } from '../../../access/rights.js'
+import type { ApiName, RequestOf } from '../wire/apis.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Handler, Handlers } from '../session.js'
+import type { AskedTopic } from './topic-access.js'
+
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
+
+/** Returns the right that a request needs, and the topics on which it needs it. */
+type Needs<Name extends ApiName> = (request: RequestOf<Name>) => readonly [Right, readonly AskedTopic[] | null]
+
+const onCluster = () => ['describe', null] as const
+
+/** The other handlers wait themselves, and have an error code at which clients retry. */
+const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
+  DescribeTopicPartitions: ({ topics }) => ['find', topics],
+  DescribeConfigs: ({ resources }) => [
+    'find',
+    resources.flatMap(({ resourceType, resourceName: name }) => resourceType === RESOURCE.topic ? { name } : [])
+  ],
+  DescribeLogDirs: ({ topics }) => ['find', topics],
+  ElectLeaders: ({ topicPartitions }) => ['find', topicPartitions],
+  AlterPartitionReassignments: ({ topics }) => ['find', topics],
+  DeleteTopics: ({ topics }) => ['find', topics],
+  DeleteRecords: ({ topics }) => ['find', topics],
+  DescribeProducers: ({ topics }) => ['read', topics],
+  OffsetCommit: ({ topics }) => ['read', topics],
+  TxnOffsetCommit: ({ topics }) => ['read', topics],
+  AddPartitionsToTxn: ({ topics }) => ['append', topics],
+  OffsetDelete: ({ topics }) => ['read', topics],
+  OffsetFetch: ({ topics, groups }) => ['find', [{ topics }, ...groups].flatMap(({ topics }) => topics ?? [])],
+  ListGroups: onCluster,
+  ListTransactions: onCluster,
+  ListConfigResources: onCluster,
+  ListPartitionReassignments: onCluster
+}
+
+/**
+ * Returns handlers that first catch up with the catalog if the client lacks a permission, or a partition is unknown. If
+ * that fails, they throw a {@link BusyError}. That closes the connection, and the client tries another node.
+ */
+export function withRecentGrants (runtime: Runtime, handlers: Handlers): Handlers {
+  const waiting = <Name extends ApiName>(name: Name): Handler<Name> => async (request, session) => {
+    const [right, topics] = NEEDS[name]!(request)
+    const partitions = partitionsIn(topics)
+    const isKnown = await awaitPartitions(runtime, session.peer, right, partitions) &&
+      (partitions.length > 0 || await knowsGrants(runtime, session.peer, 'describe'))
+    if (!isKnown) {
+      throw new BusyError("This node can't read the catalog of its cluster")
+    }
+
+    return await handlers[name](request, session)
+  }
+
+  return { ...handlers, ...Object.fromEntries((Object.keys(NEEDS) as ApiName[]).map(name => [name, waiting(name)])) }
+}

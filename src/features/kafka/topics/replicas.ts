@@ -1,0 +1,96 @@
+/** Describes the copies of a partition in Kafka's terms: its replicas, those in sync, and those that move. Pure. */
+import { activeMembers, isPlacedOn } from '../../../placement/holders.js'
+import type { Shard } from '../../../chain/index.js'
+import type { PlacementMember } from '../../../placement/holders.js'
+import type { CopyCount, NodeCopies } from '../../redundancy/protocol/redundancy.pb.js'
+
+/** What a gateway knows of a partition. */
+export interface PartitionFacts {
+  /** the shards of its newest segment */
+  readonly shards: readonly Shard[]
+  /** its setting, as far as this node knows it */
+  readonly replication: number
+  /** the nodes that an admin has chosen for it */
+  readonly assigned: readonly string[] | undefined
+  readonly leader: string | undefined
+  /** undefined if its copies couldn't be counted yet */
+  readonly count: CopyCount | undefined
+  readonly members: readonly PlacementMember[]
+  readonly isUp: (peer: string) => boolean
+}
+
+/** All lists have peer ids. */
+export interface Replicas {
+  /** as they were assigned, or else the leader first. During a move, they include the nodes that are being removed */
+  readonly all: readonly string[]
+  /** If there are three, any two nodes can be lost without losing a record that is older than two seconds. */
+  readonly inSync: readonly string[]
+  /** undefined unless the partition is being moved to its assigned nodes */
+  readonly move?: Move
+}
+
+export interface Move {
+  /** the assigned nodes that don't have all records yet */
+  readonly adding: readonly string[]
+  /** the other nodes that still have records which are needed */
+  readonly removing: readonly string[]
+}
+
+export function replicasOf (facts: PartitionFacts): Replicas {
+  const { assigned = [], shards, members } = facts
+  const active = activeMembers(members).filter(({ peerId }) => assigned.includes(peerId))
+  const isAssigned = assigned.length === shards.length && active.length === assigned.length
+
+  return isAssigned ? assignedReplicas(facts, assigned) : placedReplicas(facts)
+}
+
+/**
+ * Describes a partition whose nodes the cluster chooses. Its earlier segments may be on other nodes than the replicas,
+ * so at most as many replicas are in sync as the segment with the fewest copies has.
+ */
+function placedReplicas (facts: PartitionFacts): Replicas {
+  const { shards, replication, leader, count, members, isUp } = facts
+  const peers = shards.map(({ peerId }) => peerId)
+  const leaders = leader == null ? [] : [leader]
+  // A segment that was opened while nodes were down may have too few shards. Monitors should see what is missing.
+  const down = members.map(({ peerId }) => peerId).filter(peer => !isUp(peer))
+  const all = [...new Set([...leaders, ...peers, ...down])].slice(0, Math.max(peers.length, replication))
+  if (count == null) {
+    return { all, inSync: leaders }
+  }
+
+  const current = all.filter(peer => copiesOn(peer, facts)?.hasNewest === true)
+  const hasHistory = (peer: string): boolean => copiesOn(peer, facts)?.hasHistory === true
+  const best = current.toSorted((a, b) => Number(hasHistory(b)) - Number(hasHistory(a)))
+    .slice(0, Math.max(1, count.copies))
+
+  return { all, inSync: current.filter(peer => best.includes(peer)) }
+}
+
+/** Describes a partition whose assignment applies. A replica is in sync once it has all of the partition's records. */
+function assignedReplicas (facts: PartitionFacts, assigned: readonly string[]): Replicas {
+  const { shards, leader, count } = facts
+  const peers = shards.map(({ peerId }) => peerId)
+  const isPlaced = isPlacedOn(shards, assigned)
+  const hasHistory = (peer: string): boolean => copiesOn(peer, facts)?.hasHistory === true
+  const hasAll = (peer: string): boolean => hasHistory(peer) && copiesOn(peer, facts)?.hasNewest === true
+  // A replica that has had every segment from the start is not being added, even if it is down or lags.
+  const isCopying = count?.hasMoved === true && !assigned.every(hasHistory)
+  if (isPlaced && !isCopying) {
+    return { all: assigned, inSync: assigned.filter(peer => count == null ? peer === leader : hasAll(peer)) }
+  }
+
+  const adding = assigned.filter(peer => !peers.includes(peer) || (isCopying && !hasHistory(peer)))
+  const sources = isCopying ? count.nodes.map(({ peerId }) => peerId) : []
+  const removing = [...new Set([...peers, ...sources])].filter(peer => !assigned.includes(peer))
+  // As in Kafka, the old replicas stay in sync until the move is over, as far as there are that many copies.
+  const remaining = removing.filter(peer => copiesOn(peer, facts) != null)
+  const inSync = [...assigned.filter(hasAll), ...remaining].slice(0, Math.max(1, count?.copies ?? 0))
+
+  return { all: [...assigned, ...removing], inSync, move: { adding, removing } }
+}
+
+/** Returns the counted copies of a node, unless it has gone down since. */
+function copiesOn (peer: string, { count, isUp }: PartitionFacts): NodeCopies | undefined {
+  return isUp(peer) ? count?.nodes.find(({ peerId }) => peerId === peer) : undefined
+}

@@ -1,0 +1,84 @@
+/** Serves the versions that name topics by their ids with the handlers for names. */
+import { KAFKA } from '../wire/errors.js'
+import { awaitPartitions } from './topic-access.js'
+import { partitionOf, topicById, topicId } from './topics.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Handlers, Session } from '../session.js'
+
+/** the first version of each API that has ids instead of names */
+export const IDS_FROM = { Produce: 13, Fetch: 13, OffsetCommit: 10, OffsetFetch: 10 } as const
+/** begins the name that stands for an unknown id, so that no topic has it */
+const UNKNOWN = '#'
+
+type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
+type Identified = { readonly topicId: string }
+
+/** Returns the name of the topic with an id, or one for which `isUnknownId` is true. */
+export function nameOfId (catalog: Runtime['catalog'], id: string): string {
+  return topicById(catalog, id)?.name ?? UNKNOWN + id
+}
+
+export function isUnknownId (name: string): boolean {
+  return name.startsWith(UNKNOWN)
+}
+
+/** Returns handlers that accept ids. Fetch resolves them itself, because its sessions outlast topics. */
+export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
+  const { catalog } = runtime
+  const named = <T extends Identified>(topics: readonly T[]): Array<T & { name: string }> =>
+    topics.map(topic => ({ ...topic, name: nameOfId(catalog, topic.topicId) }))
+  const results = <P>(name: string | undefined, partitions: readonly P[] = []): readonly P[] =>
+    isUnknownId(name!) ? partitions.map(one => ({ ...one, errorCode: KAFKA.unknownTopicId })) : partitions
+  // another node may just have created a topic
+  const awaitIds = async (topics: readonly Identified[], { peer }: Session): Promise<boolean> =>
+    await awaitPartitions(
+      runtime,
+      peer,
+      'read',
+      named(topics).flatMap(({ name }) => isUnknownId(name) ? { topic: name, partition: 0 } : [])
+    )
+  const produceByIds: Handlers['Produce'] = async (request, session) => {
+    // it awaits nothing first, so that no later request overtakes it
+    const response = await handlers.Produce({ ...request, topicData: named(request.topicData) }, session)
+    const responses = response?.responses?.map(({ name, partitionResponses }, index) => ({
+      topicId: request.topicData[index]!.topicId,
+      partitionResponses: results(name, partitionResponses)
+    }))
+    return response && { ...response, responses }
+  }
+
+  return {
+    ...handlers,
+    Produce: async (request, session) =>
+      await (session.version < IDS_FROM.Produce ? handlers.Produce : produceByIds)(request, session),
+    async OffsetCommit (request, session) {
+      if (session.version < IDS_FROM.OffsetCommit) {
+        return await handlers.OffsetCommit(request, session)
+      }
+      await awaitIds(request.topics, session)
+      const response = await handlers.OffsetCommit({ ...request, topics: named(request.topics) }, session)
+      const topics = response?.topics?.map(({ name, partitions }, index) => ({
+        topicId: request.topics[index]!.topicId,
+        partitions: results(name, partitions)
+      }))
+      return { ...response, topics }
+    },
+    async OffsetFetch (request, session) {
+      if (session.version < IDS_FROM.OffsetFetch) {
+        return await handlers.OffsetFetch(request, session)
+      }
+      await awaitIds(request.groups.flatMap(({ topics }) => topics ?? []), session)
+      const asked = request.groups.map(group => ({ ...group, topics: group.topics && named(group.topics) }))
+      const ids = new Map(asked.flatMap(({ topics }) => topics ?? []).map(({ name, topicId }) => [name, topicId]))
+      const response = await handlers.OffsetFetch({ ...request, groups: asked }, session)
+      const groups = response?.groups?.map(group => ({
+        ...group,
+        topics: group.topics?.map(({ name, partitions }) => ({
+          topicId: ids.get(name!) ?? topicId([partitionOf(catalog, name!, 0) ?? []].flat()),
+          partitions: results(name, partitions)
+        }))
+      }))
+      return { ...response, groups }
+    }
+  }
+}

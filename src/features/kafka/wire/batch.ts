@@ -1,0 +1,421 @@
+/** Converts Kafka's record batches to frames and back, without creating an object for each record. */
+import { addon } from '../../../base/addon.js'
+import { crc32c } from '../../../base/crc32c.js'
+import {
+  allocateShared,
+  BlockCursor,
+  Codec,
+  concat,
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  FrameBuilder,
+  LARGE_BLOCK_BYTES_MAX,
+  NO_PRODUCER,
+  packFrames,
+  timeOfRecord
+} from '../../../chain/index.js'
+import {
+  addRecord,
+  BATCH_HEADER_BYTES,
+  BATCH_MAGIC,
+  CRC_END,
+  endBatch,
+  finishBatch,
+  LENGTH_END,
+  RecordReader,
+  Scratch,
+  TIME_SPAN_MS_MAX
+} from '../../../chain/kafka-records.js'
+import { compressLz4, compressZstd } from '../../../chain/codecs.js'
+import { decompressRecords } from './compression.js'
+import { KAFKA, KafkaError } from './errors.js'
+import type { Content, Frame, Sequence, Survivor } from '../../../chain/index.js'
+
+interface NativeBatches {
+  /**
+   * Writes a frame of data as one batch, and returns its length. Returns 0 if the batch doesn't fit, the frame isn't
+   * valid, or one batch isn't enough.
+   */
+  toBatch(frame: Uint8Array, hasRecords: boolean, batch: Uint8Array): number
+  /**
+   * Like `toBatch`, for consecutive frames. It stops before the first one that it can't convert or that has an erased
+   * block. `converted` gets the bytes of the frames before that, and the number of their blocks.
+   */
+  toBatches(frames: Uint8Array, hasRecords: boolean, batches: Uint8Array, converted: Uint32Array): number
+  /**
+   * Writes a batch's uncompressed records as blocks, as many as fit into `frame`. `state` has the index of the next
+   * record, where it begins, and where the next block begins in the frame. It leaves space for the salts. Returns false
+   * if a record isn't valid.
+   */
+  toBlocks(
+    records: Uint8Array,
+    count: number,
+    baseTime: number,
+    hasRecords: boolean,
+    frame: Uint8Array,
+    state: Uint32Array
+  ): boolean
+}
+
+/** undefined where the addon can't be used, or the processor computes no CRC-32C */
+export const nativeBatches = addon.kafka as NativeBatches | undefined
+
+const CODEC_BITS = 7
+const APPEND_TIME_BIT = 0x08
+const TRANSACTIONAL_BIT = 0x10
+const CONTROL_BIT = 0x20
+/** the first versions of Produce that have record batches, and zstd */
+const [BATCHES_FROM, ZSTD_FROM] = [3, 7]
+
+/** most bytes that a block needs besides those of its record in the batch */
+const BLOCK_EXTRA_BYTES = 64
+/** A batch of survivors ends once it has this size, so that small responses fit several. */
+const SURVIVORS_BATCH_BYTES = 16 * 1024
+/**
+ * Sizes in a batch are twice as large, and may take one more byte, but a block's salt isn't part of a batch: in nearly
+ * all cases, this times the size of the frame is enough
+ */
+const GROWTH_MAX = 1.02
+
+export interface BatchProducer {
+  readonly id: number
+  readonly epoch: number
+  /** of the first record, from 0 to 2³¹ - 1; then it starts at 0 again */
+  readonly sequence: number
+}
+
+/** The offsets `[from, to)` of a batch whose records are all gone, and its time; -1 if that isn't known. */
+export interface Emptied {
+  readonly from: number
+  readonly to: number
+  readonly timeMs: number
+}
+
+/** A batch that a client sent. Its records are still compressed. */
+export interface Batch {
+  readonly count: number
+  /** undefined if the records aren't numbered */
+  readonly producer?: BatchProducer
+  readonly isTransactional?: boolean
+  readonly codec: number
+  /** time of the first record, from which the others are counted, in ms */
+  readonly baseTime: number
+  readonly records: Uint8Array
+}
+
+/** Reads and checks a partition's only batch in this version of Produce. @throws {KafkaError} naming what is wrong */
+export function parseBatch (bytes: Uint8Array, version = ZSTD_FROM): Batch {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  if (bytes.length > CRC_END && view.getInt8(16) < BATCH_MAGIC) {
+    throw new KafkaError(
+      version < BATCHES_FROM ? KAFKA.unsupportedForMessageFormat : KAFKA.invalidRecord,
+      `Message format ${view.getInt8(16)} isn't supported. Use a client for Kafka 0.11 or later`
+    )
+  }
+  if (
+    bytes.length < BATCH_HEADER_BYTES || view.getInt8(16) !== BATCH_MAGIC ||
+    view.getInt32(8) + LENGTH_END !== bytes.length
+  ) {
+    const hasOne = bytes.length >= BATCH_HEADER_BYTES && view.getInt32(8) + LENGTH_END >= bytes.length
+    throw new KafkaError(
+      hasOne ? KAFKA.corruptMessage : KAFKA.invalidRecord,
+      `Expected one complete record batch, got ${bytes.length} bytes`
+    )
+  }
+  if (crc32c(bytes.subarray(CRC_END)) !== view.getUint32(17)) {
+    throw new KafkaError(KAFKA.corruptMessage, 'The checksum of the record batch is wrong')
+  }
+  const attributes = view.getInt16(CRC_END)
+  const count = view.getInt32(57)
+  if (count <= 0 || view.getInt32(23) !== count - 1 || (attributes & CONTROL_BIT) !== 0) {
+    throw new KafkaError(
+      KAFKA.invalidRecord,
+      `A batch of ${count} records has ${view.getInt32(23)} as its last offset delta, or is a control batch`
+    )
+  }
+  if ((attributes & CODEC_BITS) === Codec.zstd && version < ZSTD_FROM) {
+    throw new KafkaError(KAFKA.unsupportedCompressionType, `zstd needs version ${ZSTD_FROM} of Produce, not ${version}`)
+  }
+
+  return {
+    count,
+    producer: producerOf(bytes),
+    isTransactional: (attributes & TRANSACTIONAL_BIT) !== 0,
+    codec: attributes & CODEC_BITS,
+    baseTime: Number(view.getBigInt64(27)),
+    records: bytes.subarray(BATCH_HEADER_BYTES)
+  }
+}
+
+/** Returns a batch's producer without checking the batch; undefined if it has none. */
+export function producerOf (bytes: Uint8Array): BatchProducer | undefined {
+  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+  const id = bytes.length < BATCH_HEADER_BYTES ? -1 : Number(view.getBigInt64(43))
+
+  // some clients send an epoch and a sequence without a producer
+  return id < 0 ? undefined : { id, epoch: view.getInt16(51), sequence: view.getInt32(53) }
+}
+
+/** Returns true if a batch is sent as a single record that needs a large frame. It doesn't check the batch. */
+export function isLargeRecord (bytes: Uint8Array): boolean {
+  return bytes.length > FRAME_BYTES_MAX && new DataView(bytes.buffer, bytes.byteOffset).getInt32(57) === 1
+}
+
+export interface FramesOptions {
+  readonly content: Content
+  readonly frameBytesMax: number
+  /** as for `FrameBuilder` */
+  readonly largeBytesMax?: number
+  readonly producer?: Uint8Array
+  /** of the first record; 0 if the records aren't numbered */
+  readonly sequence: Sequence
+  /** give a frame the pack that reuses the batch's own zstd bytes @default false */
+  readonly mayPack?: boolean
+}
+
+/** Returns a batch's records as frames to append: one, unless they don't fit. @throws {KafkaError} naming the record */
+export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
+  const records = decompressRecords(batch.codec, batch.records)
+  const frames = toFramesNatively(records, batch, options) ?? toFramesEach(records, batch, options)
+  const codec: Codec = batch.codec
+  for (const frame of codec === Codec.none ? [] : frames) {
+    frame.codec = codec
+    if (options.mayPack === true && codec === Codec.zstd && frames.length === 1) {
+      frame.pack = packFrames(frame.bytes, { content: options.content, sent: { plain: records, zstd: batch.records } })
+    }
+  }
+
+  return frames
+}
+
+/** where the addon continues: the number of the next record, its offset, and the offset of its block */
+const PROGRESS = new Uint32Array(3)
+/** Returns undefined where there is no addon, or a record isn't valid or too large. */
+export function toFramesNatively (
+  records: Uint8Array,
+  { count, baseTime }: Batch,
+  { content, frameBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
+): Frame[] | undefined {
+  if (nativeBatches == null) {
+    return undefined
+  }
+  const frames: Frame[] = []
+  const state = PROGRESS.fill(0)
+  while (state[0]! < count) {
+    const [first, from] = [state[0]!, state[1]!]
+    const builder = new FrameBuilder({
+      producer,
+      sequence: sequence === 0 ? 0 : sequence + first,
+      bytesMax: frameBytesMax,
+      isShortLived: true,
+      bytesExpected: FRAME_HEADER_BYTES + records.length - from + BLOCK_EXTRA_BYTES * (count - first)
+    })
+    const isWritten = builder.addWritten((frame, at) => {
+      state[2] = at
+      const isValid = nativeBatches.toBlocks(records, count, baseTime, content === 'records', frame, state)
+      return isValid && state[0]! > first ? { count: state[0]! - first, end: state[2] } : undefined
+    })
+    if (!isWritten) {
+      return undefined
+    }
+    frames.push(builder.finish())
+  }
+
+  return state[1] === records.length ? frames : undefined
+}
+
+/** Like `toFrames`, for all platforms. */
+export function toFramesEach (
+  records: Uint8Array,
+  batch: Batch,
+  { content, frameBytesMax, largeBytesMax, producer = NO_PRODUCER, sequence }: FramesOptions
+): Frame[] {
+  const reader = new RecordReader(records, malformed)
+  const frames: Frame[] = []
+  const scratch = new Scratch()
+  let builder: FrameBuilder | undefined
+  for (let index = 0; index < batch.count; index++) {
+    reader.read(index, batch.baseTime)
+    const data = content === 'records' ? scratch.recordOf(reader) : reader.onlyValue(index)
+    for (let tries = 0; builder?.add(data) !== true; tries++) {
+      if (tries === 2) {
+        throw new KafkaError(
+          KAFKA.messageTooLarge,
+          `Record ${index} has ${data.length} bytes, which is more than the topic accepts. Setting its max.message.bytes allows up to ${LARGE_BLOCK_BYTES_MAX}`
+        )
+      }
+      if (builder != null && builder.count > 0) {
+        frames.push(builder.finish())
+      }
+      builder = new FrameBuilder({
+        producer,
+        sequence: sequence === 0 ? 0 : sequence + index,
+        bytesMax: frameBytesMax,
+        largeBytesMax,
+        bytesExpected: reader.length + 24 * batch.count
+      })
+    }
+  }
+  reader.end()
+
+  return [...frames, builder!.finish()]
+}
+
+/**
+ * Returns a frame of data as batches: one, unless its times are too far apart. The first offset is the frame's height.
+ * Erased blocks are left out as Kafka's cleaner does it: the batch still covers their offsets.
+ */
+export function toBatches (frame: Frame, content: Content): Uint8Array {
+  if (nativeBatches != null && !frame.hasErased) {
+    const batch = allocateShared(Math.ceil(frame.length * GROWTH_MAX) + BATCH_HEADER_BYTES)
+    const length = nativeBatches.toBatch(frame.bytes, content === 'records', batch)
+    if (length > 0) {
+      return batch.subarray(0, length)
+    }
+  }
+
+  return convertEach(frame, content)
+}
+
+/**
+ * Returns the batch of a pack in new memory, with this codec. It is uncompressed if the codec has no encoder here:
+ * gzip, snappy, and lz4 without the addon.
+ */
+export function recodeBatch (batch: Uint8Array, codec: Codec): Uint8Array {
+  if (codec === Codec.zstd) {
+    return concat([batch])
+  }
+  const plain = decompressRecords(Codec.zstd, batch.subarray(BATCH_HEADER_BYTES))
+  const lz4 = codec === Codec.lz4 ? compressLz4(plain) : undefined
+  const recoded = concat([batch.subarray(0, BATCH_HEADER_BYTES), lz4 ?? plain])
+  finishBatch(recoded, lz4 == null ? Codec.none : codec)
+
+  return recoded
+}
+
+/** Returns plain batches with zstd or lz4, as far as that makes them smaller. With another codec, they stay plain. */
+export function compressBatches (batches: Uint8Array, codec: Codec): Uint8Array {
+  if (codec !== Codec.zstd && codec !== Codec.lz4) {
+    return batches
+  }
+  const view = new DataView(batches.buffer, batches.byteOffset, batches.byteLength)
+  const results: Uint8Array[] = []
+  for (let at = 0, end; at < batches.length; at = end) {
+    end = at + LENGTH_END + view.getInt32(at + 8)
+    const plain = batches.subarray(at + BATCH_HEADER_BYTES, end)
+    const records = codec === Codec.zstd ? compressZstd(plain) : compressLz4(plain)
+    if (records == null || records.length >= plain.length) {
+      results.push(batches.subarray(at, end))
+    } else {
+      results.push(concat([batches.subarray(at, at + BATCH_HEADER_BYTES), records]))
+      finishBatch(results.at(-1)!, codec)
+    }
+  }
+
+  return concat(results)
+}
+
+/** Changes batches so that clients take the time of their frame as that of each record. */
+export function markAppendTime (batches: Uint8Array, frame: Frame): void {
+  const view = new DataView(batches.buffer, batches.byteOffset, batches.byteLength)
+  for (let at = 0, end; at < batches.length; at = end) {
+    end = at + LENGTH_END + view.getInt32(at + 8)
+    view.setInt16(at + CRC_END, view.getInt16(at + CRC_END) | APPEND_TIME_BIT)
+    view.setBigInt64(at + 35, BigInt(Math.floor(frame.timestamp / 1000)))
+    view.setUint32(at + 17, crc32c(batches.subarray(at + CRC_END, end)))
+  }
+}
+
+/** Like `toBatches`, for all platforms and frames. */
+export function convertEach (frame: Frame, content: Content): Uint8Array {
+  const output = new Scratch()
+  output.reserve(frame.length + BATCH_HEADER_BYTES)
+  const frameTime = Math.floor(frame.timestamp / 1000)
+  let batch = { start: 0, offset: frame.height, count: 0, base: frameTime, earliest: frameTime, latest: frameTime }
+  output.at = BATCH_HEADER_BYTES
+  for (const cursor = new BlockCursor(frame); cursor.next();) {
+    if (cursor.isErased) {
+      continue
+    }
+    const { data, height } = cursor
+    const time = content === 'records' ? timeOfRecord(data) ?? frameTime : frameTime
+    if (batch.count > 0 && Math.max(batch.latest, time) - Math.min(batch.earliest, time) > TIME_SPAN_MS_MAX) {
+      endBatch(output, batch, height)
+      batch = { start: output.at, offset: height, count: 0, base: time, earliest: time, latest: time }
+      output.reserve(BATCH_HEADER_BYTES)
+      output.at += BATCH_HEADER_BYTES
+    }
+    if (batch.count === 0) {
+      Object.assign(batch, { base: time, earliest: time, latest: time })
+    }
+    batch.count++
+    batch.earliest = Math.min(batch.earliest, time)
+    batch.latest = Math.max(batch.latest, time)
+    addRecord(output, data, content, time - batch.base, height - batch.offset)
+  }
+  endBatch(output, batch, frame.end)
+
+  return output.bytes.subarray(0, output.at)
+}
+
+/**
+ * Returns one batch with survivors from an index on, and the index after its last one. It ends with its last record,
+ * because some clients take their next offset from the one and some from the other.
+ */
+export function batchOfSurvivors (
+  survivors: readonly Survivor[],
+  from: number,
+  hasAppendTime: boolean
+): { readonly batch: Uint8Array, readonly to: number } {
+  const timeOf = ({ data, timestamp }: Survivor): number =>
+    (hasAppendTime ? undefined : timeOfRecord(data)) ?? Math.floor(timestamp / 1000)
+  const output = new Scratch()
+  const [offset, base] = [survivors[from]!.height, timeOf(survivors[from]!)]
+  let [to, earliest, latest] = [from, base, base]
+  output.reserve(2 * SURVIVORS_BATCH_BYTES)
+  for (output.at = BATCH_HEADER_BYTES; to < survivors.length && output.at < SURVIVORS_BATCH_BYTES; to++) {
+    const survivor = survivors[to]!
+    const time = timeOf(survivor)
+    const spanMs = Math.max(latest, time) - Math.min(earliest, time)
+    if (spanMs > (hasAppendTime ? 0 : TIME_SPAN_MS_MAX) || survivor.height - offset >= 2 ** 31) {
+      break
+    }
+    earliest = Math.min(earliest, time)
+    latest = Math.max(latest, time)
+    addRecord(output, survivor.data, 'records', time - base, survivor.height - offset)
+  }
+  const header = { start: 0, offset, count: to - from, base, latest }
+  endBatch(output, header, survivors[to - 1]!.height + 1, hasAppendTime ? APPEND_TIME_BIT : 0)
+
+  return { batch: output.bytes.slice(0, output.at), to }
+}
+
+/**
+ * Returns a batch without records, which takes a client past offsets whose records are gone. Kafka's cleaner leaves one
+ * like it at the end of what it has cleaned.
+ */
+export function emptyBatch ({ from, to, timeMs }: Emptied, hasAppendTime: boolean): Uint8Array {
+  const bytes = new Uint8Array(BATCH_HEADER_BYTES)
+  const header = { start: 0, offset: from, count: 0, base: -1, latest: timeMs }
+  endBatch({ bytes, at: bytes.length }, header, to, hasAppendTime ? APPEND_TIME_BIT : 0)
+
+  return bytes
+}
+
+/** Returns the time of each record of a frame, in ms: its own, or that of its block; -1 if it is erased. */
+export function timesOf (frame: Frame, content: Content): number[] {
+  const frameTime = Math.floor(frame.timestamp / 1000)
+  const times: number[] = []
+  for (const cursor = new BlockCursor(frame); cursor.next();) {
+    times.push(cursor.isErased ? -1 : (content === 'records' ? timeOfRecord(cursor.data) : undefined) ?? frameTime)
+  }
+
+  return times
+}
+
+function malformed (what: string, isTime = false): KafkaError {
+  return new KafkaError(
+    isTime ? KAFKA.invalidTimestamp : KAFKA.invalidRecord,
+    `The record batch can't be read: ${what}`
+  )
+}

@@ -1,0 +1,94 @@
+import { Directory } from '../../directory/directory.js'
+import { CONNECTED_MAX } from '../../directory/lookup.js'
+import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
+import type { SegmentList } from '../../actors/sealed/segment-list.js'
+import type { MissingSegmentFinder } from '../../actors/maintenance/missing-segment-finder.js'
+import type { CertificateVerifier } from '../../actors/ports.js'
+import type { Clock } from '../../base/clock.js'
+import type { Events } from '../../base/events.js'
+import type { Logger } from '../../base/log.js'
+import type { Members } from '../../base/members.js'
+import type { SegmentId, Signer, StreamId, VerifySignature } from '../../chain/index.js'
+import type { CatalogActor } from '../../cluster/catalog.js'
+import type { HostPorts } from '../node-parts.js'
+import type { NodePeers } from './node-peers.js'
+
+export interface CreateDirectoryOptions {
+  /** peer id of this node */
+  readonly self: string
+  readonly signer: Signer
+  readonly verify: VerifySignature
+  readonly certificateVerifier: CertificateVerifier
+  readonly members: Members
+  readonly peers: NodePeers
+  readonly host: HostPorts
+  readonly catalog: CatalogActor
+  readonly segments: SegmentList
+  readonly sealedSegments: Pick<SealedSegments, 'records'>
+  readonly finder: MissingSegmentFinder
+  readonly events: Events<{ 'stream:purged': StreamId, 'segment:dropped': SegmentId, 'members:changed': unknown }>
+  readonly clock: Clock
+  readonly log: Logger
+}
+
+/** Creates a node's directory, which learns of new segments of other nodes before anyone else here. */
+export function createDirectory (node: CreateDirectoryOptions): Directory {
+  const { self, signer, verify, members, host, segments, finder, events, clock, log } = node
+  const isSmall = (): boolean => members.all().length <= CONNECTED_MAX + 1
+  const directory = new Directory({
+    signer,
+    verify,
+    checkForFork: async certificate => {
+      await node.certificateVerifier.checkForFork(certificate)
+    },
+    clock,
+    dialer: {
+      connected: () => host.connected().filter(peer => members.has(peer)),
+      areAllUp: () => members.all().every(({ peerId }) => peerId === self || node.peers.isUp(peerId)),
+      remember: async peer => {
+        await host.remember(peer)
+      },
+      ask: async (peer, request, signal) => await node.peers.lookup(peer, request, signal)
+    },
+    catalog: {
+      isMember: peer => members.has(peer),
+      streamOf: name => node.catalog.byName(name)?.stream,
+      nameOf: stream => node.catalog.nameOf(stream),
+      genesisOf: stream => node.catalog.genesisOf(stream)
+    },
+    shardsOf: segment => segments.get(segment)?.shards,
+    news: host.news,
+    content: host.content,
+    isSmall,
+    onError: (err, what) => {
+      log('%s: %e', what, err)
+    }
+  })
+  directory.onTail(({ stream, shards, keptFrom = 0 }) => {
+    // don't open a shard with a trimmed predecessor after the stream has moved to other nodes
+    if (
+      segments.has(stream) && keptFrom > (segments.firstKept(stream)?.number ?? 0) &&
+      !shards.some(({ peerId }) => peerId === self)
+    ) {
+      finder.add(stream)
+    }
+  })
+  events.on('stream:purged', stream => {
+    directory.forget(stream)
+    directory.prune(other => node.catalog.isPurged(other))
+  })
+  events.on('segment:dropped', segment => directory.withdraw(segment))
+  let wasSmall = isSmall()
+  events.on('members:changed', () => {
+    if (wasSmall && !isSmall()) {
+      for (const { segment, state } of node.sealedSegments.records) {
+        if (state === 'sealed') {
+          directory.provide(segment, true)
+        }
+      }
+    }
+    wasSmall = isSmall()
+  })
+
+  return directory
+}

@@ -1,0 +1,66 @@
+import { Job } from '../../actors/runtime/job.js'
+import { StorageError } from '../../base/errors.js'
+import type { JobOptions } from '../../actors/runtime/job.js'
+import type { ReplicateHub } from '../../protocols/replicate/hub.js'
+import type { Storage } from '../../storage/segment-store.js'
+
+const CHECK_EVERY_MS = 5_000
+/** how long the disk may finish neither a check nor a sync, in ms */
+const HUNG_MS = 10_000
+/** That time is counted in steps of this length, so that a stall of the process doesn't count. */
+const STEP_MS = 250
+
+export interface DiskWatchOptions extends JobOptions {
+  readonly storage: Pick<Storage, 'checkDisk'> & { readonly syncs: { readonly lastMs: number } }
+  readonly hub: Pick<ReplicateHub, 'withdraw'>
+}
+
+/**
+ * Checks every few seconds that the data directory can be written to, and logs when that changes. While the disk
+ * doesn't answer at all, the node withdraws from replication: its heartbeats would keep it master.
+ */
+export class DiskWatch extends Job {
+  readonly #options: DiskWatchOptions
+  /** the last error of a write to the data directory; undefined if it is writable */
+  trouble: string | undefined
+
+  constructor (options: DiskWatchOptions) {
+    super('checking the disk', CHECK_EVERY_MS, options)
+    this.#options = options
+  }
+
+  protected async run (): Promise<void> {
+    const { storage, log, hub } = this.#options
+    const stopWaiting = this.#watchForHang()
+    const trouble = await storage.checkDisk().finally(stopWaiting)
+    hub.withdraw(undefined)
+    if (trouble != null && this.trouble == null) {
+      log.error(
+        'the data directory can not be written to, so this node is not ready and takes no new segments: %s',
+        trouble
+      )
+    } else if (trouble == null && this.trouble != null) {
+      log.warn('the data directory can be written to again')
+    }
+    this.trouble = trouble
+  }
+
+  /** Reports a disk that finishes nothing, until the returned function is called. One that still syncs is only slow. */
+  #watchForHang (): () => void {
+    const { storage: { syncs }, clock, log, hub } = this.#options
+    let syncedMs = syncs.lastMs
+    let waitedMs = 0
+    const stop = clock.every(STEP_MS, () => {
+      waitedMs = syncs.lastMs === syncedMs ? waitedMs + STEP_MS : 0
+      syncedMs = syncs.lastMs
+      if (waitedMs >= HUNG_MS) {
+        stop()
+        this.trouble = `the node's disk has not answered for ${HUNG_MS / 1000} s`
+        log.error('%s, so it gives up its masterships until the disk answers. Check the disk', this.trouble)
+        hub.withdraw(new StorageError(this.trouble))
+      }
+    })
+
+    return stop
+  }
+}

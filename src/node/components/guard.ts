@@ -1,0 +1,20 @@
+import type { Access } from '../../access/access.js'
+import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
+import type { Guard } from '../../protocols/wire/calls.js'
+import type { ClusterLevel } from '../../base/level.js'
+
+export interface GuardOptions {
+  readonly access: Access
+  readonly clusterLevel: ClusterLevel
+  readonly sealedSegments: Pick<SealedSegments, 'store'>
+}
+
+/** Creates the authorization check for calls to this node, which uses the stream of each call. */
+export function guardOf ({ access, clusterLevel, sealedSegments }: GuardOptions): Guard {
+  const guard: Guard = async (caller, { right, stream, name, segment, what }) => {
+    const of = segment == null ? stream : (await sealedSegments.store(segment)).header.stream
+    await access.check(caller, right, { stream: of, name, what })
+  }
+
+  return Object.assign(guard, { clusterLevel })
+}

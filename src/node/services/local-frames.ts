@@ -1,0 +1,140 @@
+/** Reads a stream for a part of this node: from its own disk where it can, and otherwise like a client. */
+import { NotAllowedError, ProtocolError, QuotaError } from '../../base/errors.js'
+import { BlockKind, decodeSeal, follows, Frame, headersOf, lastFrameOf } from '../../chain/index.js'
+import { ANY_HORIZON } from '../../client/read/stream-reads.js'
+import { SurvivorBatch } from '../../client/read/survivor-batch.js'
+import type { Rates } from '../../access/quotas.js'
+import type { Height, Pack, StreamId } from '../../chain/index.js'
+import type { CoreClient } from '../../client/core-client.js'
+import type { NodeReadService } from './read-service.js'
+
+/** how long a read on this node waits at the tail, in ms */
+const FOLLOW_WAIT_MS = 60_000
+
+export interface LocalReaders {
+  /** the node's own client */
+  readonly client: CoreClient
+  /** `read` reads from this node's own disk, or from its cold store */
+  readonly services: { readonly read: Pick<NodeReadService, 'read'> }
+}
+
+export interface LocalFramesOptions {
+  readonly from: Height
+  /** @default the read follows the stream until it is locked */
+  readonly until?: Height
+  /** the peer whose permissions and read quota apply @default the node reads for itself */
+  readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count' | 'over'> }
+  /** yield what this node has as `stored`, without an object for each frame @default false */
+  readonly asStored?: boolean
+  /** as for `NodeReadService.read` */
+  readonly archiveWaitMs?: number | undefined
+  /** returns true for an error of this node that other nodes can't make up for @default only the reader's refusals */
+  readonly isFinal?: (err: unknown) => boolean
+  readonly signal: AbortSignal
+}
+
+export interface FramesPart {
+  readonly frames: readonly Frame[]
+  /** with `asStored`, in place of `frames`: packs and frames, or the bytes of frames. Their checksums were checked */
+  readonly stored?: ReadonlyArray<Pack | Frame> | Uint8Array
+  /** height up to which the segment is known to be committed */
+  readonly commitEnd: Height
+  /** the descriptor of the segment */
+  readonly descriptorBytes?: Uint8Array | undefined
+  /** set below the horizon, where there are no frames */
+  readonly survivors?: SurvivorBatch
+}
+
+/**
+ * Yields frames from this node's own disk. They were verified when they were stored, so only their links are checked.
+ * Segments that are missing or damaged here are read from other nodes.
+ */
+export async function* localFrames (
+  { client, services: { read } }: LocalReaders,
+  stream: StreamId,
+  { from, until, reader, asStored, archiveWaitMs, isFinal, signal }: LocalFramesOptions
+): AsyncGenerator<FramesPart, void, undefined> {
+  const follow = until == null
+  let at = from
+  let last: Frame | undefined
+  while (at < (until ?? Infinity) && !isEnd(last)) {
+    const before = at
+    let isAtTail = false
+    let descriptorBytes: Uint8Array | undefined
+    try {
+      const range = { from: { type: 'height', height: at }, until, limit: 0 } as const
+      const request = { stream, ...range, waitMs: follow ? FOLLOW_WAIT_MS : 0, fresh: false, packs: asStored }
+      for await (const event of read.read(request, reader?.peer ?? client.peerId, signal, archiveWaitMs)) {
+        if (event.type === 'segment') {
+          descriptorBytes = event.descriptorBytes
+        } else if (event.type === 'frames' && asStored === true) {
+          const part = event.parts?.at(-1) ?? lastFrameOf(event.bytes)
+          last = part instanceof Frame ? part : undefined
+          at = last == null ? part.end : heightAfter(last)
+          yield { frames: [], stored: event.parts ?? event.bytes, commitEnd: event.commitEnd, descriptorBytes }
+        } else if (event.type === 'frames') {
+          const frames = [...headersOf(event.bytes)]
+          last = frames.reduce(checkFollows, last)!
+          at = heightAfter(last)
+          yield { frames, commitEnd: event.commitEnd, descriptorBytes }
+        }
+        isAtTail = follow && event.type === 'end' && event.reason === 'timeout'
+      }
+    } catch (err) {
+      signal.throwIfAborted()
+      if (
+        (reader != null && (err instanceof NotAllowedError || err instanceof QuotaError)) || isFinal?.(err) === true
+      ) {
+        throw err
+      }
+    }
+    if (at > before || isAtTail) {
+      continue
+    }
+    // the other nodes only see this node, so they can't apply the reader's quota
+    const over = reader?.rates.over(reader.peer, 'read', stream)
+    if (over != null) {
+      throw over
+    }
+    const handle = await client.openPartition(stream, { signal })
+    for await (const batch of handle.batches({ from: at, until, follow, horizon: ANY_HORIZON, signal })) {
+      const part = batch instanceof SurvivorBatch
+        ? { frames: [], commitEnd: batch.horizon, survivors: batch }
+        : { frames: batch.frames.filter(({ end }) => end > at), commitEnd: batch.commitEnd }
+      for (const { length, count } of reader == null ? [] : part.survivors?.frames ?? part.frames) {
+        reader!.rates.count(reader!.peer, 'read', stream, { bytes: length, blocks: count })
+      }
+      last = part.frames.at(-1)
+      at = last == null ? Math.max(at, batch.to) : heightAfter(last)
+      yield { ...part, descriptorBytes: batch.descriptorBytes }
+      if (last?.kind === BlockKind.seal) {
+        break // the next segment may be here
+      }
+    }
+    if (at === before) {
+      return // the stream has ended
+    }
+  }
+}
+
+/** Returns the height of the next block, which is beyond a gap if the frame is the seal of a recovery. */
+export function heightAfter (frame: Frame): Height {
+  return frame.kind === BlockKind.seal
+    ? decodeSeal(frame.data().next().value!).successor?.baseHeight ?? frame.end
+    : frame.end
+}
+
+/** Returns the frame. @throws {ProtocolError} unless it follows the last one */
+function checkFollows (last: Frame | undefined, frame: Frame): Frame {
+  const reason = last == null ? undefined : follows(frame, heightAfter(last), last.lastHash, last.timestamp)
+  if (reason != null) {
+    throw new ProtocolError(`the frame at height ${frame.height}: ${reason}`)
+  }
+
+  return frame
+}
+
+/** Returns true if the stream is locked with this frame. */
+function isEnd (frame: Frame | undefined): boolean {
+  return frame?.kind === BlockKind.seal && decodeSeal(frame.data().next().value!).successor == null
+}

@@ -1,0 +1,23 @@
+/** Reports which parts of this process use native code. The results are the same, only the speed differs. */
+import { nativeChain } from '../../chain/native.js'
+import { chooseMaps } from '../../storage/disk/maps.js'
+import { nativeIndex } from '../../storage/segments/native.js'
+import type { MapKind } from '../../storage/disk/maps.js'
+
+export interface NativeParts {
+  /** how segment files are read: `reads` copies the data, the other kinds map the files */
+  readonly maps: MapKind
+  /** how blocks are hashed */
+  readonly chain: 'native' | 'JavaScript'
+  /** how a full segment's index is built: native code runs off the main thread, JavaScript on it */
+  readonly index: 'native' | 'JavaScript'
+}
+
+/** @throws {StorageError} if the environment requests an unavailable kind of file mapping */
+export function nativeParts (): NativeParts {
+  return {
+    maps: chooseMaps().kind,
+    chain: nativeChain == null ? 'JavaScript' : 'native',
+    index: nativeIndex == null ? 'JavaScript' : 'native'
+  }
+}

@@ -40,15 +40,13 @@ const FEATURES = {
   kafka: BELOW_KAFKA,
   console: [...BELOW_KAFKA, 'kafka']
 }
-/** Commands are programs on top of `api/`. So is the console's page, which is an ordinary client in a browser. */
-const PROGRAMS = '^src/features/([^/]+/commands|console/page)/'
 
 const features = Object.entries(FEATURES).map(([name, others]) => ({
   name: `feature-${name}`,
-  comment: `${name} may import the core${others.map(other => `, ${other}`).join('')}, and no command`,
+  comment: `${name} may import the core${others.map(other => `, ${other}`).join('')}`,
   severity: 'error',
-  from: { path: `^src/features/${name}/`, pathNot: PROGRAMS },
-  to: { path: '^src/(features|api|cli)/', pathNot: `^src/features/(${[name, ...others].join('|')})/(?!commands/)` }
+  from: { path: `^src/features/${name}/` },
+  to: { path: '^src/(features|api|cli|console-page)/', pathNot: `^src/features/(${[name, ...others].join('|')})/` }
 }))
 
 /** The folders of `src/actors/`: each may import those after it. */
@@ -87,10 +85,24 @@ module.exports = {
     },
     {
       name: 'api-not-cli',
-      comment: 'the library does not import the command line',
+      comment: 'the library does not import the programs that are built on it',
       severity: 'error',
       from: { path: '^src/api/' },
-      to: { path: '^src/(cli|features/[^/]+/commands)/' }
+      to: { path: '^src/(cli|console-page)/' }
+    },
+    {
+      name: 'cli-not-page',
+      comment: "the command line serves the console's page as files, and does not import it",
+      severity: 'error',
+      from: { path: '^src/cli/' },
+      to: { path: '^src/console-page/' }
+    },
+    {
+      name: 'page-not-cli',
+      comment: "the console's page runs in a browser, and does not import the command line",
+      severity: 'error',
+      from: { path: '^src/console-page/' },
+      to: { path: '^src/cli/' }
     },
     {
       name: 'client-alone',

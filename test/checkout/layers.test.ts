@@ -55,7 +55,11 @@ const modules: Record<string, readonly string[]> = {
   'src/features/groups/client/a.ts': ['../rules/a.js', '../node/b.js !feature-client-alone'],
   'src/features/groups/node/a.ts': ['../client/a.js', '../../kafka/b.js !feature-groups'],
   'src/features/groups/node/b.ts': [],
-  'src/features/groups/commands/a.ts': ['../../kafka/b.js', '../../../api/b.js', '../../../cli/b.js'],
+  'src/features/groups/commands/a.ts': ['../../../cli/b.js !feature-groups'],
+  'src/features/console/a.ts': ['../kafka/b.js', '../../console-page/b.js !feature-console'],
+  'src/console-page/a.ts': ['../api/b.js', '../features/kafka/b.js', '../cli/b.js !page-not-cli'],
+  'src/console-page/b.ts': [],
+  'src/cli/d.ts': ['../features/kafka/b.js', '../console-page/b.js !cli-not-page'],
   'src/features/unlisted/a.ts': ['../../chain/b.js !feature-listed'],
   'src/api/b.ts': [],
   'src/node/a.ts': [

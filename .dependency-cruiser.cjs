@@ -26,7 +26,6 @@ const layers = folders.flatMap((tier, index) => tier.map(folder => {
   }
 }))
 
-const BELOW_KAFKA = ['archive', 'backup', 'publish', 'tables', 'pipelines', 'groups', 'transactions', 'redundancy']
 /** The folders of `src/features/`, with the other features that each may import besides the core. */
 const FEATURES = {
   archive: [],
@@ -37,8 +36,8 @@ const FEATURES = {
   redundancy: [],
   groups: ['pipelines'],
   transactions: ['groups'],
-  kafka: BELOW_KAFKA,
-  console: [...BELOW_KAFKA, 'kafka']
+  kafka: ['archive', 'groups', 'redundancy', 'transactions'],
+  console: []
 }
 
 const features = Object.entries(FEATURES).map(([name, others]) => ({
@@ -109,12 +108,7 @@ module.exports = {
       comment: 'a program that only calls a cluster does not load the code of a node',
       severity: 'error',
       from: { path: '^src/client/' },
-      to: {
-        path: '^src/(replication|storage|placement|transport)/',
-        // an operator's client builds the seal of a recovery as a master would
-        pathNot: '^src/replication/recovery\\.ts$',
-        dependencyTypesNot: ['type-only']
-      }
+      to: { path: '^src/(replication|storage|placement|transport)/' }
     },
     ...actorLayers,
     {
@@ -126,10 +120,10 @@ module.exports = {
     },
     {
       name: 'database-alone',
-      comment: 'the database stores records, and only imports the types of segments',
+      comment: 'the database stores records, and does not depend on the files of segments',
       severity: 'error',
       from: { path: '^src/storage/database/' },
-      to: { path: '^src/storage/(segments|room)/', dependencyTypesNot: ['type-only'] }
+      to: { path: '^src/storage/(segments|room)/' }
     },
     {
       name: 'connect-alone',
@@ -138,9 +132,7 @@ module.exports = {
       from: { path: '^src/(api/(connect|find-cluster)\\.ts$|transport/(client-host|host|keys)\\.ts$)' },
       to: {
         path: '^src/',
-        pathNot:
-          '^src/(client|transport|protocols|chain|base)/|^src/(storage/disk/(fresh-file|private-mode)|api/(find-cluster|surface))\\.ts$',
-        dependencyTypesNot: ['type-only']
+        pathNot: '^src/(client|transport|protocols|chain|base)/|^src/api/(find-cluster|surface)\\.ts$'
       }
     },
     {

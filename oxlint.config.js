@@ -70,6 +70,7 @@ export default defineConfig({
     {
       files: [
         'src/{actors,client,cluster,directory,placement,protocols,storage}/**/*.ts',
+        'src/base/files/*.ts',
         'src/features/kafka/{,admin/,fetch/,groups/,produce/,server/,topics/,transactions/,wire/,wire/messages/}*.ts',
         'src/features/{groups,pipelines,tables,transactions}/{client,node,protocol}/**/*.ts',
         'src/node/services/**/*.ts',
@@ -122,7 +123,7 @@ export default defineConfig({
       }
     },
     // creates keys and cluster files for a user, outside of any simulation
-    { files: ['src/storage/disk/fresh-file.ts'], rules: { 'no-restricted-imports': 'off' } },
+    { files: ['src/base/files/fresh-file.ts'], rules: { 'no-restricted-imports': 'off' } },
     // where they are
     { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal] } },
     // the command line prints its output

@@ -88,7 +88,7 @@ export type {
   TrimOptions
 } from '../client/options.js'
 export type { From, Trust } from '../client/validators.js'
-export type { Ack } from '../replication/types.js'
+export type { Ack } from '../chain/ack.js'
 export type { GroupOrder, GroupPause } from '../features/groups/rules/types.js'
 export type {
   CloseGroupOptions,

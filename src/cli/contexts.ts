@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { contextsFile, readContexts, withPeerId } from '../api/find-cluster.js'
-import { renameFile } from '../storage/disk/portable-files.js'
+import { renameFile } from '../base/files/portable-files.js'
 import type { Client } from '../api/surface.js'
 import type { Contexts } from '../api/find-cluster.js'
 import type { ClusterContext } from './command.js'

@@ -5,7 +5,7 @@ import { parseFuture, parsePast } from '../base/times.js'
 import { bytesOf } from './write/block-data.js'
 import type { Validator } from '../base/options.js'
 import type { Height, SegmentId, StreamId, Timestamp } from '../chain/index.js'
-import type { Ack } from '../replication/types.js'
+import type { Ack } from '../chain/ack.js'
 
 /**
  * A position in a stream: `start`, `end` (at the moment of the call), a height, a token, or a time. A time is a Date or

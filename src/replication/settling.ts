@@ -4,7 +4,8 @@
  */
 import type { Height } from '../chain/index.js'
 import type { ShardState, PendingSettlement } from './shard-state.js'
-import type { Ack, Settlement } from './types.js'
+import type { Settlement } from './types.js'
+import type { Ack } from '../chain/ack.js'
 
 /** Settles immediately, or when blocks below `end` have reached the level. */
 export function settleAt (state: ShardState, ack: Ack, end: Height, settlement: Settlement): void {

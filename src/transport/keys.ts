@@ -6,8 +6,8 @@ import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { StorageError, WrongDirectoryError } from '../base/errors.js'
 import { base64url } from './signatures.js'
-import { exists, writeFresh } from '../storage/disk/fresh-file.js'
-import { makePrivate } from '../storage/disk/private-mode.js'
+import { exists, writeFresh } from '../base/files/fresh-file.js'
+import { makePrivate } from '../base/files/private-mode.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Signer } from '../chain/index.js'
 

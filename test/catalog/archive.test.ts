@@ -4,7 +4,7 @@ import { archive, CLAIMS_MAX, detachArchive } from '../../src/cluster/state/arch
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import { members } from '../../src/cluster/state/members.js'
 import { streams } from '../../src/cluster/state/streams.js'
-import { sealByRecovery } from '../../src/replication/recovery.js'
+import { sealByRecovery } from '../../src/chain/log/seal-by-recovery.js'
 import { keyOf } from '../chain/signed-stream.js'
 import {
   ALICE,

@@ -2,7 +2,7 @@ import { expect } from 'chai'
 import { decodeGenesis, encodeCertificate, firstSegment } from '../../src/chain/index.js'
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import { recoveries } from '../../src/cluster/state/recoveries.js'
-import { sealByRecovery } from '../../src/replication/recovery.js'
+import { sealByRecovery } from '../../src/chain/log/seal-by-recovery.js'
 import { keyOf, SignedStream } from '../chain/signed-stream.js'
 import {
   ALICE,
@@ -18,7 +18,7 @@ import {
 } from './commands.js'
 import type { CatalogCommand, CertifiedSeal, DescribedSegment } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
-import type { RecoveredSegment } from '../../src/replication/recovery.js'
+import type { RecoveredSegment } from '../../src/chain/log/seal-by-recovery.js'
 
 async function recover (segment: DescribedSegment, afterSeconds: number): Promise<RecoveredSegment> {
   const { shards, capacity } = segment.descriptor

@@ -18,7 +18,7 @@ import {
   voteBytes
 } from '../../src/chain/index.js'
 import { genesis, rootOf, sign, signer } from './examples.js'
-import { sealByRecovery } from '../../src/replication/index.js'
+import { sealByRecovery } from '../../src/chain/log/seal-by-recovery.js'
 import type { NumberedSalts } from '../salts.js'
 import type {
   Certificate,
@@ -31,7 +31,7 @@ import type {
   Shard,
   Signer
 } from '../../src/chain/index.js'
-import type { RecoveredSegment, RecoveryRequest } from '../../src/replication/index.js'
+import type { RecoveredSegment, RecoveryRequest } from '../../src/chain/log/seal-by-recovery.js'
 
 export const shardsOf = (indexes: readonly number[]): Shard[] => indexes.map(index => {
   const { peerId, incarnation, zone } = signer(index)

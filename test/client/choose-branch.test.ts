@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { fillFrame, FrameBuilder } from '../../src/chain/index.js'
 import { chooseBranch } from '../../src/client/admin/choose-branch.js'
-import { LogTable } from '../../src/replication/log-table.js'
+import { LogTable } from '../../src/chain/log/log-table.js'
 import type { Frame } from '../../src/chain/index.js'
 import type { ShardClaims } from '../../src/client/admin/choose-branch.js'
 

@@ -26,7 +26,7 @@ import {
 import { rootOf } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
 import { fakePeerId, fakeReceipt, fakeSigner, fakeVoted } from './fake-keys.js'
-import { sealByRecovery } from '../../src/replication/index.js'
+import { sealByRecovery } from '../../src/chain/log/seal-by-recovery.js'
 import type {
   Anchor,
   Certificate,

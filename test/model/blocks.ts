@@ -4,7 +4,7 @@
  */
 import { BlockKind, toHex } from '../../src/chain/index.js'
 import type { Frame, Height } from '../../src/chain/index.js'
-import type { LogTable } from '../../src/replication/log-table.js'
+import type { LogTable } from '../../src/chain/log/log-table.js'
 
 /** index into the tree */
 export type BlockId = number

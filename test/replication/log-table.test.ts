@@ -1,8 +1,8 @@
 import { expect } from 'chai'
 import * as fc from 'fast-check'
 import { coordinatorProducer, FrameBuilder, fillFrame } from '../../src/chain/index.js'
-import { LogTable } from '../../src/replication/log-table.js'
-import { ProducersTable } from '../../src/replication/producers-table.js'
+import { LogTable } from '../../src/chain/log/log-table.js'
+import { ProducersTable } from '../../src/chain/log/producers-table.js'
 import type { Frame } from '../../src/chain/index.js'
 
 const BASE = 100

@@ -34,7 +34,8 @@ import {
   verifyProofFiles,
   verifySeal
 } from '../../src/chain/index.js'
-import { readSeal, sealByRecovery } from '../../src/replication/index.js'
+import { readSeal } from '../../src/replication/index.js'
+import { sealByRecovery } from '../../src/chain/log/seal-by-recovery.js'
 import { sealBytes } from '../../src/replication/sealing.js'
 import { genesis, producer, signer, signers, unplacedFrame, verifySignature } from '../chain/examples.js'
 import { keyOf, SignedStream } from '../chain/signed-stream.js'

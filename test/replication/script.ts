@@ -13,7 +13,6 @@ import { UNTOLD } from '../simulation/core/checker.js'
 import { openingAfter } from '../simulation/core/opening.js'
 import type { Certificate, Durability, Frame } from '../../src/chain/index.js'
 import type {
-  Ack,
   InboundMessage,
   Outbound,
   OutboundMessage,
@@ -21,6 +20,7 @@ import type {
   Ready,
   ShardEvent
 } from '../../src/replication/index.js'
+import type { Ack } from '../../src/chain/ack.js'
 import type { SegmentInit } from './script-shard.js'
 
 /** A command's arguments: `name=value`, and words without a value in order. */

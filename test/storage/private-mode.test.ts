@@ -3,7 +3,7 @@ import { chmod, mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { makePrivate } from '../../src/storage/disk/private-mode.js'
+import { makePrivate } from '../../src/base/files/private-mode.js'
 import { needs } from '../needs.js'
 
 /** the user `nobody` on most systems */

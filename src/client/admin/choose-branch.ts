@@ -2,7 +2,7 @@
 import { bytesEqual, majority } from '../../chain/index.js'
 import type { Height } from '../../chain/index.js'
 import type { LogPlace } from '../../protocols/recover/service.js'
-import type { LogTable } from '../../replication/log-table.js'
+import type { LogTable } from '../../chain/log/log-table.js'
 
 /** What a shard reports about its log. */
 export interface ShardClaims {

@@ -23,7 +23,7 @@ import {
   verifySeal
 } from '../../chain/index.js'
 import { verifyProducers } from '../../protocols/open/producers.js'
-import { checkSigner, framesAfterCut, sealByRecovery } from '../../replication/recovery.js'
+import { checkSigner, framesAfterCut, sealByRecovery } from '../../chain/log/seal-by-recovery.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import { chooseCut, logOf } from './choose-cut.js'
 import { offerSegments } from './offer-segments.js'

@@ -6,7 +6,7 @@ import { openStore } from '../archive/store/open-store.js'
 import { InvalidArgumentError, StorageError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { FileBatch } from '../../storage/disk/file-batch.js'
-import { writeInstead } from '../../storage/disk/fresh-file.js'
+import { writeInstead } from '../../base/files/fresh-file.js'
 
 /** The files of a published log, by path. Implement it to publish to other places than a directory or S3. */
 export interface LogFiles {

@@ -18,7 +18,8 @@ import {
   PRODUCERS_MAX,
   toHex
 } from '../../chain/index.js'
-import { completeFrom, PRODUCERS_PER_BLOCK, producersLimit } from '../../replication/index.js'
+import { completeFrom } from '../../chain/log/producers-table.js'
+import { PRODUCERS_PER_BLOCK, producersLimit } from '../../chain/log/control-frames.js'
 import { localFrames } from './local-frames.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
@@ -26,7 +27,7 @@ import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Frame, Height, ProducerEntry, StreamId, Timestamp } from '../../chain/index.js'
-import type { LastBlock } from '../../replication/index.js'
+import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { LocalReaders } from './local-frames.js'
 
 /** A search ends once it has passed this many evicted producers. */

@@ -4,7 +4,7 @@
  */
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { renameFile } from '../../storage/disk/portable-files.js'
+import { renameFile } from '../../base/files/portable-files.js'
 import type { ProcessMark } from '../../base/process-mark.js'
 
 /** name of the file in a data directory */

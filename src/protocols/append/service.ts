@@ -10,8 +10,8 @@ import type {
   StreamId,
   Timestamp
 } from '../../chain/index.js'
-import type { LastBlock } from '../../replication/index.js'
-import type { Ack } from '../../replication/types.js'
+import type { LastBlock } from '../../chain/log/producers-table.js'
+import type { Ack } from '../../chain/ack.js'
 import type { KeyCondition } from './append.pb.js'
 
 export type { KeyCondition }

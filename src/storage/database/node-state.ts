@@ -9,8 +9,7 @@ import { StoredEntry, StoredHardState, StoredSeal, StoredShard, StoredTrimmed } 
 import type { CertifiedSeal, Height, SegmentEntry, SegmentId, StreamId } from '../../chain/index.js'
 import type { HardState } from '../../replication/types.js'
 import type { Change, KeyValues } from './key-values.js'
-import type { SealPlace } from '../segments/sealed-index.js'
-import type { ShardRecord } from '../segment-store.js'
+import type { SealPlace, ShardRecord } from '../segment-store.js'
 
 const STATES = ['opened', 'sealed', 'quarantined', 'copying'] as const
 /** prefix of the keys that may be written without being durable */

@@ -6,7 +6,7 @@ import { closeSync, constants, openSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { getSystemErrorName } from 'node:util'
 import { addon } from '../../base/addon.js'
-import { syncPath } from './portable-files.js'
+import { syncPath } from '../../base/files/portable-files.js'
 
 interface FileSystem {
   /** Resolves with the system's error number, 0 for none. */

@@ -6,7 +6,7 @@ import { encodeIndex, indexHeaderFault, takeChecksum } from './sealed-index.js'
 import type { Disk, DiskFile } from '../disk/disk.js'
 import type { SegmentContext } from './segment-context.js'
 import type { OpenIndex } from './segment-index.js'
-import type { SealPlace } from './sealed-index.js'
+import type { SealPlace } from '../segment-store.js'
 
 const PIECE_BYTES = 1024 * 1024
 

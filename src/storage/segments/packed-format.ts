@@ -37,8 +37,7 @@ import { TOKEN_CHUNKS_MAX, tokenPagesOf, TokenTableBuilder } from './token-table
 import type { Clock } from '../../base/clock.js'
 import type { Codec, Frame, Height, HeightRange, Settings, Timestamp } from '../../chain/index.js'
 import type { DiskFile, ReadableFile } from '../disk/disk.js'
-import type { SegmentHeader } from '../segment-store.js'
-import type { SealPlace } from './sealed-index.js'
+import type { SealPlace, SegmentHeader } from '../segment-store.js'
 
 /** Small frames are merged into packs of this many bytes of frames. Larger packs gain little, and slow down lookups. */
 export const MERGED_BYTES = 256 * 1024

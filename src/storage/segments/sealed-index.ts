@@ -13,9 +13,10 @@ import {
   writeUint64
 } from '../../chain/index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
-import type { Height, SegmentId, Timestamp } from '../../chain/index.js'
+import type { Height, Timestamp } from '../../chain/index.js'
 import type { FinishIndex } from './finish-index.js'
 import type { OpenIndex, SegmentIndex } from './segment-index.js'
+import type { SealPlace } from '../segment-store.js'
 
 /** `CTNI` */
 const MAGIC = 0x494e5443
@@ -31,20 +32,6 @@ const AT = {
   lastHash: 64,
   checksum: 96
 } as const
-
-/** The facts that a segment's index must match. */
-export interface SealPlace {
-  readonly segment: SegmentId
-  readonly baseHeight: Height
-  /** height after the seal */
-  readonly end: Height
-  /** offset of the seal's frame in the data file */
-  readonly sealOffset: number
-  /** offset after that frame */
-  readonly endOffset: number
-  /** hash of the seal */
-  readonly lastHash: Uint8Array
-}
 
 interface Layout {
   readonly ordinals: number

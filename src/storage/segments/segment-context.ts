@@ -5,7 +5,7 @@ import type { Height, SegmentId } from '../../chain/index.js'
 import type { Disk } from '../disk/disk.js'
 import type { FinishIndex } from './finish-index.js'
 import type { MapCache } from '../disk/map-cache.js'
-import type { SealPlace } from './sealed-index.js'
+import type { SealPlace } from '../segment-store.js'
 import type { SyncWatch } from './sync-watch.js'
 import type { TailCache } from './tail-cache.js'
 

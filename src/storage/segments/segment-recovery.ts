@@ -21,9 +21,8 @@ import { frameOfOrdinal, OpenIndex } from './segment-index.js'
 import { usedBytesFrom, walkFrames } from './segment-walk.js'
 import type { Height, SegmentId } from '../../chain/index.js'
 import type { Disk, DiskFile, DiskMode, ReadableFile } from '../disk/disk.js'
-import type { SealPlace } from './sealed-index.js'
+import type { SealPlace, SegmentHeader } from '../segment-store.js'
 import type { SegmentContext } from './segment-context.js'
-import type { SegmentHeader } from '../segment-store.js'
 import type { LogEnd, WalkEnd } from './segment-walk.js'
 
 const COPY_BYTES = 1024 * 1024

@@ -11,7 +11,7 @@ import { ReservedBlocks } from '../../../src/features/transactions/node/reserved
 import { TargetWriter } from '../../../src/features/transactions/node/target-writer.js'
 import { TransactionCoordinator } from '../../../src/features/transactions/node/transaction-coordinator.js'
 import { NodeTransactionService } from '../../../src/features/transactions/node/transaction-service.js'
-import { ProducersTable } from '../../../src/replication/producers-table.js'
+import { ProducersTable } from '../../../src/chain/log/producers-table.js'
 import { idOfKey, kafkaKey, TransactionState } from '../../../src/features/transactions/rules/transaction-state.js'
 import { Partition } from '../../../src/client/partition.js'
 import type { Inquiry } from '../../../src/features/transactions/protocol/transaction.pb.js'

@@ -18,7 +18,7 @@ import { applySeal, encodeState, levelOf, partOf } from '../../../cluster/state/
 import { members } from '../../../cluster/state/members.js'
 import { recoveryKeys } from '../../../cluster/state/recovery-keys.js'
 import { encodeOpenProof } from '../../../protocols/open/codec.js'
-import { checkSigner, sealByRecovery } from '../../../replication/recovery.js'
+import { checkSigner, sealByRecovery } from '../../../chain/log/seal-by-recovery.js'
 import { openFileStorage } from '../../../storage/index.js'
 import { createClientHost } from '../../../transport/client-host.js'
 import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'

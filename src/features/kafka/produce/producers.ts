@@ -17,7 +17,7 @@ import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Sequence, StreamId, Timestamp } from '../../../chain/index.js'
 import type { EvictedProducers } from '../../../node/services/evicted-producers.js'
-import type { LastBlock } from '../../../replication/index.js'
+import type { LastBlock } from '../../../chain/log/producers-table.js'
 import type { BatchProducer } from '../wire/batch.js'
 
 /** of all partitions together */

@@ -3,10 +3,10 @@
  * producers that the previous segment handed over and of the log, frame by frame: all masters with the same log have
  * the same table.
  */
-import { lruCache } from '../base/lru-cache.js'
-import { isCoordinatorProducer } from '../chain/index.js'
-import type { LRUCache } from '../base/lru-cache.js'
-import type { Height, ProducerEntry, Sequence } from '../chain/index.js'
+import { lruCache } from '../../base/lru-cache.js'
+import { isCoordinatorProducer } from '../index.js'
+import type { LRUCache } from '../../base/lru-cache.js'
+import type { Height, ProducerEntry, Sequence } from '../index.js'
 import type { LogTable } from './log-table.js'
 
 /**

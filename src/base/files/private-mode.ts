@@ -1,5 +1,5 @@
 import { chmod, stat } from 'node:fs/promises'
-import { warn } from '../../base/warn.js'
+import { warn } from '../warn.js'
 
 /** the errors for changing the mode of another user's file, or on a read-only disk */
 const NOT_OURS = ['EPERM', 'EACCES', 'EROFS', 'ENOTSUP']

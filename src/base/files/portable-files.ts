@@ -2,8 +2,8 @@
 import { closeSync, fsync, openSync, statSync } from 'node:fs'
 import { rename } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import { systemClock } from '../../base/clock.js'
-import { IS_WINDOWS } from '../../base/platform.js'
+import { systemClock } from '../clock.js'
+import { IS_WINDOWS } from '../platform.js'
 
 const sync = promisify(fsync)
 /** the errors of file systems on Windows that can't sync a folder */

@@ -14,12 +14,17 @@ import {
   soleFrame,
   totalsAfter,
   verifyFrame
-} from '../chain/index.js'
-import { BrokenChainError, InvalidArgumentError, InvalidCertificateError } from '../base/errors.js'
-import { LIMITS } from './create.js'
+} from '../index.js'
+import { BrokenChainError, InvalidArgumentError, InvalidCertificateError } from '../../base/errors.js'
 import { LogTable } from './log-table.js'
 import { ProducersTable } from './producers-table.js'
-import { controlFrame, missingProducers, producersHashOf, producersLimit } from './sealing.js'
+import {
+  controlFrame,
+  missingProducers,
+  PRODUCERS_PER_BLOCK,
+  producersHashOf,
+  producersLimit
+} from './control-frames.js'
 import type {
   CertifiedSeal,
   DescribedSegment,
@@ -30,10 +35,10 @@ import type {
   ProducerEntry,
   Receipt,
   Recovery,
+  Settings,
   Signer,
   Timestamp
-} from '../chain/index.js'
-import type { SuccessorPlan } from './types.js'
+} from '../index.js'
 
 /** heights that every gap has in addition, for bursts and for clocks that differ */
 const GAP_MIN = 1e9
@@ -49,6 +54,14 @@ export interface RemainingLog {
   readonly frames: Iterable<Frame> | AsyncIterable<Frame>
 }
 
+/** The segment with which a stream continues after its recovery. */
+export interface RecoveryPlan extends Pick<Descriptor, 'shards' | 'master' | 'capacity'> {
+  /** the stream's settings starting at that segment @default unchanged */
+  readonly settings?: Settings
+  /** the keys that may recover that segment @default unchanged */
+  readonly recoveryKeys?: readonly string[]
+}
+
 export interface RecoveryRequest extends RemainingLog {
   /** the time in the stream's genesis */
   readonly createdAt: Timestamp
@@ -56,7 +69,7 @@ export interface RecoveryRequest extends RemainingLog {
   readonly receipt?: Receipt | undefined
   /** the highest epoch that a remaining shard knows @default the receipt's, or the segment's first */
   readonly epoch?: Epoch | undefined
-  readonly successor: Omit<SuccessorPlan, 'firstKept'>
+  readonly successor: RecoveryPlan
   /** only in a catalog: peer id of the new join secret's key */
   readonly joinKey?: string | undefined
   /** the stream's last recovery, which the remaining log may precede @default none */
@@ -209,12 +222,11 @@ export class Remains {
 
   /** Appends the producers' blocks that must precede a seal, as a master would, and returns them. */
   addProducers (now: Timestamp): Frame[] {
-    const { producersPerBlock } = LIMITS
-    const limit = Math.min(LIMITS.producers, producersLimit(this.#of.segment.descriptor.capacity, producersPerBlock))
+    const limit = producersLimit(this.#of.segment.descriptor.capacity, PRODUCERS_PER_BLOCK)
     const producers = new ProducersTable(this.#of.producers, limit)
     producers.follow(this.log)
 
-    return missingProducers(this.log, producers, producersPerBlock).map(data =>
+    return missingProducers(this.log, producers, PRODUCERS_PER_BLOCK).map(data =>
       this.push(controlFrame(this.log, BlockKind.producers, data, now))
     )
   }

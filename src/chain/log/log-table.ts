@@ -2,9 +2,9 @@
  * The core's index of a segment's log: a row for each frame, in columns, without the frames' bytes. Heights between
  * frames are boundaries: the base, and each frame's end. A log is only cut at boundaries, since a frame is one append.
  */
-import { bytesEqual, HASH_BYTES, toHex } from '../chain/index.js'
-import { invariant } from '../base/errors.js'
-import type { BlockKind, Frame, Height, Sequence, Timestamp } from '../chain/index.js'
+import { bytesEqual, HASH_BYTES, toHex } from '../index.js'
+import { invariant } from '../../base/errors.js'
+import type { BlockKind, Frame, Height, Sequence, Timestamp } from '../index.js'
 
 const ROWS_AT_FIRST = 8
 

@@ -34,9 +34,10 @@ const FEATURES = {
   tables: [],
   pipelines: [],
   redundancy: [],
+  passwords: [],
   groups: ['pipelines'],
   transactions: ['groups'],
-  kafka: ['archive', 'groups', 'redundancy', 'transactions'],
+  kafka: ['archive', 'groups', 'passwords', 'redundancy', 'transactions'],
   console: []
 }
 

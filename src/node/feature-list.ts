@@ -4,6 +4,7 @@ import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-ow
 import type { Allowance } from '../actors/lifecycle/change-rules.js'
 import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { ChangeKind, StreamId } from '../chain/index.js'
+import type { SaltedPassword } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 import type { Served } from './served.js'
 import type { Service } from './service-list.js'
@@ -24,6 +25,8 @@ export interface NodeFeature {
   readonly caveats?: () => Promise<readonly string[]>
   /** provides the sealed segments of which this node has no file */
   readonly coldStorage?: ColdStorage | undefined
+  /** returns a user's password in the form in which the catalog stores it */
+  readonly encryptPassword?: (password: SaltedPassword) => Uint8Array
 }
 
 /** The features of a node, as its core sees them. */
@@ -48,6 +51,16 @@ export class FeatureList {
 
   get coldStorage (): ColdStorage | undefined {
     return this.#features.find(({ coldStorage }) => coldStorage != null)?.coldStorage
+  }
+
+  /** @throws {InvalidArgumentError} if the password is invalid, or this node can't store passwords */
+  encryptPassword (password: SaltedPassword): Uint8Array {
+    const encrypt = this.#features.find(({ encryptPassword }) => encryptPassword != null)?.encryptPassword
+    if (encrypt == null) {
+      throw new InvalidArgumentError("This node can't store passwords. Set the password through another node")
+    }
+
+    return encrypt(password)
   }
 
   /** Applies a change through the rules of all features, the first of which is the outermost. */

@@ -43,7 +43,6 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   }),
   ({ generations }) => generations,
   ({ pressure }) => pressure,
-  ({ vault }) => vault,
   ({ host }) => ({
     name: 'connections',
     stop: async () => {

@@ -30,7 +30,6 @@ import { findMaster } from './services/find-master.js'
 import { NodeObserveService } from './services/observe-service.js'
 import { NodeReadService } from './services/read-service.js'
 import { NodeRecoverService } from './services/recover-service.js'
-import { PasswordVault } from './password-vault.js'
 import { ChangeQuota } from './services/change-quota.js'
 import { StreamCreator } from './services/stream-creator.js'
 import { StopCheck } from './services/stop-check.js'
@@ -93,7 +92,6 @@ export class NodeRuntime extends ShardRuntime {
   readonly existence: StreamExistenceCache
 
   readonly changeQuota: ChangeQuota
-  readonly vault: PasswordVault
   readonly creator: StreamCreator
   readonly guard: Guard
   readonly readService: NodeReadService
@@ -145,7 +143,6 @@ export class NodeRuntime extends ShardRuntime {
     this.existence = new StreamExistenceCache(this)
 
     this.changeQuota = new ChangeQuota(this)
-    this.vault = new PasswordVault(this)
     this.creator = new StreamCreator(this)
     this.guard = guardOf(this)
     this.readService = new NodeReadService(this)

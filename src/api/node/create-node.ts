@@ -1,4 +1,6 @@
 import { openStore } from '../../features/archive/store/open-store.js'
+import { passwords } from '../../features/passwords/feature.js'
+import { readSecret } from '../../features/passwords/password-vault.js'
 import { checkNodeOptions, startNode } from '../../node/node.js'
 import { nodeFeatures } from './features.js'
 import { Client } from '../client.js'
@@ -17,13 +19,22 @@ export interface Node extends RunningNode<Client> {}
  */
 export async function createNode (options: NodeOptions): Promise<Node> {
   const checked = checkNodeOptions(options)
-  const { archive, data, kafka = [], console } = checked
+  const { archive, data, kafka = [], kafkaSecret, console } = checked
   const archiveStore = archive == null ? undefined : openStore(archive, { dataDir: data })
 
-  // the last two are loaded only if they are used, which shortens a start
-  return await startNode(checked, Client, async announced => [
-    ...nodeFeatures(archiveStore),
-    ...console == null ? [] : [(await import('../../features/console/feature.js')).webConsole(console, checked)],
-    ...kafka.length === 0 ? [] : [(await import('../../features/kafka/feature.js')).kafka(checked, announced)]
-  ])
+  return await startNode(checked, Client, async announced => {
+    const secret = kafkaSecret == null ? undefined : await readSecret(kafkaSecret)
+    const features = [...nodeFeatures(archiveStore), passwords(secret)]
+    // these two are loaded only if they are used, which shortens a start
+    if (console != null) {
+      const { webConsole } = await import('../../features/console/feature.js')
+      features.push(webConsole(console, checked))
+    }
+    if (kafka.length > 0) {
+      const { kafka: gateway } = await import('../../features/kafka/feature.js')
+      features.push(gateway(checked, announced, secret))
+    }
+
+    return features
+  })
 }

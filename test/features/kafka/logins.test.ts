@@ -14,7 +14,7 @@ import { Logins } from '../../../src/features/kafka/users/logins.js'
 import { WRONG_PASSWORD_MS } from '../../../src/features/kafka/users/passwords.js'
 import { makePassword } from '../../../src/features/kafka/users/signed-password.js'
 import { Tokens } from '../../../src/features/kafka/users/tokens.js'
-import { PasswordVault } from '../../../src/node/password-vault.js'
+import { PasswordVault, readSecret } from '../../../src/features/passwords/password-vault.js'
 import { verifySignature as verify } from '../../../src/transport/signatures.js'
 import { memoryLog } from '../../actors/fixtures.js'
 import { failureOf } from '../../cluster/eventually.js'
@@ -38,11 +38,9 @@ describe('the logins of Kafka clients', () => {
 
   async function vaultOf (secret: string): Promise<PasswordVault> {
     const kafkaSecret = join(folder, 'secret')
-    const opened = new PasswordVault({ nodeOptions: { kafkaSecret }, clock: systemClock })
     await writeFile(kafkaSecret, secret)
-    await opened.start()
 
-    return opened
+    return new PasswordVault(await readSecret(kafkaSecret), systemClock)
   }
   function store (user: string, password: string, by = vault): UserPassword {
     const stored = by.encrypt({ ...salted(user, password), user })

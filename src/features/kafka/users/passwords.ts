@@ -12,7 +12,7 @@ import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mech
 import { checkPassword, isSignedPassword } from './signed-password.js'
 import type { ScramNumber } from '../../../access/users.js'
 import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
-import type { Verifier } from '../../../node/password-vault.js'
+import type { Verifier } from '../../passwords/password-vault.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 import type { Exchange, Identity } from './mechanism.js'

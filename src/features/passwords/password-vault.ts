@@ -4,13 +4,13 @@
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
-import { ITERATIONS_MIN, saltOf, SCRAM } from '../access/users.js'
-import { InvalidArgumentError } from '../base/errors.js'
-import { whyNotPassword } from '../cluster/state/users.js'
-import type { ScramNumber } from '../access/users.js'
-import type { Clock } from '../base/clock.js'
-import type { UserPassword } from '../chain/pb/catalog.pb.js'
-import type { SaltedPassword } from '../protocols/admin/service.js'
+import { ITERATIONS_MIN, saltOf, SCRAM } from '../../access/users.js'
+import { InvalidArgumentError } from '../../base/errors.js'
+import { whyNotPassword } from '../../cluster/state/users.js'
+import type { ScramNumber } from '../../access/users.js'
+import type { Clock } from '../../base/clock.js'
+import type { UserPassword } from '../../chain/pb/catalog.pb.js'
+import type { SaltedPassword } from '../../protocols/admin/service.js'
 
 const CIPHER = 'aes-256-gcm'
 const [NONCE_BYTES, TAG_BYTES] = [12, 16]
@@ -26,18 +26,32 @@ export interface Verifier {
   readonly serverKey: Uint8Array
 }
 
-export interface PasswordVaultOptions {
-  readonly nodeOptions: { readonly kafkaSecret?: string }
-  readonly clock: Pick<Clock, 'randomHex'>
+/**
+ * Reads the secret that the nodes share.
+ *
+ * @throws {InvalidArgumentError} if the secret can't be read, or is too short
+ */
+export async function readSecret (file: string): Promise<string> {
+  const text = await readFile(file, 'utf8').catch((err: unknown) => {
+    throw new InvalidArgumentError(`Could not read the secret ${file}: ${(err as Error).message}`, { cause: err })
+  })
+  const secret = text.trim()
+  if (secret.length < SECRET_LENGTH_MIN) {
+    throw new InvalidArgumentError(
+      `The secret in ${file} must have at least ${SECRET_LENGTH_MIN} characters. To create one: openssl rand -hex 32`
+    )
+  }
+
+  return secret
 }
 
 export class PasswordVault {
-  readonly name = 'secret for passwords'
-  readonly #options: PasswordVaultOptions
-  #secret: string | undefined
+  readonly #secret: string | undefined
+  readonly #clock: Pick<Clock, 'randomHex'>
 
-  constructor (options: PasswordVaultOptions) {
-    this.#options = options
+  constructor (secret: string | undefined, clock: Pick<Clock, 'randomHex'>) {
+    this.#secret = secret
+    this.#clock = clock
   }
 
   /** false if the node has no secret, so that users have no passwords here */
@@ -45,23 +59,9 @@ export class PasswordVault {
     return this.#secret != null
   }
 
-  /** @throws {InvalidArgumentError} if the secret can't be read, or is too short */
-  async start (): Promise<void> {
-    const file = this.#options.nodeOptions.kafkaSecret
-    const text = file == null ? undefined : await readFile(file, 'utf8').catch((err: unknown) => {
-      throw new InvalidArgumentError(`Could not read the secret ${file}: ${(err as Error).message}`, { cause: err })
-    })
-    if (text != null && text.trim().length < SECRET_LENGTH_MIN) {
-      throw new InvalidArgumentError(
-        `The secret in ${file} must have at least ${SECRET_LENGTH_MIN} characters. To create one: openssl rand -hex 32`
-      )
-    }
-    this.#secret = text?.trim()
-  }
-
   /** Returns a password as the catalog stores it. @throws {InvalidArgumentError} if it is invalid, or has no secret */
   encrypt ({ user, mechanism, iterations, salt, saltedPassword }: SaltedPassword): UserPassword {
-    const nonce = Buffer.from(this.#options.clock.randomHex(NONCE_BYTES), 'hex')
+    const nonce = Buffer.from(this.#clock.randomHex(NONCE_BYTES), 'hex')
     const invalid = whyNotPassword({ user, mechanism, iterations, encrypted: nonce })
     if (invalid != null) {
       throw new InvalidArgumentError(invalid)

@@ -1,0 +1,19 @@
+import { PasswordVault } from './password-vault.js'
+import type { Feature } from '../../node/feature.js'
+
+/** Returns the feature for the secret that the nodes share. Without a secret, the node rejects all passwords. */
+export function passwords (secret: string | undefined): Feature {
+  return {
+    name: 'passwords',
+    create (core) {
+      const vault = new PasswordVault(secret, core.clock)
+
+      return {
+        services: [],
+        protocols: [],
+        encryptPassword: password => vault.encrypt(password).encrypted,
+        copies: 'none'
+      }
+    }
+  }
+}

@@ -18,10 +18,11 @@ export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents
   'peer:up': string
   /** the set of nodes that accept new segments, or of lost ones, is different */
   'members:changed': readonly Member[]
-  /** the node has had little to do for some seconds, so caches should give up their memory */
-  'node:idle': undefined
-  /** erased data was destroyed, so caches and reused buffers must drop or overwrite all records that they have */
-  'erasure:wipe': undefined
+  /**
+   * Caches and reused buffers must drop or overwrite all records that they have. This is emitted when an erasure
+   * becomes due, when erased data has been destroyed, when a stream is purged, and when the node has become idle.
+   */
+  'caches:drop': undefined
   /** the catalog has removed this node */
   'node:removed': string
   /** a removed stream is permanently deleted, whether this node had any of its data or not */

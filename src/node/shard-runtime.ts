@@ -117,6 +117,11 @@ export abstract class ShardRuntime {
     this.clockCheck = new ClockCheck(this)
     this.clock = this.clockCheck.clock
     this.pressure = new Pressure(clock)
+    const dropCaches = (): void => {
+      this.events.emit('caches:drop', undefined)
+    }
+    this.events.on('erasure:due', dropCaches)
+    this.events.on('stream:purged', dropCaches)
 
     this.segments = new SegmentList(storage, {
       archivedBelow: stream => this.catalog.archivedBelow(stream),

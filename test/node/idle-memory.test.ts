@@ -6,13 +6,13 @@ import { ManualClock } from '../manual-clock.js'
 
 describe('a node that becomes idle', () => {
   it('drops its caches once after each busy time', async () => {
-    const [clock, events] = [new ManualClock(), new Events<{ 'node:idle': undefined }>()]
+    const [clock, events] = [new ManualClock(), new Events<{ 'caches:drop': undefined }>()]
     const shares = [0.9, 0.1, 0.05, 0, 0, 0.5, 0.01]
     const dropped: string[] = []
     const drop = (what: string): void => {
       dropped.push(`${what} with ${shares.length} left`)
     }
-    events.on('node:idle', () => {
+    events.on('caches:drop', () => {
       drop('others')
     })
     const storage = {

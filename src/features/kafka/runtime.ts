@@ -127,7 +127,7 @@ export interface GatewayRuntime {
   findMaster(stream: StreamId, peer: string): Promise<PeerAddresses | undefined>
   /** functions that return the positions of groups, for the metrics */
   readonly positions: Set<() => Iterable<CommittedPosition>>
-  readonly events: Pick<Events<Record<'catalog:changed' | 'erasure:due' | 'erasure:wipe' | 'node:idle', unknown>>, 'on'>
+  readonly events: Pick<Events<Record<'catalog:changed' | 'caches:drop', unknown>>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock
   readonly meter: Meter

@@ -17,8 +17,8 @@ const nativeMemory = addon.maps as { trimHeap(): void } | undefined
 
 export interface IdleMemoryOptions extends JobOptions {
   readonly storage: { dropCaches(): void }
-  /** `node:idle`: once after each busy time */
-  readonly events: Events<{ 'node:idle': undefined }>
+  /** `caches:drop`: once after each busy time */
+  readonly events: Events<{ 'caches:drop': undefined }>
 }
 
 export class IdleMemory extends Job {
@@ -38,7 +38,7 @@ export class IdleMemory extends Job {
     this.#idleIntervals = this.#busyShare() < IDLE_SHARE ? this.#idleIntervals + 1 : 0
     if (this.#idleIntervals === 1) {
       this.#options.storage.dropCaches()
-      this.#options.events.emit('node:idle', undefined)
+      this.#options.events.emit('caches:drop', undefined)
     }
     if (this.#idleIntervals > 0 && this.#idleIntervals <= TRIMS) {
       nativeMemory?.trimHeap()

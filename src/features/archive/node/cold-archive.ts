@@ -41,11 +41,9 @@ export class ColdArchive implements ColdStorage {
         events.emit('archive:damaged', { stream, number, reason })
       }
     })
-    for (const event of ['erasure:due', 'erasure:wipe', 'stream:purged', 'node:idle'] as const) {
-      events.on(event, () => {
-        this.#cache.clear()
-      })
-    }
+    events.on('caches:drop', () => {
+      this.#cache.clear()
+    })
   }
 
   open (segment: SealedSegment, reader: ColdReader): ColdStore {

@@ -8,6 +8,8 @@ import { ConfigAdmin } from '../../../src/features/kafka/admin/config-admin.js'
 import { DeleteRecords } from '../../../src/features/kafka/admin/delete-records.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { Fetch } from '../../../src/features/kafka/fetch/fetch.js'
+import { ListOffsets } from '../../../src/features/kafka/fetch/list-offsets.js'
+import { ServedPartitions } from '../../../src/features/kafka/fetch/served-partitions.js'
 import { KafkaGateway, STRANGERS_MAX } from '../../../src/features/kafka/gateway.js'
 import { Metadata } from '../../../src/features/kafka/topics/metadata.js'
 import { Produce } from '../../../src/features/kafka/produce/produce.js'
@@ -86,9 +88,11 @@ describe('the Kafka gateway', () => {
       catalogStream: { catchUp: async () => {} }
     } as unknown as GatewayRuntime
     const counter = { add: () => {} }
+    const reading = { partitions: new ServedPartitions(runtime), budget: { charge: () => {} } }
     handlers = withRecentGrants(runtime, {
       ...new Metadata(runtime, { listenersOf: () => [], create: async () => {} }).handlers,
-      ...new Fetch(runtime, { sent: counter, budget: { charge: () => {} }, nodes: { lost: session.signal } }).handlers,
+      ...new Fetch(runtime, { ...reading, sent: counter, nodes: { lost: session.signal } }).handlers,
+      ...new ListOffsets(runtime, reading).handlers,
       ...new Produce(runtime, {
         written: counter,
         budget: { charge: () => {}, pauseMs: () => 0 },

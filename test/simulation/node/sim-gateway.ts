@@ -3,6 +3,8 @@ import { encodeRecord, FrameBuilder, fromText } from '../../../src/chain/index.j
 import { decodeRequest, encodeResponse } from '../../../src/features/kafka/wire/codec.js'
 import { KAFKA, produceCode } from '../../../src/features/kafka/wire/errors.js'
 import { Fetch } from '../../../src/features/kafka/fetch/fetch.js'
+import { ListOffsets } from '../../../src/features/kafka/fetch/list-offsets.js'
+import { ServedPartitions } from '../../../src/features/kafka/fetch/served-partitions.js'
 import { Groups } from '../../../src/features/kafka/groups/groups.js'
 import { Metadata } from '../../../src/features/kafka/topics/metadata.js'
 import { Produce } from '../../../src/features/kafka/produce/produce.js'
@@ -54,9 +56,11 @@ export class SimGateway {
     }
     const [budget, counter] = [new RequestBudget(runtime.clock), { add: () => {} }]
     const parts = { budget, staging: this.#staging, transactional: this.producers }
+    const reading = { partitions: new ServedPartitions(runtime), budget }
     this.#handlers = {
       ...new Produce(runtime, { ...parts, written: counter, onError: () => {} }).handlers,
-      ...new Fetch(runtime, { budget, sent: counter, nodes: { lost: new AbortController().signal } }).handlers,
+      ...new Fetch(runtime, { ...reading, sent: counter, nodes: { lost: new AbortController().signal } }).handlers,
+      ...new ListOffsets(runtime, reading).handlers,
       ...new TopicAdmin(runtime).handlers,
       ...metadata.handlers,
       ...new Reassignments(runtime, metadata).handlers,

@@ -1,0 +1,177 @@
+/** Answers ListOffsets: the offsets at which a partition begins and ends, and the offset for a time. */
+import { BlockKind, Frame } from '../../../chain/index.js'
+import { timesOf } from '../wire/batch.js'
+import { distinctPartitions, repeatedKeys } from '../wire/distinct.js'
+import { KAFKA, readCode } from '../wire/errors.js'
+import { TimeSearch, withGreatestTime } from './time-search.js'
+import { awaitPartitions, isConfirmedLeader, partitionsIn, startOf } from '../topics/topic-access.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { RequestOf, ResponseOf } from '../wire/apis.js'
+import type { RequestBudget } from '../server/request-budget.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { ItemOf } from '../wire/schema.js'
+import type { Handlers, Session } from '../session.js'
+import type { Searched } from './time-search.js'
+import type { Served, ServedPartitions } from './served-partitions.js'
+
+/** searching this many bytes costs a client's budget as much as one byte of a request */
+const SEARCHED_BYTES_PER_BYTE = 16
+/** how long one ListOffsets request searches for times, in ms. Clients repeat the request for the rest */
+const SEARCH_MS = 10_000
+
+/** what ListOffsets can ask for besides a time */
+const LATEST = -1
+const EARLIEST = -2
+const GREATEST_TIME = -3
+const EARLIEST_LOCAL = -4
+const LATEST_TIERED = -5
+const EARLIEST_PENDING_UPLOAD = -6
+/** the first version of ListOffsets that may ask for each */
+const FIRST_VERSIONS = new Map([
+  [GREATEST_TIME, 7],
+  [EARLIEST_LOCAL, 8],
+  [LATEST_TIERED, 9],
+  [EARLIEST_PENDING_UPLOAD, 11]
+])
+
+type Runtime = Pick<
+  GatewayRuntime,
+  'self' | 'catalog' | 'catalogStream' | 'access' | 'segments' | 'sealHistory' | 'sealedSegments' | 'clock'
+>
+
+type ListPartition = ItemOf<ItemOf<RequestOf<'ListOffsets'>['topics']>['partitions']>
+type ListedPartition = ItemOf<ItemOf<ResponseOf<'ListOffsets'>['topics']>['partitions']>
+
+export interface ListOffsetsOptions {
+  readonly partitions: ServedPartitions
+  readonly budget: Pick<RequestBudget, 'charge'>
+}
+
+export class ListOffsets {
+  readonly handlers: Handlers<'ListOffsets'> = {
+    ListOffsets: async (request, session) => await this.#list(request, session)
+  }
+
+  readonly #runtime: Runtime
+  readonly #partitions: ServedPartitions
+  readonly #budget: ListOffsetsOptions['budget']
+  readonly #times: TimeSearch
+
+  constructor (runtime: Runtime, { partitions, budget }: ListOffsetsOptions) {
+    this.#runtime = runtime
+    this.#partitions = partitions
+    this.#budget = budget
+    this.#times = new TimeSearch(runtime.clock)
+  }
+
+  async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
+    const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
+    const repeated = repeatedKeys(partitionsIn(topics), ({ topic, partition }) => `${partition} ${topic}`)
+    const isReady = await awaitPartitions(this.#runtime, session.peer, 'find', partitionsIn(topics))
+    // a replaced master may lack the last records, and a client that restores its state up to the end would miss them
+    const isConfirmed = async ({ owner }: Served): Promise<boolean> => owner == null || await isConfirmedLeader(owner)
+    const asked = topics.map(({ name: topic, partitions }) => ({
+      topic,
+      partitions: unseen(topic, partitions).map(async ({ partitionIndex, timestamp }) => {
+        const served = repeated.has(`${partitionIndex} ${topic}`)
+          ? KAFKA.invalidRequest
+          : this.#partitions.find({ topic, partition: partitionIndex }, session, 'find')
+        const isKnown = typeof served === 'number' ? isReady : timestamp === EARLIEST || await isConfirmed(served)
+        return { partitionIndex, timestamp, served: isKnown ? served : KAFKA.notLeader }
+      })
+    }))
+    const untilMs = this.#runtime.clock.nowMs() + SEARCH_MS
+    const listed = []
+    // one after the other, because a search by time reads megabytes
+    for (const { topic, partitions } of asked) {
+      const offsets: ListedPartition[] = []
+      for (const { partitionIndex, timestamp, served } of await Promise.all(partitions)) {
+        offsets.push({
+          partitionIndex,
+          ...typeof served === 'number'
+            ? { errorCode: served }
+            : await this.#offsetAt(served, timestamp, untilMs, session)
+              .catch((err: unknown) => ({ errorCode: readCode(err) }))
+        })
+      }
+      listed.push({ name: topic, partitions: offsets })
+    }
+
+    return { topics: listed }
+  }
+
+  async #offsetAt (
+    { stream, owner, format }: Served,
+    timestamp: number,
+    untilMs: number,
+    session: Session
+  ): Promise<ListedPartition> {
+    if (session.version < (FIRST_VERSIONS.get(timestamp) ?? 0)) {
+      return { errorCode: KAFKA.unsupportedVersion }
+    }
+    const start = startOf(this.#runtime, stream)
+    const end = await this.#partitions.endOf(stream, owner)
+    // the node searches for a client that may not read, which gets only an offset and a time
+    const peer = this.#runtime.access.may(session.peer, 'read', { stream }) ? session.peer : this.#runtime.self
+    const partition: Searched = {
+      stream,
+      hasOwnTimes: format.content === 'records' && !format.hasAppendTime,
+      start,
+      end,
+      frames: from => this.#frames(stream, from, end, { ...session, peer }),
+      timesOf: frame => {
+        this.#budget.charge(session, frame.length / SEARCHED_BYTES_PER_BYTE)
+        return timesOf(frame, format.hasAppendTime ? 'bytes' : format.content) // plain bytes have their block's time
+      }
+    }
+    switch (timestamp) {
+      case EARLIEST:
+        return { offset: start }
+      case EARLIEST_LOCAL:
+        return { offset: Math.max(start, await this.#firstLocal(stream)) }
+      case LATEST:
+        return { offset: Math.max(start, end) }
+      case LATEST_TIERED:
+      case EARLIEST_PENDING_UPLOAD: {
+        const archivedEnd = await this.#archivedEnd(stream)
+        return { offset: archivedEnd > start ? archivedEnd - Number(timestamp === LATEST_TIERED) : -1 }
+      }
+      case GREATEST_TIME:
+        return await withGreatestTime(partition)
+      default:
+        return timestamp < 0
+          ? { errorCode: KAFKA.unsupportedVersion }
+          : await this.#times.firstSince(partition, timestamp, untilMs)
+    }
+  }
+
+  /** Yields each frame of data in a range of heights. */
+  async *#frames (
+    stream: StreamId,
+    from: Height,
+    until: Height,
+    session: Session
+  ): AsyncGenerator<Frame, void, undefined> {
+    for await (const { frames, survivors } of this.#partitions.parts(stream, { from, until }, session)) {
+      yield* (survivors?.frames ?? frames).filter(({ kind }) => kind === BlockKind.data)
+    }
+  }
+
+  /** Returns the height after the stream's archived segments; 0 if it has none. */
+  async #archivedEnd (stream: StreamId): Promise<Height> {
+    const number = this.#runtime.catalog.archivedBelow(stream)
+
+    return number === 0 ? 0 : (await this.#runtime.sealHistory.find(stream, { number }))?.baseHeight ?? 0
+  }
+
+  /** Returns the height from which on this node doesn't need the archive. */
+  async #firstLocal (stream: StreamId): Promise<Height> {
+    const { catalog, segments, sealedSegments } = this.#runtime
+    let first = { number: catalog.archivedBelow(stream), baseHeight: await this.#archivedEnd(stream) }
+    for (const listed of first.number === 0 ? [] : segments.of(stream).toReversed()) {
+      first = listed.number === first.number - 1 && sealedSegments.serves(listed.segment) ? listed : first
+    }
+
+    return first.baseHeight
+  }
+}

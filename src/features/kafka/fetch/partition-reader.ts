@@ -1,0 +1,213 @@
+/** Reads one partition for a Fetch response: from memory near its end, otherwise from disks or the archive. */
+import { headersOf } from '../../../chain/index.js'
+import { lruCache } from '../../../base/lru-cache.js'
+import { ArchiveSlowError } from '../../archive/store/archived-store.js'
+import { QuotaError, TrimmedError } from '../../../base/errors.js'
+import { batchOfSurvivors } from '../wire/batch.js'
+import { KAFKA, readCode } from '../wire/errors.js'
+import { isConfirmedLeader, startOf } from '../topics/topic-access.js'
+import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
+import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import { completed, newTaken, nothing } from './response-filler.js'
+import { isOfArchive } from './served-partitions.js'
+import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
+import type { Height, StreamId } from '../../../chain/index.js'
+import type { RequestBudget } from '../server/request-budget.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Session } from '../session.js'
+import type { Found, Limits, ResponseFiller, Taken } from './response-filler.js'
+import type { Served, ServedPartitions } from './served-partitions.js'
+
+/** a consumer that is at most this many bytes behind gets its records without waiting for anything */
+const NEAR_BYTES_MAX = 64 * 1024
+/** a consumer that is further behind reads history: no other one is likely to need the same batches soon */
+const HISTORY_BYTES_MIN = 4 * 1024 * 1024
+/** what the search for records between an offset and its partition's start costs a client's budget */
+const BELOW_START_COST_BYTES = 64 * 1024
+/** most results of searches below a start that are remembered */
+const SEARCHES_MAX = 65_536
+
+type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'segments' | 'client'> & {
+  readonly services: Pick<GatewayRuntime['services'], 'read'>
+}
+
+export interface PartitionReaderOptions {
+  readonly partitions: ServedPartitions
+  readonly filler: ResponseFiller
+  readonly budget: Pick<RequestBudget, 'charge'>
+}
+
+export class PartitionReader {
+  readonly #runtime: Runtime
+  readonly #partitions: ServedPartitions
+  readonly #filler: ResponseFiller
+  readonly #budget: PartitionReaderOptions['budget']
+  /** by a stream, an offset below its start, and that start */
+  readonly #missedNothing = lruCache<string, boolean>(SEARCHES_MAX)
+
+  constructor (runtime: Runtime, { partitions, filler, budget }: PartitionReaderOptions) {
+    this.#runtime = runtime
+    this.#partitions = partitions
+    this.#filler = filler
+    this.#budget = budget
+  }
+
+  /** Serves a consumer at or near the end, as most are, without any promise. Returns undefined for all others. */
+  readNearEnd (served: Served, offset: Height, limits: Limits): Found | undefined {
+    const { stream, owner } = served
+    const end = owner == null ? undefined : this.#partitions.knownEnd(owner)
+    const start = startOf(this.#runtime, stream)
+    if (end == null || offset < start || offset > end || limits.bytesMax <= 0) {
+      return undefined
+    }
+    if (offset === end) {
+      return nothing({ start, end })
+    }
+
+    try {
+      const range = { from: offset, to: end, bytesMax: NEAR_BYTES_MAX }
+      const pieces = this.#runtime.services.read.readTail(stream, range, limits.session.peer)
+      if (pieces == null) {
+        return undefined
+      }
+      const taken = newTaken({ start, end }, offset, limits, false)
+      pieces.every(piece => this.#filler.takeAll(served, owner!.packs.partsOf(piece) ?? headersOf(piece), taken))
+      return completed(served, taken)
+    } catch {
+      return undefined // `read` can ask other nodes, or else finds the error code
+    }
+  }
+
+  /** Serves a consumer at any offset. A failure becomes the result's error code. */
+  async read (served: Served, asked: Height, limits: Limits): Promise<Found> {
+    const { stream, owner } = served
+    try {
+      // OFFSET_OUT_OF_RANGE makes a consumer skip to the end, or start again
+      if (owner != null && asked > owner.commitEnd && !await isConfirmedLeader(owner)) {
+        return nothing({ end: -1, error: KAFKA.notLeader })
+      }
+      const end = await this.#partitions.endOf(stream, owner)
+      const start = startOf(this.#runtime, stream)
+      const offset = await this.#hasMissedNothing(stream, asked, start, limits.session) ? start : asked
+      if (offset < start || (owner != null && offset > owner.commitEnd)) {
+        return nothing({ end: -1, error: KAFKA.offsetOutOfRange })
+      }
+      if (offset >= end || (limits.bytesMax <= 0 && !limits.isFirst)) {
+        return nothing({ end, start, isFull: offset < end })
+      }
+
+      return await this.#takeFrom(served, newTaken({ start, end }, offset, limits, isHistory(owner, offset)))
+    } catch (err) {
+      return nothing({ end: -1, error: readCode(err) })
+    }
+  }
+
+  async #takeFrom (served: Served, taken: Taken): Promise<Found> {
+    const { found, session } = taken
+    try {
+      const from = await this.#takeSurvivors(served, taken, session)
+      const range = { from, until: found.end, asStored: true, archiveWaitMs: 0 }
+      for await (
+        const { frames, survivors, stored } of found.isFull
+          ? []
+          : this.#partitions.parts(served.stream, range, session)
+      ) {
+        const fits = stored instanceof Uint8Array
+          ? this.#filler.takePiece(served, stored, taken)
+          : this.#filler.takeAll(served, stored ?? survivors?.frames ?? frames, taken)
+        if (!fits) {
+          break
+        }
+      }
+    } catch (err) {
+      // a client over its quota gets the rest later, and no other partition has to wait for the archive
+      if (err instanceof ArchiveSlowError) {
+        taken.found.loading = err.loading
+      } else if (!(err instanceof QuotaError) && !(isOfArchive(err) && taken.found.bytes > 0)) {
+        throw err
+      }
+    }
+
+    return completed(served, taken)
+  }
+
+  /** Adds the records below the horizon of a compacted partition. Returns the offset at which frames continue. */
+  async #takeSurvivors ({ stream, format }: Served, taken: Taken, { peer, signal }: Session): Promise<Height> {
+    const { segments, client, access } = this.#runtime
+    const { found, from, bytesMax } = taken
+    const { compacted, firstKept } = segments.newest(stream) ?? {}
+    const until = compacted == null ? 0 : Math.min(firstKept!.height, found.end)
+    if (from >= until) {
+      return from
+    }
+    const over = access.rates.over(peer, 'read', stream)
+    if (over != null) {
+      throw over
+    }
+    let next = from
+    for await (
+      const read of (await client.openPartition(stream, { signal })).batches({
+        from,
+        until,
+        horizon: ANY_HORIZON,
+        signal
+      })
+    ) {
+      if (!(read instanceof SurvivorBatch)) {
+        return read.from // a node that doesn't know of the compaction yet still has all frames
+      }
+      const { survivors } = read
+      for (let at = 0; at < survivors.length;) {
+        const { batch, to } = batchOfSurvivors(survivors, at, format.hasAppendTime)
+        if (!taken.needsRecord && found.bytes + batch.length > bytesMax) {
+          found.isFull = true
+          return next
+        }
+        this.#filler.add(batch, to - at, taken)
+        access.rates.count(peer, 'read', stream, { bytes: batch.length, blocks: to - at })
+        ;[at, next] = [to, survivors[to - 1]!.height + 1]
+      }
+    }
+    if (next < until) {
+      taken.emptied = { from: until - 1, to: until, timeMs: -1 }
+    }
+
+    return until
+  }
+
+  /** Returns true if an offset is below a partition's start, and no record was between them: only control blocks. */
+  async #hasMissedNothing (stream: StreamId, offset: Height, start: Height, session: Session): Promise<boolean> {
+    if (offset < 0 || offset >= start) {
+      return false
+    }
+    const key = `${stream} ${offset} ${start}`
+    const known = this.#missedNothing.get(key)
+    if (known != null) {
+      return known
+    }
+    this.#budget.charge(session, BELOW_START_COST_BYTES)
+    const { signal } = session
+    const partition = await this.#runtime.client.openPartition(stream, { signal })
+    const records = partition.stream({ from: offset, until: start, limit: 1, horizon: ANY_HORIZON, signal })
+    let isEmpty = false
+    try {
+      isEmpty = (await records.next()).done === true
+    } catch (err) {
+      if (!(err instanceof TrimmedError)) {
+        throw err
+      }
+    } finally {
+      await records.return()
+    }
+    this.#missedNothing.set(key, isEmpty)
+
+    return isEmpty
+  }
+}
+
+/** Returns true if an offset is far behind the end of its partition, or before its open segment. */
+function isHistory (owner: SegmentOwner | undefined, offset: Height): boolean {
+  const place = owner?.stopped === false && owner.certificate == null ? owner.store.frameAt(offset) : undefined
+
+  return place == null || owner!.store.usedBytes - place.offset > HISTORY_BYTES_MIN
+}

@@ -1,0 +1,106 @@
+/** What Fetch and ListOffsets both need: the partitions that this node serves, their ends and their frames. */
+import { lruCache } from '../../../base/lru-cache.js'
+import { ArchiveSlowError } from '../../archive/store/archived-store.js'
+import { ArchiveDamagedError, ArchiveUnavailableError } from '../../../base/errors.js'
+import { KAFKA } from '../wire/errors.js'
+import { allowedPartition, startOf } from '../topics/topic-access.js'
+import { policyOf } from '../topics/topic-policy.js'
+import { localFrames } from '../../../node/services/local-frames.js'
+import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
+import type { Content, Height, StreamId } from '../../../chain/index.js'
+import type { FramesPart, LocalFramesOptions } from '../../../node/services/local-frames.js'
+import type { GatewayRuntime } from '../runtime.js'
+import type { Session } from '../session.js'
+import type { TopicPartition } from '../topics/topic-access.js'
+
+/** most ends of streams that are remembered */
+const ENDS_MAX = 65_536
+
+type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'client'> & {
+  readonly services: Pick<GatewayRuntime['services'], 'read'>
+}
+
+/** A partition that this node serves to the client: it is the master, or the stream is locked and has none. */
+export interface Served {
+  readonly peer: string
+  readonly stream: StreamId
+  readonly owner: SegmentOwner | undefined
+  readonly format: Format
+}
+
+/** How a partition's blocks become records. */
+interface Format {
+  readonly content: Content
+  readonly hasAppendTime: boolean
+}
+
+export class ServedPartitions {
+  readonly #runtime: Runtime
+  /** ends of streams whose last segment has no data yet, by segment */
+  readonly #ends = lruCache<string, Height>(ENDS_MAX)
+
+  constructor (runtime: Runtime) {
+    this.#runtime = runtime
+  }
+
+  /** Returns the partition, or the error code for the client. It throws nothing, which would cost much more. */
+  find (partition: TopicPartition, { peer }: Session, right: 'read' | 'find' = 'read'): Served | number {
+    const { catalog, shards } = this.#runtime
+    const named = allowedPartition(this.#runtime, peer, right, partition)
+    if (typeof named === 'number') {
+      return named
+    }
+    const { stream, genesis } = named
+    const owner = shards.tail(stream)
+    const isLocked = shards.isLocked(stream)
+    const { content = 'bytes' } = genesis.descriptor.settings
+    const { hasAppendTime } = policyOf(catalog, partition.topic)
+
+    return !isLocked && owner?.role !== 'master'
+      ? KAFKA.notLeader
+      : { peer, stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
+  }
+
+  /** Returns the height after the last record, or undefined if only `endOf` can find it. */
+  knownEnd (owner: SegmentOwner): Height | undefined {
+    return owner.dataEnd ?? this.#ends.get(owner.segment)
+  }
+
+  /** Returns the height after the last record. */
+  async endOf (stream: StreamId, owner: SegmentOwner | undefined): Promise<Height> {
+    const end = owner?.dataEnd
+    if (end != null) {
+      return end
+    }
+    // a stream's first segment has its id, and may have been empty when it was asked for
+    const key = owner?.segment ?? `${stream} locked at ${this.#runtime.segments.newest(stream)?.baseHeight}`
+    const known = this.#ends.get(key)
+    if (known != null) {
+      return known
+    }
+    const { height } = await (await this.#runtime.client.openPartition(stream)).tail({ fresh: true })
+    const found = height == null ? startOf(this.#runtime, stream) : height + 1
+    // a record may have been written meanwhile
+    if (owner?.dataEnd == null) {
+      this.#ends.set(key, found)
+    }
+
+    return owner?.dataEnd ?? found
+  }
+
+  /** Yields frames from this node's disk or the archive, and those that aren't there from other nodes. */
+  parts (
+    stream: StreamId,
+    range: Pick<LocalFramesOptions, 'from' | 'until' | 'asStored' | 'archiveWaitMs'>,
+    { peer, signal }: Session
+  ): AsyncIterable<FramesPart> {
+    const reader = { peer, rates: this.#runtime.access.rates }
+
+    return localFrames(this.#runtime, stream, { ...range, reader, isFinal: isOfArchive, signal })
+  }
+}
+
+/** Returns true if a read has failed because the archive is slow, unavailable or damaged. */
+export function isOfArchive (err: unknown): boolean {
+  return err instanceof ArchiveSlowError || err instanceof ArchiveUnavailableError || err instanceof ArchiveDamagedError
+}

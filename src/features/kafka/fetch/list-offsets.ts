@@ -1,11 +1,11 @@
 /** Answers ListOffsets: the offsets at which a partition begins and ends, and the offset for a time. */
-import { BlockKind, Frame } from '../../../chain/index.js'
+import { BlockKind } from '../../../chain/index.js'
 import { timesOf } from '../wire/batch.js'
 import { distinctPartitions, repeatedKeys } from '../wire/distinct.js'
 import { KAFKA, readCode } from '../wire/errors.js'
 import { TimeSearch, withGreatestTime } from './time-search.js'
 import { awaitPartitions, isConfirmedLeader, partitionsIn, startOf } from '../topics/topic-access.js'
-import type { Height, StreamId } from '../../../chain/index.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { RequestBudget } from '../server/request-budget.js'
 import type { GatewayRuntime } from '../runtime.js'

@@ -1,4 +1,4 @@
-// Runs one of the checks that need more than Node.js, or take long. CONTRIBUTING.md describes them.
+// Runs one of the checks that need more than Node.js, or take long. docs/internals/checks.md describes them.
 //
 //   npm run check -- NAME [ARGUMENT ...]
 import { spawnSync } from 'node:child_process'

@@ -1,4 +1,4 @@
-/** Real S3 servers on loopback, for tests, checks and benchmarks. CONTRIBUTING.md says how to install them. */
+/** Real S3 servers on loopback, for tests, checks and benchmarks. `test/needs.ts` says how to install them. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'

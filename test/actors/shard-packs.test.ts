@@ -44,4 +44,16 @@ describe("a shard's packs", () => {
       bytes
     ]])
   })
+
+  it('are made for a follower that lacks at least 32 KiB', () => {
+    const packs = new ShardPacks(settings, recentPacks())
+    packs.add(placed(0, Codec.zstd), false)
+    const overheadBytes = placed(0, undefined).length - 20_000
+    const frames = [32_760, 32_768].map(bytes => placed(0, undefined, bytes - overheadBytes))
+
+    expect(frames.map(({ bytes }) => [bytes.length, packs.toSend([bytes]).map(piece => isPack(piece))])).to.deep.equal([
+      [32_760, [false]],
+      [32_768, [true]]
+    ])
+  })
 })

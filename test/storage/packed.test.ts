@@ -13,7 +13,7 @@ import {
   sha256,
   verifyFrame
 } from '../../src/chain/index.js'
-import { framesIn } from '../../src/storage/segments/packed-format.js'
+import { framesIn, MERGED_BYTES, toParts } from '../../src/storage/segments/packed-format.js'
 import { contains } from '../cluster/data-files.js'
 import { eventually } from '../cluster/eventually.js'
 import { lacks } from '../needs.js'
@@ -190,6 +190,13 @@ describe('a packed segment', () => {
     expect(Buffer.from(packs[2]!.bytes).equals(large.pack!.bytes)).to.equal(true)
     expect(concat(packs.map(framesIn))).to.deep.equal(concat(store.read(BASE, packs.at(-1)!.end, Infinity)))
     expect(store.readPacks(store.end - 1, store.end, Infinity)).to.equal(undefined)
+  })
+
+  it('merges as many frames as fit the limit of a pack, and no more', () => {
+    const frames = Array.from({ length: 5 }, () => append(store, lines(1, MERGED_BYTES * 3 / 8), 'plain'))
+    const parts = toParts(concat(frames.map(({ bytes }) => bytes)), header.descriptor.settings, Codec.lz4)
+
+    expect(parts.map(({ count }) => count)).to.deep.equal([2, 2, 1])
   })
 
   it('merges the frames of a shared pack again', async () => {
@@ -446,6 +453,33 @@ describe('a packed segment', () => {
     expect(found?.segment).to.equal(segment)
     await storage.removeQuarantined(name)
     expect(extensions(storage)).to.deep.equal([])
+  })
+
+  it("reads its directory ahead when it is opened, so that the event loop doesn't wait for the disk", async () => {
+    fill(store)
+    await seal(store)
+    storage = await storage.reopen()
+    const disk = storage.memory
+    const open = disk.open.bind(disk)
+    const readNow = disk.readNow.bind(disk)
+    const readAhead: Array<{ from: number, to: number }> = []
+    const wereReadAhead: boolean[] = []
+    disk.open = async (path, mode) => {
+      const file = await open(path, mode)
+      const read = file.read.bind(file)
+      file.read = async (target, from) => {
+        readAhead.push({ from, to: from + target.length })
+        return await read(target, from)
+      }
+      return file
+    }
+    disk.readNow = (path, from, to) => {
+      wereReadAhead.push(readAhead.some(range => range.from <= from && to <= range.to))
+      return readNow(path, from, to)
+    }
+    await storage.open(segment)
+
+    expect(wereReadAhead).to.deep.equal([true, true])
   })
 
   it("is verified and opened if the database doesn't know its seal", async () => {

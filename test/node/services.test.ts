@@ -13,13 +13,14 @@ import {
   StreamNotFoundError,
   StreamUnavailableError,
   TailMismatchError,
+  TooLargeError,
   UnknownSegmentError
 } from '../../src/base/errors.js'
 import { NodeAdminService } from '../../src/node/services/admin-service.js'
 import { NodeAppendService } from '../../src/node/services/append-service.js'
 import { NodeGroupService } from '../../src/features/groups/node/group-service.js'
 import { NodeReadService } from '../../src/node/services/read-service.js'
-import { encodeRecord, parseFrame } from '../../src/chain/index.js'
+import { encodeRecord, FRAME_BYTES_MAX, parseFrame } from '../../src/chain/index.js'
 import { encodeGroupBlock } from '../../src/features/groups/rules/codec.js'
 import { settings, unplacedFrame, withErased } from '../chain/examples.js'
 import { frameAfter, segmentHeader, tipBefore } from '../storage/frames.js'
@@ -83,6 +84,22 @@ function damaged (complaints: string[]): object {
 
 const failure = async (work: Promise<unknown>): Promise<unknown> =>
   await work.then(() => undefined, (err: unknown) => err)
+
+function appendServiceOf (shards: object, access = openAccess()): NodeAppendService {
+  return new NodeAppendService({
+    members: new Set(),
+    ...partsOf(shards),
+    access,
+    self: 'this node',
+    peers: noPeers,
+    clock: systemClock,
+    addressesOf: () => [],
+    pressure: { isOverloaded: false },
+    evictedProducers: { recall: () => ({}) },
+    clockCheck: { compareIfUnknown: () => undefined },
+    findMaster: async () => undefined
+  })
+}
 
 describe('a node without a shard of the segment that contains a repeated append', () => {
   it('asks the current holders for the block, one after the other', async () => {
@@ -188,19 +205,7 @@ describe('the master of a stream of records', () => {
         append: async () => ({ segment, repeated: 4, count: ++appended })
       })
     }
-    const service = new NodeAppendService({
-      members: new Set(),
-      ...partsOf(shards),
-      access: openAccess(),
-      self: 'this node',
-      peers: noPeers,
-      clock: systemClock,
-      addressesOf: () => [],
-      pressure: { isOverloaded: false },
-      evictedProducers: { recall: () => ({}) },
-      clockCheck: { compareIfUnknown: () => undefined },
-      findMaster: async () => undefined
-    })
+    const service = appendServiceOf(shards)
     const frame = unplacedFrame([encodeRecord({ headers: [], value: Buffer.from('one') }), Buffer.from('two')])
     const err = await failure(
       service.append({ stream, frame, ack: 'quorum', follows: 0, producerName: '', ackTimeoutMs: 1000 }, 'a client')
@@ -234,19 +239,7 @@ describe('the quota of a client that appends', () => {
         }
       })
     }
-    const service = new NodeAppendService({
-      members: new Set(),
-      ...partsOf(shards),
-      access,
-      self: 'this node',
-      peers: noPeers,
-      clock: systemClock,
-      addressesOf: () => [],
-      pressure: { isOverloaded: false },
-      evictedProducers: { recall: () => ({}) },
-      clockCheck: { compareIfUnknown: () => undefined },
-      findMaster: async () => undefined
-    })
+    const service = appendServiceOf(shards, access)
     const told: unknown[] = []
     while (told.length < refusals.length) {
       told.push(
@@ -270,19 +263,7 @@ describe('the quota of a client that appends', () => {
 
 describe('a node whose segment is damaged', () => {
   it('makes the producer of a repeated append retry elsewhere, where its blocks can be found', async () => {
-    const service = new NodeAppendService({
-      members: new Set(),
-      ...partsOf(damaged([])),
-      access: openAccess(),
-      self: 'this node',
-      peers: noPeers,
-      clock: systemClock,
-      addressesOf: () => [],
-      pressure: { isOverloaded: false },
-      evictedProducers: { recall: () => ({}) },
-      clockCheck: { compareIfUnknown: () => undefined },
-      findMaster: async () => undefined
-    })
+    const service = appendServiceOf(damaged([]))
     const frame = unplacedFrame([Buffer.from('once')])
     const err = await failure(
       service.append({ stream, frame, ack: 'quorum', follows: 0, producerName: '', ackTimeoutMs: 1000 }, 'a client')
@@ -416,19 +397,7 @@ describe('the group service', () => {
 
 describe('an append with erased data', () => {
   it('is rejected', async () => {
-    const service = new NodeAppendService({
-      members: new Set(),
-      ...partsOf(damaged([])),
-      access: openAccess(),
-      self: 'this node',
-      peers: noPeers,
-      clock: systemClock,
-      addressesOf: () => [],
-      pressure: { isOverloaded: false },
-      evictedProducers: { recall: () => ({}) },
-      clockCheck: { compareIfUnknown: () => undefined },
-      findMaster: async () => undefined
-    })
+    const service = appendServiceOf(damaged([]))
     const frame = withErased(unplacedFrame([Buffer.from('gone'), Buffer.from('there')]), 0)
     const request = {
       stream,
@@ -441,4 +410,28 @@ describe('an append with erased data', () => {
 
     expect(await failure(service.append(request, 'p'))).to.be.instanceOf(InvalidFrameError)
   })
+})
+
+describe('an append with a pack that is too large for its stream', () => {
+  const MIB = 1024 * 1024
+
+  for (const [blockBytesMax, limit] of [[undefined, FRAME_BYTES_MAX], [2 * MIB, 2 * MIB]]) {
+    it(`is rejected with the limit of ${limit} bytes, before it is unpacked`, async () => {
+      const descriptor = { shards: [], settings: { ...settings, writers: ['*'], blockBytesMax } }
+      const service = appendServiceOf({ tail: () => ({ descriptor }) })
+      const request = {
+        stream,
+        unpackedBytes: 3 * MIB,
+        get frame (): never {
+          throw new Error('the pack was unpacked')
+        },
+        ack: 'quorum',
+        follows: 0,
+        producerName: '',
+        ackTimeoutMs: 1
+      } as const
+
+      expect(await failure(service.append(request, 'p'))).to.be.instanceOf(TooLargeError).and.include({ limit })
+    })
+  }
 })

@@ -99,6 +99,28 @@ describe('a node under pressure', () => {
     expect(begun).to.have.length(50)
   })
 
+  it('has no limit again once it has calmed down', async () => {
+    await fill()
+    await finish(16)
+    clock.lateMs = 0
+    await clock.advance(2_000)
+    ask(new Lane(), 'a', 50)
+    await clock.advance(0)
+
+    expect(begun).to.have.length(50)
+  })
+
+  it('takes its samples on time, however often work is announced', async () => {
+    let samples = 0
+    pressure.onSample(() => samples++)
+    for (let ms = 0; ms < 100; ms += 10) {
+      pressure.expectWork()
+      await clock.advance(10)
+    }
+
+    expect(samples).to.equal(5)
+  })
+
   it('lets clients take turns, and begins a request for each that ends', async () => {
     await fill()
     const [a, b] = [new Lane(), new Lane()]
@@ -141,6 +163,7 @@ describe('a node under pressure', () => {
     ask(lane, 'late', 1, { timeoutMs: 100 })
     ask(lane, 'patient', 1, { timeoutMs: 10_000 })
     await clock.advance(300)
+    expect(dropped, 'although no request has ended').to.deep.equal(['left', 'late'])
     await finish(1)
 
     expect([dropped, begun]).to.deep.equal([['left', 'late'], ['patient']])

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { Reassignments } from '../../../src/features/kafka/admin/reassignments.js'
 import { Metadata } from '../../../src/features/kafka/topics/metadata.js'
 import { memoryLog } from '../../actors/fixtures.js'
 import { ManualClock } from '../../manual-clock.js'
@@ -50,5 +51,44 @@ describe('the log of a node that describes topics', () => {
 
   it('has an error for a master without a listener for Kafka clients', async () => {
     expect(await errorsWith([])).to.have.length(1)
+  })
+})
+
+describe('the list of reassignments', () => {
+  it('leaves out a partition that has arrived on its assigned node, even if this node has not heard of that', async () => {
+    const descriptor = { shards: [{ peerId: 'old' }], settings: { replication: 1 } }
+    const genesis = { createdAt: -Infinity, descriptor }
+    const topic = { name: 'orders', stream: someId(1), genesis, assigned: { peers: ['new'] } }
+    let shards = descriptor.shards
+    const runtime = {
+      self: 'self',
+      clock: new ManualClock(),
+      logger: memoryLog,
+      members: { all: () => [{ peerId: 'old', zone: '' }, { peerId: 'new', zone: '' }] },
+      access: { may: () => true },
+      catalog: {
+        streams: [topic],
+        byName: () => topic,
+        byStream: () => topic,
+        partitionsOf: () => [topic],
+        member: () => ({ number: 1 })
+      },
+      catalogStream: { catchUp: async () => {} },
+      shards: { isLocked: () => false, tail: () => undefined },
+      directory: { masterOf: () => undefined },
+      census: { count: async () => [], newestOf: () => ({ shards, replication: 1 }) },
+      hub: { isUp: () => true },
+      findMaster: async () => {
+        shards = [{ peerId: 'new' }]
+        return shards[0]
+      }
+    } as unknown as GatewayRuntime
+    const metadata = new Metadata(runtime, { listenersOf: () => [], create: async () => {} })
+    const { handlers } = new Reassignments(runtime, metadata)
+    const request = { timeoutMs: 1_000, topics: null }
+
+    expect(await handlers.ListPartitionReassignments(request, { peer: 'client' } as Session)).to.deep.equal({
+      topics: []
+    })
   })
 })

@@ -59,7 +59,10 @@ describe('a reassignment of a partition with sealed segments', () => {
   it('is listed until the added replicas have every record, and they are not in sync before', async () => {
     await create([1])
 
+    const askedMs = cluster.timeline.nowMs
     expect(await reassign([1, 2, 3])).to.equal(KAFKA.none)
+    const seconds = Math.floor((cluster.timeline.nowMs - askedMs) / 1000)
+    expect(seconds, 'the request waits for half of its timeout').to.equal(1)
     expect(await moves()).to.deep.equal([{ replicas: [1, 2, 3], addingReplicas: [2, 3], removingReplicas: [] }])
     expect(await described()).to.deep.equal({ replicas: [1, 2, 3], inSync: [1] })
 

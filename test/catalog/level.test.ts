@@ -1,10 +1,12 @@
 import { expect } from 'chai'
 import { InvalidArgumentError, NotAllowedError, UpgradeNeededError } from '../../src/base/errors.js'
+import { Events } from '../../src/base/events.js'
 import { LEVEL_MAX, LEVEL_MIN } from '../../src/base/level.js'
 import { VERSION } from '../../src/base/version.js'
 import { encodeStreamsNamed, readCommand } from '../../src/chain/index.js'
 import { decodeState, encodeState, foundCatalog, levelOf, partOf } from '../../src/cluster/state/catalog-state.js'
 import { members } from '../../src/cluster/state/members.js'
+import { ManualClock } from '../manual-clock.js'
 import {
   ALICE,
   apply,
@@ -18,7 +20,9 @@ import {
   START,
   streamGenesis
 } from './commands.js'
+import { idleCatalog } from './idle-catalog.js'
 import type { CatalogCommand } from '../../src/chain/index.js'
+import type { CatalogEvents } from '../../src/cluster/catalog.js'
 
 /** the first level that this build doesn't support */
 const NEXT = LEVEL_MAX + 1
@@ -53,6 +57,20 @@ describe("the cluster's level", () => {
     expect(() => apply(state, raised(NEXT))).to.throw(UpgradeNeededError, TOO_OLD)
     expect(() => apply(state, described(NEXT))).to.throw(UpgradeNeededError, TOO_OLD)
     expect(() => decodeState(encodeState(state))).to.throw(UpgradeNeededError, TOO_OLD)
+  })
+
+  it('stops a new node whose build needs a higher level, once that node has read the catalog', async () => {
+    const events = new Events<CatalogEvents>()
+    const reasons: string[] = []
+    events.on('node:unsupported', ({ message }) => reasons.push(message))
+    const catalog = await idleCatalog(new ManualClock(), events)
+    // No genesis can have a level below 1.
+    Object.defineProperty(catalog, 'level', { value: LEVEL_MIN - 1 })
+    events.emit('catalog:read', undefined)
+    await catalog.stop()
+
+    expect(reasons).to.have.length(1)
+    expect(reasons[0]).to.contain(`Reach level ${LEVEL_MIN} first`)
   })
 
   it('is raised only by an operator, and never lowered', () => {

@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { DeadlineError, NodeNeededError } from '../../src/base/errors.js'
+import { DeadlineError, NodeNeededError, UpgradeNeededError } from '../../src/base/errors.js'
 import { Cluster } from '../../src/api/client.js'
 import { Calls } from '../../src/client/calls.js'
 import { ManualClock } from '../manual-clock.js'
@@ -101,5 +101,26 @@ describe('the segments that still need a node', () => {
     expect(await rejection(cluster([lost]).remove('a'))).to.be.instanceOf(NodeNeededError)
     await cluster([{ ...lost, lacks: true }]).remove('a')
     expect(commands).to.have.length(1)
+  })
+})
+
+describe("a raise of the cluster's level", () => {
+  it("is refused if a node was rolled back, although the catalog doesn't know that yet", async () => {
+    const nodes = [{ peerId: 'a', levelMax: 2 }, { peerId: 'b', levelMax: 2 }]
+    const reports = [
+      { status: { peerId: 'a', level: 1, levelMax: 2, nodes } },
+      { status: { peerId: 'b', level: 1, levelMax: 1, nodes } }
+    ]
+    const commands: CatalogChange[] = []
+    const clock = new ManualClock()
+    const cluster = new Cluster(
+      { options: { clock }, calls: new Calls() } as unknown as ClientContext,
+      { once: async () => reports } as unknown as NodeReports,
+      { command: async (change: CatalogChange) => commands.push(change) } as unknown as CatalogClient
+    )
+
+    expect(await rejection(cluster.upgrade({ level: 2 }))).to.be.instanceOf(UpgradeNeededError)
+      .with.property('message').that.contains('b supports at most level 1')
+    expect(commands).to.deep.equal([])
   })
 })

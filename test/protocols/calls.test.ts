@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect } from 'chai'
 import { NotAllowedError, ProtocolError } from '../../src/base/errors.js'
+import { LEVEL_MAX, needsLevel } from '../../src/base/level.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { DIRECTORY } from '../../src/protocols/directory/calls.js'
 import { OBSERVE } from '../../src/protocols/observe/calls.js'
@@ -111,6 +112,24 @@ describe('calls', () => {
         'InvalidArgumentError'
       )
       expect(needs).to.deep.equal([['self', { right: 'replicate' }], ['self', { right: 'replicate' }]])
+    })
+
+    it("must fit the cluster's level like remote ones, unless they are between nodes", async () => {
+      const decode: typeof RESERVE.request.decode = (...args) => {
+        needsLevel('a new field', LEVEL_MAX)
+        return RESERVE.request.decode(...args)
+      }
+      const outcomeOf = async (between: 'anyone' | 'nodes', level: number): Promise<string> => {
+        const table = { ...RESERVE, between, request: { ...RESERVE.request, decode } }
+        const guard = Object.assign(async () => {}, { clusterLevel: { catalog: { level }, recheck: async () => {} } })
+
+        return await localCalls(table, service, 'self', guard).room(where, giveUpSignal())
+          .then(() => 'answered', (err: Error) => err.name)
+      }
+
+      expect(await outcomeOf('anyone', LEVEL_MAX - 1)).to.equal('UpgradeNeededError')
+      expect(await outcomeOf('anyone', LEVEL_MAX)).to.equal('answered')
+      expect(await outcomeOf('nodes', LEVEL_MAX - 1)).to.equal('answered')
     })
 
     it("stay in the process, and those to other nodes don't", async () => {

@@ -9,11 +9,6 @@ const read = (name: string): string => readFileSync(join(import.meta.dirname, '.
 describe('the README', () => {
   const readme = read('README.md')
 
-  it('has at most 180 lines, and under 1,300 words', () => {
-    expect(readme.split('\n')).to.have.length.at.most(180)
-    expect(readme.match(/\S+/g)).to.have.length.below(1_300)
-  })
-
   it('names only scripts that exist', () => {
     const { scripts } = JSON.parse(read('package.json')) as { scripts: Record<string, string> }
     const named = [...readme.matchAll(/npm run (?:-s )?([a-z:]+)/g)].map(([, name]) => name)

@@ -12,6 +12,7 @@ import { expect } from 'chai'
 import kafkajs from 'kafkajs'
 import { NotAllowedError } from '../../src/base/errors.js'
 import { connect } from '../../src/api/connect.js'
+import { CatalogActor } from '../../src/cluster/catalog.js'
 import { CLUSTER_FILE } from '../../src/node/start/cluster-file.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
@@ -155,7 +156,13 @@ describe('a cluster that was destroyed', () => {
     cleanups.push(async () => await witness.stop())
     await writeFile(join(home, 'witnesses'), `${witness.line}\nquorum ${witness.name}\n`)
 
-    await orders.erase([tokens[1]!], { delayMs: 20_000, reference: 'TICKET-9' })
+    // the erasure stays pending in the old cluster, however long its last steps take
+    const { isErasureDueBy } = Object.getOwnPropertyDescriptors(CatalogActor.prototype)
+    CatalogActor.prototype.isErasureDueBy = () => false
+    cleanups.push(async () => {
+      Object.defineProperties(CatalogActor.prototype, { isErasureDueBy })
+    })
+    await orders.erase([tokens[1]!], { delayMs: 1, reference: 'TICKET-9' })
     const [backUp, verify] = await commandsOf('backup.md')
     await run(backUp!)
     expect(await filesWith(join(home, 'backup', 'streams', id), 'order 2'), 'it is pending').to.have.length(1)

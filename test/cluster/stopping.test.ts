@@ -1,21 +1,21 @@
-import { setTimeout as pause } from 'node:timers/promises'
-import { LocalCluster } from './local-cluster.js'
-
-/** within which a node has found that the catalog has another address of it */
-const FOUND_MS = 1_000
+import { expect } from 'chai'
+import { VirtualCluster } from './virtual-cluster.js'
 
 describe('a node that is stopped', () => {
-  // less than an append may take
   it('does not wait for a lost majority, though it has an entry for the catalog', async () => {
-    const cluster = await LocalCluster.start(3)
+    const cluster = await VirtualCluster.start(3)
     try {
       await cluster.node(0).client().createStream('orders')
       await Promise.all([0, 1, 2].map(async index => {
         await cluster.stopNode(index)
       }))
-      await cluster.startNode(0, { listen: ['/ip4/127.0.0.1/tcp/0'] })
-      await pause(FOUND_MS)
+      // the node begins to append its new name to the catalog, which could take a minute to fail
+      await cluster.startNode(0, { name: 'renamed' })
+      await cluster.sleep(1_000)
+      const beganAt = cluster.now()
       await cluster.stopNode(0)
+
+      expect(cluster.now() - beganAt).to.be.below(1_000)
     } finally {
       await cluster.stop()
     }

@@ -42,6 +42,7 @@ export type VirtualNodeOptions = Partial<
     | 'archiveBytesPerSecond'
     | 'indexMemoryBytes'
     | 'lostAfterMs'
+    | 'name'
     | 'onLog'
     | 'repairBytesPerSecond'
     | 'repairDelayMs'

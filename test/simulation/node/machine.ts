@@ -204,6 +204,7 @@ export class Machine implements SimMachine {
     const core = new NodeCore(
       {
         cluster,
+        name: this.#world.nodeOptionsOf?.(this).name,
         members: life.members,
         storage,
         signer: keys.signerOf(this.peerId),

@@ -85,6 +85,8 @@ export async function startLibp2p (changes: Libp2pOptions = {}): Promise<Libp2p>
     connectionEncrypters: [noise()],
     streamMuxers: [yamux()],
     connectionManager: { inboundConnectionThreshold: 1000, maxIncomingPendingConnections: 100 },
+    // libp2p would close a connection that a test has paused, if a ping falls into the pause and times out
+    connectionMonitor: { enabled: false },
     services: { identify: identify() },
     ...changes
   })

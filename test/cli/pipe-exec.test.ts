@@ -3,6 +3,8 @@ import { expect } from 'chai'
 import { run } from '../../src/cli/run.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { patientClock } from '../patient-clock.js'
+import type { ConnectOptions } from '../../src/api/connect.js'
 import type { Backend } from '../../src/cli/backend.js'
 import type { Stream } from '../../src/api/surface.js'
 
@@ -41,10 +43,10 @@ describe('--exec', () => {
 
   const pipe = (name: string, command: string, source = 'source'): Running =>
     start(['pipe', source, name, '--name', 'p', '--exec', command])
-  const start = (args: string[], cwd = '/'): Running => {
+  const start = (args: string[], cwd = '/', options: Partial<ConnectOptions> = {}): Running => {
     const [stdout, stderr, stdin] = [new Sink(), new Sink(), new PassThrough()]
     const interrupt = new AbortController()
-    const backend = { connect: async () => await cluster.operator() } as unknown as Backend
+    const backend = { connect: async () => await cluster.operator(options) } as unknown as Backend
     const terminal = {
       stdin,
       stdout,
@@ -101,7 +103,8 @@ describe('--exec', () => {
     const jobs = await client.createStream('jobs', { replication: 1 })
     await jobs.append('one')
     const consume = ['consume', 'jobs', '--group', 'workers', '--from', 'start', '--limit', '1', '--exec']
-    const failing = start([...consume, 'true'], '/no/such/folder')
+    // a member that takes more than five seconds to leave counts as crashed, and its block as delivered
+    const failing = start([...consume, 'true'], '/no/such/folder', { clock: patientClock })
 
     expect(await failing.done).to.equal(1)
     expect(failing.stderr.text).to.include('could not run the command, because the shell did not start: spawn /bin/sh')

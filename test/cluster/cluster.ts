@@ -67,8 +67,10 @@ export abstract class Cluster<N = unknown> {
   }
 
   /** A client that may do everything. Closed with the cluster. */
-  async operator (): Promise<Client> {
-    return await this.connect(undefined, { privateKey: await loadKey(join(this.dir, OPERATOR_KEY_FILE)) })
+  async operator (options: Partial<ConnectOptions> = {}): Promise<Client> {
+    const privateKey = await loadKey(join(this.dir, OPERATOR_KEY_FILE))
+
+    return await this.connect(undefined, { privateKey, ...options })
   }
 
   /** Status of a node; undefined while it doesn't answer. */

@@ -15,6 +15,8 @@ import type { Stream } from '../../src/api/surface.js'
 const NODES = 16
 /** the node that is asked for the streams. No client uses it before */
 const ASKED = NODES - 1
+/** The nodes become masters in turn, but a node that is slow to report its free space misses its turn. */
+const STREAMS_MAX = 10 * NODES
 /** With their usual pace, the heartbeats between so many nodes in one process would take all its time. */
 const SLOWER = 8
 
@@ -57,6 +59,7 @@ describe('a cluster of 16 nodes without gossip', () => {
     const client = await cluster.connect([0])
     const streams = new Map<string, Stream>()
     for (let number = 0; streams.size < NODES - 1; number++) {
+      expect(number, `the streams that were created, with masters on ${streams.size} nodes`).to.be.below(STREAMS_MAX)
       const stream = await client.createStream(`single-${number}`, { replication: 1, segmentBytes: 64 * 1024 })
       await stream.append(stream.name)
       streams.set((await stream.info()).master!.peerId, stream)

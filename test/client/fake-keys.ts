@@ -8,8 +8,17 @@ import type { DurableClaim, EndingSegment, Receipt, Seal, Shard, Signer } from '
 /** what stands before the 32 bytes of an Ed25519 private key in PKCS #8 */
 const PKCS8_PREFIX = Buffer.from('302e020100300506032b657004220420', 'hex')
 const keys = new Map<string, KeyObject>()
+/** Parsing a key takes a millisecond, and thousands of tests use the same names. */
+const peerIds = new Map<string, string>()
 
 export function fakePeerId (name: string): string {
+  const peerId = peerIds.get(name) ?? createPeer(name)
+  peerIds.set(name, peerId)
+
+  return peerId
+}
+
+function createPeer (name: string): string {
   const key = createPrivateKey({
     key: Buffer.concat([PKCS8_PREFIX, sha256(Buffer.from(name))]),
     format: 'der',

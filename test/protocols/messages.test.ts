@@ -25,8 +25,8 @@ function maxOf (field: protobuf.Field): number | undefined {
   return limit == null ? undefined : field.root.lookupEnum('Limit').values[limit]
 }
 
-/** Returns the values that a field must reject. */
-function invalidValues (field: protobuf.Field, valid: unknown): unknown[] {
+/** Returns the values that a field must reject, except for lists that are too long. */
+function invalidValues (field: protobuf.Field): unknown[] {
   const [as, max] = [String(field.getOption('(as)')), maxOf(field)]
   const length = LENGTHS[as]
   const isText = field.type === 'string'
@@ -39,9 +39,7 @@ function invalidValues (field: protobuf.Field, valid: unknown): unknown[] {
     ...as === 'NodeName' ? ['\u001b[2J'] : []
   ]
   if (field.repeated) {
-    const tooMany = max == null ? [] : [Array.from({ length: max + 1 }, () => (valid as unknown[])[0])]
-
-    return [...items.map(item => [item]), ...tooMany]
+    return items.map(item => [item])
   }
   const isRequired = field.resolvedType != null && field.partOf == null
 
@@ -69,8 +67,16 @@ describe('the generated codecs', () => {
         for (const field of type.fieldsArray) {
           const sample = samples.find(sample => field.name in sample)!
           const label = `${type.name}.${field.name}`
-          for (const value of invalidValues(field, sample[field.name])) {
-            const bytes = encode({ ...sample, [field.name]: value })
+          const invalid = invalidValues(field).map(value => encode({ ...sample, [field.name]: value }))
+          const max = maxOf(field)
+          if (field.repeated && max != null) {
+            // a list is the sum of its occurrences, and copying one is much faster than encoding so many items
+            const [first] = sample[field.name] as unknown[]
+            const item = encode({ [field.name]: [first] })
+            const items = Buffer.alloc((max + 1) * item.length, item)
+            invalid.push(Buffer.concat([encode({ ...sample, [field.name]: [] }), items]))
+          }
+          for (const bytes of invalid) {
             expect(() => codec.decode(bytes), label).to.throw(ProtocolError, label)
           }
         }

@@ -92,26 +92,34 @@ async function execute (
         )
       }
     } catch (err) {
-      if (err instanceof CatenaryError && err.retryable) {
-        await introduceNodes(client, output)
-      }
-      if (err instanceof HistoryMismatchError && where.context != null) {
-        const options = [
-          ...where.key == null ? [] : ['--key', where.key],
-          ...(where.peer ?? []).flatMap(peer => ['--peer', peer])
-        ]
-        output.note(
-          `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${
-            ['catenary context add', where.context, ...options].join(' ')
-          }`
-        )
-      }
-      if (keyFile == null && err instanceof NotAllowedError) {
-        output.note('without a key each command runs as a new identity. Use --key, or create one: catenary key new')
-      }
+      await explainFailure(err, { client, options: where, keyFile, output })
       throw err
     }
   })
+}
+
+/** Prepares the report of a failed command: learns the nodes' names, and prints advice for some errors. */
+async function explainFailure (
+  err: unknown,
+  { client, options: where, keyFile, output }: Pick<ClusterContext, 'client' | 'options' | 'keyFile' | 'output'>
+): Promise<void> {
+  if (err instanceof CatenaryError && err.retryable) {
+    await introduceNodes(client, output)
+  }
+  if (err instanceof HistoryMismatchError && where.context != null) {
+    const options = [
+      ...where.key == null ? [] : ['--key', where.key],
+      ...(where.peer ?? []).flatMap(peer => ['--peer', peer])
+    ]
+    output.note(
+      `context ${where.context} knows a newer state of its cluster than the nodes. If the cluster was restored from a backup, create the context again: ${
+        ['catenary context add', where.context, ...options].join(' ')
+      }`
+    )
+  }
+  if (keyFile == null && err instanceof NotAllowedError) {
+    output.note('without a key each command runs as a new identity. Use --key, or create one: catenary key new')
+  }
 }
 
 /** how long a command runs before failing nodes are reported, and how often they are checked then */

@@ -23,7 +23,10 @@ export const command = defineCommand('access [about]', 'show effective permissio
   run: ({ about: given, at }) => async ({ client, terminal, output }) => {
     const about = given == null ? undefined : resolveSubject(given).subject
     const isGroup = about != null && isGroupName(about)
-    const asked = about == null || isGroup ? {} : isPeerId(about) ? { peer: about } : { pattern: about }
+    let asked: { peer?: string, pattern?: string } = {}
+    if (about != null && !isGroup) {
+      asked = isPeerId(about) ? { peer: about } : { pattern: about }
+    }
     const all = at == null
       ? await client.access.list({ ...asked, signal: terminal.interrupt })
       : await accessAt(client, at, asked, terminal.interrupt)

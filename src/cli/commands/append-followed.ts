@@ -21,6 +21,7 @@ import type { Client } from '../../api/surface.js'
 import type { FilePosition } from '../input/followed-file.js'
 import type { RecordOptions } from '../input/records.js'
 import type { Output, Terminal } from '../output/terminal.js'
+import type { Settings } from '../../chain/index.js'
 
 export interface FollowArguments extends RecordOptions {
   readonly name: string
@@ -61,18 +62,17 @@ export async function appendFollowed (
   const path = resolve(terminal.cwd, options.follow)
   const stream = await openSelected(client, options, interrupt)
   const stateFile = options.state == null
-    ? join(
-      configFolder(terminal.env),
-      'follow',
-      `${createHash('sha256').update(`${stream.id}\n${path}`).digest('hex').slice(0, 32)}.json`
-    )
+    ? defaultStateFile(stream.id, path, terminal)
     : resolve(terminal.cwd, options.state)
   const begun = await readState(stateFile) ?? { producer: randomUUID(), sequence: 0 }
   // the next run has to know the name before anything is sent under it
   await writeState(stateFile, begun)
 
   const blockMax = blockBytesMaxOf(stream.settings)
-  const toData = recordMaker(stream.settings, options)
+  const note = (text: string): void => {
+    output.say({ event: 'note', message: text }, [text], 'error')
+  }
+  const blockOf = blockMaker(stream.settings, options, path, note)
   const writer = stream.writer({
     name: begun.producer,
     lastSequence: begun.sequence,
@@ -82,9 +82,6 @@ export async function appendFollowed (
   })
   const close = closerOf(writer, interrupt, () => writer.ackedSequence)
   const reading = new AnySignal(interrupt)
-  const note = (text: string): void => {
-    output.say({ event: 'note', message: text }, [text], 'error')
-  }
 
   /** states to save once as many lines are acknowledged */
   const states: ShippedState[] = []
@@ -97,43 +94,15 @@ export async function appendFollowed (
       clock: systemClock,
       onNote: note
     }, begun.position)) {
-      const blocks = lines.flatMap(line => {
-        try {
-          const data = toData(options.crlf && line.at(-1) === CARRIAGE_RETURN ? line.subarray(0, -1) : line)
-          if (data.length <= blockMax) {
-            return [data]
-          }
-          note(
-            `skipped a line before byte ${position.offset} of ${path}: as a record it has ${data.length} bytes, and a block of this stream holds at most ${blockMax}`
-          )
-        } catch (err) {
-          if (!(err instanceof MalformedRecordError)) {
-            throw err
-          }
-          note(`skipped a line before byte ${position.offset} of ${path}: ${err.message}`)
-        }
-        return []
-      })
+      const blocks = lines.flatMap(line => blockOf(line, position))
       sequence += blocks.length
       states.push({ position, producer: begun.producer, sequence })
       yield blocks
     }
   }
 
-  let saved = begun
-  const save = async (): Promise<void> => {
-    const acknowledged = states.findLastIndex(({ sequence }) => sequence <= writer.ackedSequence)
-    if (acknowledged !== -1) {
-      const state = states.splice(0, acknowledged + 1).at(-1)!
-      await writeState(stateFile, state)
-      saved = state
-    }
-  }
-  let saving = Promise.resolve()
-  const stopSaving = systemClock.every(SAVE_EVERY_MS, () => {
-    saving = saving.then(save).catch((err: unknown) => {
-      note(`could not save the position in ${path}: ${(err as Error).message}`)
-    })
+  const stopSaving = keepSaving(stateFile, states, () => writer.ackedSequence, err => {
+    note(`could not save the position in ${path}: ${err.message}`)
   })
   output.say({ event: 'shipping', file: path, stream: stream.id, state: stateFile }, [
     `shipping ${options.follow} to ${stream.name}${
@@ -141,6 +110,7 @@ export async function appendFollowed (
     }, until Ctrl-C`
   ])
 
+  let saved: ShippedState | undefined
   try {
     await writer.sink(lines())
     await close()
@@ -152,21 +122,88 @@ export async function appendFollowed (
   } finally {
     reading.abort(new ClosedError('the writer has ended'))
     await close().catch(() => {/* the same failure */})
-    stopSaving()
-    await saving
-    await save()
+    saved = await stopSaving()
   }
   const shipped = writer.ackedSequence - begun.sequence
   const unknown = writer.lastSequence - writer.ackedSequence
   if (unknown === 0) {
     // nothing will be sent again: a new name can't be forgotten by the stream, however long this is not run
-    await writeState(stateFile, { ...saved, producer: randomUUID(), sequence: 0 })
+    await writeState(stateFile, { ...saved ?? begun, producer: randomUUID(), sequence: 0 })
   }
   await output.summary({ shipped, unacknowledged: unknown }, [
     `shipped ${formatCount(shipped, 'line')}${
       unknown === 0 ? '' : `; ${unknown} more are not acknowledged yet`
     }. To continue, run the same command again`
   ])
+}
+
+function defaultStateFile (stream: string, path: string, { env }: Terminal): string {
+  const name = createHash('sha256').update(`${stream}\n${path}`).digest('hex').slice(0, 32)
+
+  return join(configFolder(env), 'follow', `${name}.json`)
+}
+
+/** Returns a function that turns a line into a list with its block. An unusable line is reported, and has no block. */
+function blockMaker (
+  settings: Settings,
+  options: FollowArguments,
+  path: string,
+  note: (text: string) => void
+): (line: Uint8Array, position: FilePosition) => Uint8Array[] {
+  const blockMax = blockBytesMaxOf(settings)
+  const toData = recordMaker(settings, options)
+
+  return (line, position) => {
+    try {
+      const data = toData(options.crlf && line.at(-1) === CARRIAGE_RETURN ? line.subarray(0, -1) : line)
+      if (data.length <= blockMax) {
+        return [data]
+      }
+      note(
+        `skipped a line before byte ${position.offset} of ${path}: as a record it has ${data.length} bytes, and a block of this stream holds at most ${blockMax}`
+      )
+    } catch (err) {
+      if (!(err instanceof MalformedRecordError)) {
+        throw err
+      }
+      note(`skipped a line before byte ${position.offset} of ${path}: ${err.message}`)
+    }
+    return []
+  }
+}
+
+/**
+ * Regularly saves the newest of `states` whose lines are all acknowledged, and removes the states up to that state.
+ * Returns a function that saves a last time, stops, and resolves with the newest saved state.
+ */
+function keepSaving (
+  file: string,
+  states: ShippedState[],
+  ackedSequence: () => number,
+  onError: (err: Error) => void
+): () => Promise<ShippedState | undefined> {
+  let saved: ShippedState | undefined
+  const save = async (): Promise<void> => {
+    const acknowledged = states.findLastIndex(({ sequence }) => sequence <= ackedSequence())
+    const state = states.splice(0, acknowledged + 1).at(-1)
+    if (state != null) {
+      await writeState(file, state)
+      saved = state
+    }
+  }
+  let saving = Promise.resolve()
+  const stop = systemClock.every(SAVE_EVERY_MS, () => {
+    saving = saving.then(save).catch((err: unknown) => {
+      onError(err as Error)
+    })
+  })
+
+  return async () => {
+    stop()
+    await saving
+    await save()
+    return saved
+  }
 }
 
 async function readState (file: string): Promise<ShippedState | undefined> {

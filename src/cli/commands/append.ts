@@ -28,6 +28,7 @@ import { appendFollowed } from './append-followed.js'
 import type { AckedFrame, Client, Writer } from '../../api/surface.js'
 import type { RecordOptions } from '../input/records.js'
 import type { Output, Terminal } from '../output/terminal.js'
+import type { Source } from '../input/input.js'
 
 export const command = defineCommand('append <stream> [files..]', 'append lines from files or standard input', {
   example: 'orders orders.txt --key-separator :',
@@ -94,27 +95,11 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
         withoutKey:
           '--follow requires a key, by which the stream recognizes lines that are sent again after a crash. Create one: catenary key new'
       },
-  run: (
-    {
-      stream: name,
-      partition,
-      files,
-      follow,
-      state,
-      binary,
-      crlf,
-      skipLines,
-      keySeparator,
-      header,
-      tombstones,
-      ack,
-      tokens,
-      proof,
-      compression,
-      linger: lingerMs
-    }
-  ) => {
+  run: given => {
+    const { stream: name, partition, files, follow, state, binary, crlf, skipLines, ack, tokens, proof } = given
+    const { keySeparator, header, tombstones, compression, linger: lingerMs } = given
     const headers = header.map(parseHeader)
+    const shared = { name, partition, crlf, keySeparator, headers, tombstones, compression, lingerMs }
     if (follow != null) {
       if (files.length > 0 || binary || skipLines > 0 || tokens || proof != null || ack !== 'quorum') {
         throw new UsageError(
@@ -122,24 +107,7 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
         )
       }
       return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
-        await appendFollowed(
-          client,
-          {
-            name,
-            partition,
-            follow,
-            state,
-            crlf,
-            keySeparator,
-            headers,
-            tombstones,
-            compression,
-            lingerMs,
-            deadlineMs
-          },
-          terminal,
-          output
-        )
+        await appendFollowed(client, { ...shared, follow, state, deadlineMs }, terminal, output)
       }
     }
     if (state != null) {
@@ -157,28 +125,8 @@ export const command = defineCommand('append <stream> [files..]', 'append lines 
       )
     }
     return async ({ client, options: { timeoutMs: deadlineMs }, terminal, output }) => {
-      await append(
-        client,
-        {
-          name,
-          partition,
-          files,
-          binary,
-          crlf,
-          skip: skipLines,
-          keySeparator,
-          headers,
-          tombstones,
-          ack,
-          tokens,
-          proof,
-          compression,
-          lingerMs,
-          deadlineMs
-        },
-        terminal,
-        output
-      )
+      const options = { ...shared, files, binary, skip: skipLines, ack, tokens, proof, deadlineMs }
+      await append(client, options, terminal, output)
     }
   }
 })
@@ -233,18 +181,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
   const proving = proofFile == null ? undefined : onePartition(stream, 'A proof')
   const { settings } = stream
   const toData = options.binary ? (data: Uint8Array) => data : recordMaker(settings, options)
-  const input = new BlockInput(sources, {
-    binary: options.binary,
-    crlf: options.crlf,
-    skip: options.skip,
-    blockBytesMax: blockBytesMaxOf(settings),
-    interrupt,
-    onUnfinished: ({ name }) => {
-      output.note(
-        `left out the last line of ${name}: it has no line feed yet, and the file has just been written to. To ship a log as it grows, use --follow. To append the line as it is, pass the file on standard input`
-      )
-    }
-  })
+  const input = inputOf(sources, options, blockBytesMaxOf(settings), interrupt, output)
   const progress = new Progress(terminal, output, 'appended {value} blocks', 0)
   const tally = new ProgressCounter(output, options.tokens, count => {
     progress.update(count)
@@ -300,6 +237,45 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     }
   })
 
+  await report({ input, tally, seconds, proven, failure, hasPartitions: stream.partitions.length > 1 }, options, output)
+}
+
+function inputOf (
+  sources: readonly Source[],
+  options: AppendArguments,
+  blockBytesMax: number,
+  interrupt: AbortSignal,
+  output: Output
+): BlockInput {
+  return new BlockInput(sources, {
+    binary: options.binary,
+    crlf: options.crlf,
+    skip: options.skip,
+    blockBytesMax,
+    interrupt,
+    onUnfinished: ({ name }) => {
+      output.note(
+        `left out the last line of ${name}: it has no line feed yet, and the file has just been written to. To ship a log as it grows, use --follow. To append the line as it is, pass the file on standard input`
+      )
+    }
+  })
+}
+
+/** How an append has ended. */
+interface Appended {
+  readonly input: BlockInput
+  readonly tally: ProgressCounter
+  readonly seconds: number
+  /** the line that describes the saved proof; undefined without a proof */
+  readonly proven: string | undefined
+  /** the first error; undefined after a success */
+  readonly failure: unknown
+  readonly hasPartitions: boolean
+}
+
+/** Prints the result. @throws {UnfinishedError} after a failure, except for an interrupt of standard input */
+async function report (appended: Appended, options: AppendArguments, output: Output): Promise<void> {
+  const { input, tally, seconds, proven, failure, hasPartitions } = appended
   const result = resultOf(tally, input, seconds, proven == null ? undefined : options.proof)
   if (failure == null) {
     await output.summary(result, [
@@ -309,7 +285,7 @@ async function append (client: Client, options: AppendArguments, terminal: Termi
     return
   }
 
-  const left = whatIsLeft(input, tally, { ...options, hasPartitions: stream.partitions.length > 1 }, failure)
+  const left = whatIsLeft(input, tally, { ...options, hasPartitions }, failure)
   const lines = [...left.lines, ...proven == null ? [] : [proven]]
   const isEndOfStandardInput = failure instanceof InterruptedError && options.files.length === 0
   if (!isEndOfStandardInput) {
@@ -354,9 +330,12 @@ function resultOf (
 }
 
 function blocksOf ({ blocks, first, last }: ProgressCounter, there = blocks): string {
-  return `${formatCount(there, 'block')}${
-    first == null || there !== blocks ? '' : first === last ? ` at height ${first}` : ` at heights ${first} to ${last}`
-  }`
+  const count = formatCount(there, 'block')
+  if (first == null || there !== blocks) {
+    return count
+  }
+
+  return first === last ? `${count} at height ${first}` : `${count} at heights ${first} to ${last}`
 }
 
 function speed (bytes: number | undefined, seconds: number): string {
@@ -406,21 +385,14 @@ function whatIsLeft (
   if (input.isComplete && unknown === 0 && there === input.taken) {
     lines.push(`the whole input was appended${proof == null ? '' : ', but without a proof'}. Don't append it again`)
   } else if (there > 0) {
-    const how = input.isRepeatable
-      ? 'to continue,'
-      : "a pipe can't be read again (to ship a log file without loss, use --follow <file>). If its program prints the same output again,"
-    lines.push(
-      `${how} repeat the command with --skip-lines ${skip + there}${
-        proof == null ? '' : ' and another file for --proof'
-      }`
-    )
+    lines.push(howToContinue(input, skip + there, proof))
   }
 
-  if (failure instanceof TooLargeError || failure instanceof MalformedRecordError) {
-    const before = failure instanceof TooLargeError ? input.taken : there
-    const mayGrow = failure instanceof TooLargeError && failure.limit < LARGE_BLOCK_BYTES_MAX
-    const remedy = mayGrow ? "raise the stream's --block-size, or " : ''
-    lines.push(`${remedy}to skip that ${what} and all before it, use --skip-lines ${skip + before + 1}`)
+  if (failure instanceof TooLargeError) {
+    const remedy = failure.limit < LARGE_BLOCK_BYTES_MAX ? "raise the stream's --block-size, or " : ''
+    lines.push(`${remedy}to skip that ${what} and all before it, use --skip-lines ${skip + input.taken + 1}`)
+  } else if (failure instanceof MalformedRecordError) {
+    lines.push(`to skip that ${what} and all before it, use --skip-lines ${skip + there + 1}`)
   }
 
   return {
@@ -434,4 +406,12 @@ function whatIsLeft (
       files: files.length
     }
   }
+}
+
+function howToContinue (input: BlockInput, skip: number, proof: string | undefined): string {
+  const how = input.isRepeatable
+    ? 'to continue,'
+    : "a pipe can't be read again (to ship a log file without loss, use --follow <file>). If its program prints the same output again,"
+
+  return `${how} repeat the command with --skip-lines ${skip}${proof == null ? '' : ' and another file for --proof'}`
 }

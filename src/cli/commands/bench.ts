@@ -125,7 +125,8 @@ async function appendMany (
   let acknowledged = 0
   const writer = stream.writer({
     onAck: ({ count }) => {
-      progress.update(acknowledged += count)
+      acknowledged += count
+      progress.update(acknowledged)
     }
   })
   const data = Buffer.alloc(bytes, 'catenary ')
@@ -179,7 +180,8 @@ async function readAll (stream: Stream, count: number, terminal: Terminal, outpu
   let read = 0
   try {
     for await (const batch of stream.frames({ signal: terminal.interrupt })) {
-      progress.update(read += batch.count)
+      read += batch.count
+      progress.update(read)
     }
 
     return performance.now() - startedAt

@@ -135,18 +135,8 @@ async function eraseBlocks (
   }
   const wanted = [...found, ...copies].filter(({ blocks }) => blocks.length > 0)
   if (wanted.length === 0) {
-    const isCompacted = found.some(({ stream }) => stream.settings.compact != null)
-    const superseded = isCompacted && given.recordKey != null
-      ? [
-        `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, write a tombstone and erase again: catenary table delete ${name} KEY`
-      ]
-      : []
-    const cutOff = (await client.recoveriesOf(name, { signal }).catch(() => [])).length === 0
-      ? []
-      : [
-        `An archive may still have records that a recovery has cut off. To delete those: catenary archive discard ${name}`
-      ]
-    throw new Error([`nothing to erase: ${name} has no such records`, ...superseded, ...cutOff, ...left].join('. '))
+    const elsewhere = await whereElseToLook(client, found, given, signal)
+    throw new Error([`nothing to erase: ${name} has no such records`, ...elsewhere, ...left].join('. '))
   }
   for (const { stream, blocks } of wanted) {
     output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)
@@ -182,6 +172,29 @@ async function eraseBlocks (
   if (left.length > 0) {
     throw new Error(`the erasure is incomplete. ${left.join('. ')}`)
   }
+}
+
+/** Returns sentences about the places that may still have records, after a search of the stream has found none. */
+async function whereElseToLook (
+  client: Client,
+  found: readonly FoundBlocks[],
+  given: EraseArguments,
+  signal: AbortSignal
+): Promise<string[]> {
+  const { stream: name } = given
+  const isCompacted = found.some(({ stream }) => stream.settings.compact != null)
+  const superseded = isCompacted && given.recordKey != null
+    ? [
+      `If a compaction has dropped the key, trimmed files may still have its values. To destroy those too, write a tombstone and erase again: catenary table delete ${name} KEY`
+    ]
+    : []
+  const cutOff = (await client.recoveriesOf(name, { signal }).catch(() => [])).length === 0
+    ? []
+    : [
+      `An archive may still have records that a recovery has cut off. To delete those: catenary archive discard ${name}`
+    ]
+
+  return [...superseded, ...cutOff]
 }
 
 /** Deletes the key wherever a table may have it. */

@@ -11,6 +11,7 @@ import { makeTable } from '../output/table.js'
 import { expiresOption } from '../options/ticket-options.js'
 import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
+import { compareSegments } from '../output/segment-order.js'
 import type { Client, StopOptions } from '../../api/surface.js'
 import type { ClusterContext } from '../command.js'
 import type { Output } from '../output/terminal.js'
@@ -213,9 +214,7 @@ async function showNode (client: Client, peerId: string, signal: AbortSignal, ou
   const { needed, segments, bytes, statements } = await client.cluster.holdings(peerId, { signal })
   const node = (await client.cluster.nodes({ signal })).find(node => node.peerId === peerId)
   const table = makeTable(['needed for', 'segment', 'size', 'why'])
-  for (const { name, number, isOpen, copies, wanted, bytes } of [...needed].sort((a, b) =>
-    a.name < b.name ? -1 : a.name > b.name ? 1 : a.number - b.number
-  )) {
+  for (const { name, number, isOpen, copies, wanted, bytes } of [...needed].sort(compareSegments)) {
     table.push([
       name,
       number,

@@ -92,8 +92,11 @@ export function readingCommand (words: string, describe: string, follow: boolean
 type OutputArguments = Pick<ReadArguments, 'tokens' | 'binary' | 'format'>
 
 function checkOutput ({ tokens, binary, format, json }: OutputArguments & { readonly json: boolean }): void {
-  if (format != null && (tokens || binary || json)) {
-    throw new UsageError(`--format can't be combined with ${tokens ? '--tokens' : binary ? '--binary' : '--json'}`)
+  if (format != null && tokens) {
+    throw new UsageError("--format can't be combined with --tokens")
+  }
+  if (format != null && (binary || json)) {
+    throw new UsageError(`--format can't be combined with ${binary ? '--binary' : '--json'}`)
   }
   if (binary && (tokens || json)) {
     throw new UsageError(
@@ -154,9 +157,13 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       ])
     }
     const range = { from: place, after, last, until, limit, follow, signal }
-    const batches = recordKey == null
-      ? withinEnd(merged = stream.batches(range), after != null || typeof place === 'string')
-      : oneByOne(stream.stream({ ...range, key: recordKey }))
+    let batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>
+    if (recordKey == null) {
+      merged = stream.batches(range)
+      batches = withinEnd(merged, after != null || typeof place === 'string')
+    } else {
+      batches = oneByOne(stream.stream({ ...range, key: recordKey }))
+    }
     const isEmpty = await print(batches, stream.settings, options, terminal, output) === 0
     if (terminal.stdout.destroyed) {
       return

@@ -9,6 +9,7 @@ import { formatDuration, formatSize, formatTime } from '../syntax/sizes.js'
 import { COLUMNS, cut, makeTable, wrapped } from '../output/table.js'
 import { eachLook } from '../output/watch.js'
 import { clusterVersionOf } from '../../client/admin/cluster-version.js'
+import { compareSegments } from '../output/segment-order.js'
 import type { NodeReport } from '../../api/surface.js'
 import type { Output } from '../output/terminal.js'
 import type { ClusterVersion } from '../../client/admin/cluster-version.js'
@@ -96,6 +97,25 @@ export function describeStatus (
     }
   }
 
+  const shards = describeShards(reports, output)
+  remarks.push(...shards.remarks)
+
+  return [
+    nodes.toString(),
+    ...levelLines(versionIn(reports)),
+    ...shards.rows.length > 0 ? [shardsTable(shards.rows, isTerminal)] : [],
+    ...remarks.length > 0 ? [remarks.map(remark => wrapped(remark)).join('\n')] : [],
+    ...caveatsList(reports, output),
+    ...forksTable(reports, output)
+  ].join('\n\n')
+}
+
+/** Returns a row for each open shard, and a remark for each shard that has a reason for its state. */
+function describeShards (
+  reports: readonly NodeReport[],
+  output: Pick<Output, 'isTerminal' | 'nameOf'>
+): { rows: string[][], remarks: string[] } {
+  const remarks: string[] = []
   const rows: string[][] = []
   for (const { peerId, shard } of openShards(reports)) {
     const { name, stream, number, role, epoch, end, durableEnd, commitEnd, endKnown, state, reason } = shard
@@ -120,14 +140,7 @@ export function describeStatus (
     }
   }
 
-  return [
-    nodes.toString(),
-    ...levelLines(versionIn(reports)),
-    ...rows.length > 0 ? [shardsTable(rows, isTerminal)] : [],
-    ...remarks.length > 0 ? [remarks.map(remark => wrapped(remark)).join('\n')] : [],
-    ...caveatsList(reports, output),
-    ...forksTable(reports, output)
-  ].join('\n\n')
+  return { rows, remarks }
 }
 
 function versionIn (reports: readonly NodeReport[]): ClusterVersion | undefined {
@@ -148,11 +161,12 @@ function levelLines (cluster: ClusterVersion | undefined): string[] {
     versions.length === 1 ? one : `${one} on ${namesOf(nodes.filter(({ version }) => version === one))}`
   )
   const older = nodes.filter(node => node.levelMax <= level)
-  const next = levelMax > level
-    ? ` All nodes support level ${levelMax}. To raise it, which rules out a rollback: catenary cluster upgrade`
-    : older.length < nodes.length
-    ? ` The level can be raised after an upgrade of ${namesOf(older)}.`
-    : ''
+  let next = ''
+  if (levelMax > level) {
+    next = ` All nodes support level ${levelMax}. To raise it, which rules out a rollback: catenary cluster upgrade`
+  } else if (older.length < nodes.length) {
+    next = ` The level can be raised after an upgrade of ${namesOf(older)}.`
+  }
 
   return [wrapped(`Level ${level}, Catenary ${running.join('; ')}.${next}`)]
 }
@@ -222,9 +236,7 @@ function openShards (
     .flatMap(({ peerId, status }) =>
       (status?.shards ?? []).filter(shard => shard.state !== 'sealed').map(shard => ({ peerId, shard }))
     )
-    .sort((a, b) =>
-      a.shard.name < b.shard.name ? -1 : a.shard.name > b.shard.name ? 1 : a.shard.number - b.shard.number
-    )
+    .sort((a, b) => compareSegments(a.shard, b.shard))
 }
 
 function asObject ({ peerId, addresses, status, error }: NodeReport): object {

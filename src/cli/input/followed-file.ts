@@ -258,12 +258,18 @@ interface RotatedFile {
  * end or before the extension: `app.log.1`, `app.log-20270131`, `app-2027-01-31.log`.
  */
 async function rotatedFiles (path: string): Promise<RotatedFile[]> {
-  const [folder, extension] = [dirname(path), extname(path)]
+  const folder = dirname(path)
+  const extension = extname(path)
   const stem = basename(path, extension)
   const names = (await unlessMissing(readdir(folder)) ?? []).flatMap(name => {
     const rest = name.startsWith(stem) ? name.slice(stem.length) : ''
     const isAtEnd = extension !== '' && rest.startsWith(extension)
-    const mark = isAtEnd ? rest.slice(extension.length) : rest.endsWith(extension) ? basename(rest, extension) : rest
+    let mark = rest
+    if (isAtEnd) {
+      mark = rest.slice(extension.length)
+    } else if (rest.endsWith(extension)) {
+      mark = basename(rest, extension)
+    }
     return /^[._-]\d[\d._T-]*$/.test(mark) ? [{ name, isAmbiguous: !isAtEnd && !/\d{4}.?\d\d.?\d\d/.test(mark) }] : []
   })
   const files = await Promise.all(names.map(async ({ name, isAmbiguous }) => {

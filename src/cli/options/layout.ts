@@ -80,7 +80,15 @@ export function checkHost (host: string): string {
 }
 
 function addressOf (host: string, port: number): string {
-  return `/${isIPv4(host) ? 'ip4' : isIPv6(host) ? 'ip6' : 'dns'}/${host}/tcp/${port}`
+  return `/${protocolOf(host)}/${host}/tcp/${port}`
+}
+
+function protocolOf (host: string): string {
+  if (isIPv4(host)) {
+    return 'ip4'
+  }
+
+  return isIPv6(host) ? 'ip6' : 'dns'
 }
 
 /** @throws {UsageError} if the zone is too long */

@@ -30,9 +30,10 @@ export function nodeArgumentsOf (values: object): NodeArguments {
     Object.fromEntries(
       Object.entries(table).flatMap(([name, { validator, flag, parts = {} }]) => {
         const section = optionsOf(parts)
-        const value = flag == null
-          ? Object.keys(section).length === 0 ? undefined : section
-          : (values as Readonly<Record<string, unknown>>)[camelCase(flag.flag)] ?? validator.absent
+        if (flag == null) {
+          return Object.keys(section).length === 0 ? [] : [[name, section]]
+        }
+        const value = (values as Readonly<Record<string, unknown>>)[camelCase(flag.flag)] ?? validator.absent
 
         return value === undefined ? [] : [[name, value]]
       })

@@ -23,20 +23,24 @@ export function parseRetention (given: readonly string[]): RetentionOptions {
 }
 
 function parseOne (text: string): [name: keyof RetentionOptions, value: number] {
-  const [, digits, unit] = /^(\d+) ?([a-z]+)$/i.exec(text.trim()) ?? []
-  const ms = durationOf(text)
-  const value = unit === 'segment' || unit === 'segments'
-    ? Number(digits)
-    : ms == null && /b$/i.test(unit ?? '')
-    ? parseSize(text)
-    : ms
+  const [name, value] = limitIn(text)
   if (value == null || !Number.isSafeInteger(value) || value < 1) {
     throw new UsageError(
       `invalid limit ${text}: expected an age such as 7d or 12h, a size such as 50GiB, a number such as 20segments, or all`
     )
   }
 
-  return [unit?.startsWith('segment') === true ? 'segments' : ms == null ? 'bytes' : 'ageMs', value]
+  return [name, value]
+}
+
+function limitIn (text: string): [name: keyof RetentionOptions, value: number | undefined] {
+  const [, digits, unit = ''] = /^(\d+) ?([a-z]+)$/i.exec(text.trim()) ?? []
+  const ms = durationOf(text)
+  if (unit === 'segment' || unit === 'segments') {
+    return ['segments', Number(digits)]
+  }
+
+  return ms == null && /b$/i.test(unit) ? ['bytes', parseSize(text)] : ['ageMs', ms]
 }
 
 /** Formats a retention as options accept it: `7d, 50.0 GiB`. */

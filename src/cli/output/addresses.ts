@@ -23,6 +23,9 @@ export function peerInTable (peerId: string, { isTerminal }: { readonly isTermin
 /** Returns how a table shows a node: on a terminal by its name alone, elsewhere also by its peer id. */
 export function nodeInTable (peerId: string, output: Pick<Output, 'isTerminal' | 'nameOf'>): string {
   const name = output.nameOf(peerId)
+  if (name == null) {
+    return peerInTable(peerId, output)
+  }
 
-  return name == null ? peerInTable(peerId, output) : output.isTerminal ? name : `${name} (${peerId})`
+  return output.isTerminal ? name : `${name} (${peerId})`
 }

@@ -14,6 +14,9 @@ const COUNT_TIMEOUT_MS = 8_000
 /** number of streams that a report names for each kind of risk */
 const NAMED_MAX = 10
 
+/** The count of a stream that has too many of its copies in one zone. */
+type Lopsided = CopyCount & { readonly zoneMajority: NonNullable<CopyCount['zoneMajority']> }
+
 /**
  * Counts the copies of streams. Returns the error if that fails, so that a command can still show everything else.
  *
@@ -69,7 +72,7 @@ export function describeCopies (count: CopyCount): string {
 export function describeRisks (counts: readonly CopyCount[]): string[] {
   const atRisk = streamsAtRisk(counts)
   const short = atRisk.filter(({ shortSegments }) => shortSegments > 0)
-  const lopsided = atRisk.filter(({ zoneMajority }) => zoneMajority != null)
+  const lopsided = atRisk.filter((count): count is Lopsided => count.zoneMajority != null)
   const paragraphs = short.length === 0 ? [] : [describeShort(short)]
   for (const ofZone of groupBy(lopsided, count => JSON.stringify([count.zoneMajority, mayBeHalf(count)])).values()) {
     paragraphs.push(describeMajority(ofZone))
@@ -88,15 +91,16 @@ function describeShort (short: readonly CopyCount[]): string {
 }
 
 /** Describes streams that have the same `zoneMajority`, and the same result of `mayBeHalf`. */
-function describeMajority (streams: readonly CopyCount[]): string {
-  const { zone, isAvoidable } = streams[0]!.zoneMajority!
+function describeMajority (streams: readonly Lopsided[]): string {
+  const first = streams[0]!
+  const { zone, isAvoidable } = first.zoneMajority
   const names = streams.slice(0, NAMED_MAX).map(({ name }) => name).join(', ')
   const more = streams.length > NAMED_MAX ? ' and more' : ''
   const advice = isAvoidable
     ? 'Unless a stream is assigned to its nodes, its copies move once nodes of the other zones are up and have space.'
     : 'To avoid that, use an odd replication and at least three zones, and add nodes to the smaller zones.'
   const copies = `of the copies of ${formatCount(streams.length, 'stream')}`
-  const share = mayBeHalf(streams[0]!) ? `At least half ${copies} are` : `A majority ${copies} is`
+  const share = mayBeHalf(first) ? `At least half ${copies} are` : `A majority ${copies} is`
 
   return wrapped(`${share} in ${zoneWords(zone)}: ${names}${more}. The failure of that zone can stop them. ${advice}`)
 }

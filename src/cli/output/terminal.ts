@@ -87,12 +87,13 @@ export class Output {
 
   /** Prints text, or the data of a stream as bytes. Waits while the reader of standard output is slower. */
   async write (data: string | Uint8Array): Promise<void> {
-    const text = typeof data === 'string'
-      ? data
-      : this.isTerminal
-      ? Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString()
-      : undefined
-    await this.#print(text == null ? data : withVisibleControls(text))
+    if (typeof data === 'string') {
+      await this.#print(withVisibleControls(data))
+    } else if (this.isTerminal) {
+      await this.#print(withVisibleControls(Buffer.from(data.buffer, data.byteOffset, data.byteLength).toString()))
+    } else {
+      await this.#print(data)
+    }
   }
 
   /** Prints text in place of everything that the terminal shows; in a pipe, after what came before. */

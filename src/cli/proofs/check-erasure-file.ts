@@ -28,7 +28,8 @@ export async function checkErasureFile (
     throw new InvalidProofError("the nodes that signed it don't include a majority of the stream's last shards")
   }
   const missing = new Set(streams.flatMap(({ missing }) => missing))
-  const verdict = missing.size > 0 ? 'incomplete' : isStreamConfirmed ? 'valid' : 'consistent'
+  const verdictIfComplete = isStreamConfirmed ? 'valid' : 'consistent'
+  const verdict = missing.size > 0 ? 'incomplete' : verdictIfComplete
   const unchecked = 'not checked: the id of the stream. Anyone can create a cluster with a stream of any name. ' +
     'To check it, pass the id that you know: --stream <id>'
   const others = all.length === streams.length

@@ -18,7 +18,8 @@ export async function compareProofs (
   terminal: Terminal,
   output: Output
 ): Promise<void> {
-  const [one, other] = [await read(files[0], options, terminal), await read(files[1], options, terminal)]
+  const one = await read(files[0], options, terminal)
+  const other = await read(files[1], options, terminal)
   const names = files.join(' and ')
   const contradiction = contradictionOf(one.histories, other.histories)
   if (contradiction != null) {
@@ -49,7 +50,8 @@ async function read (
   terminal: Terminal
 ): Promise<{ readonly histories: SignedHistory[], readonly tokens: Map<string, string> }> {
   const [source] = await findSources([file], terminal)
-  const [histories, tokens] = [new Array<SignedHistory>(), new Map<string, string>()]
+  const histories: SignedHistory[] = []
+  const tokens = new Map<string, string>()
   for await (const bytes of filesIn(await source!.open())) {
     terminal.interrupt.throwIfAborted()
     const { stream, blocks } = await verifyProofFile(bytes, verifySignature, options)

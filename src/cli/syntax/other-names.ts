@@ -80,8 +80,9 @@ const OPTIONS: Readonly<Record<string, string>> = {
 /** Returns our names for a word: itself, and those of a table. */
 function namesFor (word: string, table: Readonly<Record<string, string>>): string[] {
   const forms = [word, word.replace(/s$/, '')]
+  const matching = Object.entries(table).filter(([, others]) => others.split(' ').some(other => forms.includes(other)))
 
-  return [...forms, ...Object.keys(table).filter(ours => table[ours]!.split(' ').some(other => forms.includes(other)))]
+  return [...forms, ...matching.map(([ours]) => ours)]
 }
 
 /**
@@ -92,7 +93,8 @@ function namesFor (word: string, table: Readonly<Record<string, string>>): strin
 export function commandsFor (program: KnownCommand, words: readonly string[]): string | undefined {
   const plain = words.map(word => word.toLowerCase().replaceAll(/^(--|kafka-)|\.sh$/g, ''))
   const [first = '', second = ''] = plain[0] === 'kafka' ? plain.slice(1) : plain
-  const [a, b] = [namesFor(first, WORDS), namesFor(second, WORDS)]
+  const a = namesFor(first, WORDS)
+  const b = namesFor(second, WORDS)
   const top = program.subcommands
   const named = (names: readonly string[], commands = top): KnownCommand[] =>
     commands.filter(command => names.includes(command.name()))
@@ -115,13 +117,9 @@ export function commandsFor (program: KnownCommand, words: readonly string[]): s
 export function optionsFor (command: KnownCommand, flag: string): string | undefined {
   const name = flag.slice(2)
   const argument = namesFor(name, WORDS).find(each => command.syntax.positionals.has(each))
-  const options = namesFor(name, OPTIONS).flatMap(ours =>
-    command.options.find(({ long }) => long === `--${ours}`) == null
-      ? []
-      : ours === 'archiving'
-      ? ['--archiving', '--no-archiving']
-      : [`--${ours}`]
-  )
+  const options = namesFor(name, OPTIONS)
+    .filter(ours => command.options.some(({ long }) => long === `--${ours}`))
+    .flatMap(ours => ours === 'archiving' ? ['--archiving', '--no-archiving'] : [`--${ours}`])
 
   return options.length > 0 ? options.join(' or ') : argument && `the argument <${argument}>: ${command.synopsis}`
 }

@@ -96,7 +96,8 @@ export class NodeProcess {
         ...this.#serving == null ? first : [],
         ...settings
       ]
-      const [program, ...before] = [...command, process.execPath, MAIN]
+      const words = [...command, process.execPath, MAIN] as const
+      const [program, ...before] = words
       // in a group of its own, so that a terminal's Ctrl-C reaches this process alone, which then stops its nodes;
       // the channel notifies a node when this process is gone, however it ended
       const child = spawn(program, [...before, ...args], {

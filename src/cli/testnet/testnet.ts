@@ -354,7 +354,6 @@ export async function runTestnet (
     hasUsers: options.kafka,
     settings: () => settings
   })
-  const kafka = testnet.kafkaServers.length === 0 ? undefined : testnet.kafkaServers.join()
   let stopConsole = async (): Promise<void> => {}
 
   const connectOperator = async (): Promise<Client> => {
@@ -378,19 +377,7 @@ export async function runTestnet (
         await client.close()
       }
     }
-    await output.result(
-      { event: 'serving', cluster: testnet.cluster, data, peers: testnet.peers, kafka },
-      testnet.peers.join('\n')
-    )
-    if (testnet.isOpen) {
-      output.note(
-        "testnet is open: anyone who can connect has full access, except to cluster administration and to locking, trimming or removing other users' streams"
-      )
-    }
-    if (kafka != null) {
-      output.note(`for Kafka clients: bootstrap.servers=${kafka}`)
-    }
-    output.note(`cluster ${testnet.cluster} serves clients. To stop it, press Ctrl-C`)
+    await reportServing(testnet, data, output)
     if (options.console === true) {
       const { serveConsole } = await import('../commands/console/serve-console.js')
       const client = await connectOperator()
@@ -416,4 +403,21 @@ export async function runTestnet (
     await stopConsole()
     await testnet.stop()
   }
+}
+
+async function reportServing (testnet: Testnet, data: string, output: Output): Promise<void> {
+  const kafka = testnet.kafkaServers.length === 0 ? undefined : testnet.kafkaServers.join()
+  await output.result(
+    { event: 'serving', cluster: testnet.cluster, data, peers: testnet.peers, kafka },
+    testnet.peers.join('\n')
+  )
+  if (testnet.isOpen) {
+    output.note(
+      "testnet is open: anyone who can connect has full access, except to cluster administration and to locking, trimming or removing other users' streams"
+    )
+  }
+  if (kafka != null) {
+    output.note(`for Kafka clients: bootstrap.servers=${kafka}`)
+  }
+  output.note(`cluster ${testnet.cluster} serves clients. To stop it, press Ctrl-C`)
 }

@@ -99,10 +99,11 @@ export const command = defineCommand(
       if (prefix != null && archive != null) {
         throw new UsageError("--archive can't be combined with --prefix, because copies come from the backup")
       }
-      if ((takeOver || acceptErased || acceptTorn != null) && archive == null) {
-        throw new UsageError(
-          `${takeOver ? '--take-over' : acceptErased ? '--accept-erased' : '--accept-torn'} needs --archive`
-        )
+      if (archive == null && takeOver) {
+        throw new UsageError('--take-over needs --archive')
+      }
+      if (archive == null && (acceptErased || acceptTorn != null)) {
+        throw new UsageError(`${acceptErased ? '--accept-erased' : '--accept-torn'} needs --archive`)
       }
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {percentage}%, {read}', 0)
@@ -167,15 +168,12 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
   const tearing = streams.filter(({ mayTear }) => mayTear).map(({ name, partOf }) => partOf === '' ? name : partOf)
   const line = ([name, parts]: [string, PlannedStream[]]): string => {
     const sum = (of: (part: PlannedStream) => number): number => parts.reduce((sum, part) => sum + of(part), 0)
-    const [archived, trimmed] = [sum(({ archived }) => archived), sum(({ trimmedBytes }) => trimmedBytes)]
-    const [erased, cutOff] = [sum(({ erased }) => countOf(erased)), sum(({ cutOff }) => cutOff)]
+    const archived = sum(({ archived }) => archived)
+    const trimmed = sum(({ trimmedBytes }) => trimmedBytes)
+    const erased = sum(({ erased }) => countOf(erased))
+    const cutOff = sum(({ cutOff }) => cutOff)
     const added = parts.filter(({ action }) => action === 'add')
-    const [first, ...others] = parts.filter(part => isPartition(part) && part.action !== 'complete')
-    const what = first == null
-      ? parts.some(isPartition) ? 'the segments that no node has' : 'the state of its groups, pipelines or compactions'
-      : others.length > 0
-      ? formatCount(others.length + 1, 'partition')
-      : `the blocks ${first.name === name ? '' : `of ${first.name} `}below height ${first.cut}`
+    const what = whatIsRestored(name, parts)
     const runs = new Set(parts.filter(part => !added.includes(part)).map(({ run }) => run))
 
     return [
@@ -280,4 +278,18 @@ function checkComplete ({ streams, skipped, damage }: RestoreReport, areCopies: 
   if (problems.length > 0) {
     throw new Error(problems.join('\n'))
   }
+}
+
+function whatIsRestored (name: string, parts: readonly PlannedStream[]): string {
+  const [first, ...others] = parts.filter(part => isPartition(part) && part.action !== 'complete')
+  if (first == null) {
+    return parts.some(isPartition)
+      ? 'the segments that no node has'
+      : 'the state of its groups, pipelines or compactions'
+  }
+  if (others.length > 0) {
+    return formatCount(others.length + 1, 'partition')
+  }
+
+  return `the blocks ${first.name === name ? '' : `of ${first.name} `}below height ${first.cut}`
 }

@@ -96,8 +96,7 @@ async function consume (
   const enough = new AnySignal(interrupt)
   const { signal } = enough
   const stream = await client.openStream(name, { signal })
-  const isRecord = stream.settings.content === 'records'
-  const print = format == null ? valueOf : parseFormat(format)
+  const lineOf = lineMaker(stream, format, output)
   const handle = stream.group(group, options)
   let left = limit === 0 ? Infinity : limit
   /** those that are not being processed yet */
@@ -129,23 +128,14 @@ async function consume (
     free--
     try {
       if (exec == null) {
-        await output.write(
-          output.isJson
-            ? `${JSON.stringify(asObject(delivery, isRecord))}\n`
-            : Buffer.concat([Buffer.from(print(delivery.block, isRecord) as Uint8Array), Buffer.from('\n')])
-        )
+        await output.write(lineOf(delivery))
         if (interrupt.aborted && !(interrupt.reason instanceof ClosedError)) {
           throw interrupt.reason // the reader of the output closed it earlier
         }
       } else {
-        const alive = setInterval(() => {
-          delivery.working()
-        }, ALIVE_MS)
-        try {
+        await whileWorking(delivery, async () => {
           await runCommand(exec, delivery, stream, terminal)
-        } finally {
-          clearInterval(alive)
-        }
+        })
       }
       await delivery.ack()
     } catch (err) {
@@ -170,11 +160,7 @@ async function consume (
     concurrency: Math.min(concurrency, left),
     onError: () => {/* the command has reported it */},
     onPause: pause => {
-      const [paused, resumesItself] = [pause?.reason ?? '', pause?.resumesItself ?? false]
-      output.say(
-        { event: pause == null ? 'resumed' : 'paused', stream: name, group, paused, resumesItself },
-        pause == null ? [`group ${group} has resumed`] : whyPaused(name, group, { paused, resumesItself })
-      )
+      reportPause(name, group, pause, output)
     },
     signal
   })
@@ -182,6 +168,48 @@ async function consume (
   if (noShell != null) {
     throw noShell
   }
+}
+
+/** Returns the function that formats a delivered block for standard output. */
+function lineMaker (
+  stream: Stream,
+  format: string | undefined,
+  output: Output
+): (delivery: Delivery) => string | Uint8Array {
+  const isRecord = stream.settings.content === 'records'
+  const print = format == null ? valueOf : parseFormat(format)
+
+  return delivery =>
+    output.isJson
+      ? `${JSON.stringify(asObject(delivery, isRecord))}\n`
+      : Buffer.concat([Buffer.from(print(delivery.block, isRecord) as Uint8Array), Buffer.from('\n')])
+}
+
+/** Renews the lease of a block for as long as `work` runs. */
+async function whileWorking (delivery: Delivery, work: () => Promise<void>): Promise<void> {
+  const alive = setInterval(() => {
+    delivery.working()
+  }, ALIVE_MS)
+  try {
+    await work()
+  } finally {
+    clearInterval(alive)
+  }
+}
+
+/** @param pause - undefined if the group has resumed */
+function reportPause (
+  name: string,
+  group: string,
+  pause: { readonly reason: string, readonly resumesItself: boolean } | undefined,
+  output: Output
+): void {
+  const paused = pause?.reason ?? ''
+  const resumesItself = pause?.resumesItself ?? false
+  output.say(
+    { event: pause == null ? 'resumed' : 'paused', stream: name, group, paused, resumesItself },
+    pause == null ? [`group ${group} has resumed`] : whyPaused(name, group, { paused, resumesItself })
+  )
 }
 
 function asObject ({ block, deliveries, fence }: Delivery, isRecord: boolean): object {

@@ -23,7 +23,8 @@ export async function groupResultsOf (
   signal: AbortSignal
 ): Promise<GroupResults> {
   const names = new Map((await client.listStreams({ signal })).map(({ stream, name }) => [stream, name]))
-  const [unsearched, notes] = [new Set<string>(), new Set<string>()]
+  const unsearched = new Set<string>()
+  const notes = new Set<string>()
   for (const source of sources) {
     const name = wholeNameOf(source.settings)
     const orUnknown = (what: string) => (err: unknown): undefined => {

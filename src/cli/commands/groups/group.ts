@@ -248,7 +248,8 @@ async function placeToMoveTo (
   const place = to === 'start' && stream.partitions.length === 1 ? 0 : await stream.positionOf(to, { signal })
   const heights = typeof place === 'string' ? parseHeights(place)! : [place]
   for (const [index, partition] of stream.partitions.entries()) {
-    const [height = 0, { end }] = [heights[index], await partition.tail({ signal })]
+    const height = heights[index] ?? 0
+    const { end } = await partition.tail({ signal })
     if (height > end) {
       throw new InvalidArgumentError(
         `can't move group ${group} to height ${height}: ${partition.name} ends at ${end}`
@@ -347,15 +348,7 @@ function describeGroup (
     { order },
     { 'session timeout': formatDuration(sessionTimeoutMs) },
     { 'max deliveries': maxDeliveries === 0 ? 'no limit' : maxDeliveries },
-    {
-      state: paused !== ''
-        ? `${resumesItself ? 'trying single blocks until one succeeds' : 'paused'}: ${paused}`
-        : full !== ''
-        ? `full: ${full}`
-        : barrier != null
-        ? `waiting: ${barrier}`
-        : 'delivering'
-    },
+    { state: stateWords({ paused, resumesItself, full, barrier }) },
     { members },
     ...typeof floor === 'string' ? [] : [{ committed: floor }, { 'read up to': next }, { 'end of stream': end }],
     { 'in flight': leased },
@@ -391,4 +384,22 @@ function describePartitions (report: GroupInfo): string {
   })
 
   return `\n\n${table.toString()}`
+}
+
+function stateWords (
+  { paused, resumesItself, full, barrier }: {
+    readonly paused: string,
+    readonly resumesItself: boolean,
+    readonly full: string,
+    readonly barrier: string | undefined
+  }
+): string {
+  if (paused !== '') {
+    return `${resumesItself ? 'trying single blocks until one succeeds' : 'paused'}: ${paused}`
+  }
+  if (full !== '') {
+    return `full: ${full}`
+  }
+
+  return barrier == null ? 'delivering' : `waiting: ${barrier}`
 }

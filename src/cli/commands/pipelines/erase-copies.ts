@@ -62,7 +62,10 @@ export async function findCopies (
     const goneBelow = key == null || readers.length === 0
       ? 0
       : (await from.parts.first.provenDescriptor(signal)).firstKept?.height ?? 0
-    for (const { name, target, targetName } of ranges.length > 0 || goneBelow > 0 ? readers : []) {
+    if (ranges.length === 0 && goneBelow === 0) {
+      continue
+    }
+    for (const { name, target, targetName } of readers) {
       try {
         const stream = await openPartitionById(client, target, signal)
         const known = sources.filter(other => other.source === target)

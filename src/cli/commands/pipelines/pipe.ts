@@ -53,11 +53,10 @@ export const command = defineCommand(
           output.note(`pipeline ${name} is writing from ${from} to ${to}, until Ctrl-C`)
           let upTo: number | string | undefined
           try {
+            const loaded = command == null && map != null ? await loadMap(map, terminal) : undefined
             const options = {
               name,
-              map: command == null
-                ? map == null ? undefined : await loadMap(map, terminal)
-                : async (block: StreamBlock) => await command.map(block),
+              map: command == null ? loaded : async (block: StreamBlock) => await command.map(block),
               from: start,
               signal
             }
@@ -152,25 +151,14 @@ class MapCommand {
     child.stderr.on('data', (text: Buffer) => {
       stderr.write(text)
     })
-    // a signal, not a promise: each wait for a reply would leave a reaction at the promise until the command exits
-    const ended = new AbortController()
-    child.once('error', err => {
-      ended.abort(new NoShellError(err))
-    })
-    child.once('close', code => {
-      ended.abort(
-        new InvalidArgumentError(
-          `the command exited ${code == null ? 'because of a signal' : `with code ${code}`} before it replied`
-        )
-      )
-    })
+    const ended = endOf(child)
     child.stdin.on('error', () => {/* it has exited, which is reported above */})
     const replies = toRecords(REPLY_BYTES_MAX)(child.stdout)
     const answer = async (): Promise<Uint8Array> => {
-      const { done, value } = await unlessAborted(replies.next(), ended.signal)
+      const { done, value } = await unlessAborted(replies.next(), ended)
       if (done === true) {
         // its output has ended, and the process soon exits
-        return await unlessAborted(new Promise<never>(() => {}), ended.signal)
+        return await unlessAborted(new Promise<never>(() => {}), ended)
       }
       if (value.length > 1) {
         throw this.#tooMany()
@@ -209,7 +197,7 @@ class MapCommand {
       end: () => {
         child.stdin.end()
         const timer = setTimeout(kill, ENDING_MS)
-        onAbort(ended.signal, () => {
+        onAbort(ended, () => {
           clearTimeout(timer)
         })
       }
@@ -217,8 +205,30 @@ class MapCommand {
   }
 
   #tooMany (): Error {
-    return this.#wrong = new InvalidArgumentError(
+    this.#wrong = new InvalidArgumentError(
       'the command replied more than once to a block, so its replies can no longer be matched to blocks'
     )
+
+    return this.#wrong
   }
+}
+
+/**
+ * Returns a signal that aborts when a command has exited, or could not start. With a promise instead, each wait for a
+ * reply would leave a reaction at that promise until the command exits.
+ */
+function endOf (child: ChildProcessWithoutNullStreams): AbortSignal {
+  const ended = new AbortController()
+  child.once('error', err => {
+    ended.abort(new NoShellError(err))
+  })
+  child.once('close', code => {
+    ended.abort(
+      new InvalidArgumentError(
+        `the command exited ${code == null ? 'because of a signal' : `with code ${code}`} before it replied`
+      )
+    )
+  })
+
+  return ended.signal
 }

@@ -1,0 +1,390 @@
+/** The commands `stream create` and `stream alter`, which set a stream's settings. */
+import {
+  COMPRESSIONS,
+  decodeGenesis,
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  isHashId,
+  isPeerId,
+  isStreamName,
+  LARGE_BLOCK_BYTES_MAX,
+  PARTITIONS_MAX,
+  PEERS_MAX,
+  SEGMENT_BYTES_MAX,
+  SEGMENT_BYTES_MIN,
+  SHARDS_MAX,
+  STREAM_NAME_WORDS
+} from '../../chain/index.js'
+import { numberOption, sizeOption } from '../syntax/arguments.js'
+import { tableNotArchived } from '../../features/archive/client/cluster-archive.js'
+import { defineCommand } from '../command.js'
+import { isConfirmed } from '../output/confirm.js'
+import { parseRetention } from '../options/retention.js'
+import { formatDuration } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
+import { UsageError } from '../syntax/usage-error.js'
+import { STREAM_ARCHIVE_OPTIONS } from './archive/archive.js'
+import { compactOf, withCompact } from './tables/compact.js'
+import { withStream } from '../options/stream-argument.js'
+import { settingsRows } from './show-stream.js'
+import type { Client, Stream } from '../../api/surface.js'
+import type { Output, Terminal } from '../output/terminal.js'
+
+/** least bytes of a frame: a block of eight bytes */
+const FRAME_BYTES_MIN = FRAME_HEADER_BYTES + 8
+
+const peers = (describe: string): { array: true, value: string, describe: string, coerce: typeof peerList } => ({
+  array: true,
+  value: 'peer',
+  describe,
+  coerce: peerList
+})
+const partitionsOption = (describe: string): ReturnType<typeof numberOption> =>
+  numberOption({ min: 1, max: PARTITIONS_MAX, whole: true }, describe)
+const blockSizeOption = sizeOption(
+  FRAME_BYTES_MAX,
+  LARGE_BLOCK_BYTES_MAX,
+  'allow blocks that are larger than a frame: 1MiB to 8256KiB, which fits a value of 8MiB; it can only be increased'
+)
+const compression = {
+  choices: COMPRESSIONS,
+  describe: 'which data is stored compressed. producer: what arrives compressed; zstd: all of it'
+}
+const retention = {
+  type: 'string' as const,
+  array: true as const,
+  describe:
+    'minimum retention: an age such as 7d, a size such as 50GiB, a number such as 20segments, or all; can be repeated',
+  coerce: parseRetention
+}
+
+export const createCommand = defineCommand('create <name>', 'create a stream', {
+  example: 'orders --content records --partitions 4 --retention 7d',
+  options: cli =>
+    withCompact(cli)
+      .positional('name', {
+        type: 'string',
+        demandOption: true,
+        describe: `name of the stream: ${STREAM_NAME_WORDS}`
+      })
+      .option('partitions', {
+        ...partitionsOption('number of partitions, each with its own master'),
+        default: 1
+      })
+      .option('replication', {
+        ...numberOption(
+          { min: 1, max: SHARDS_MAX, whole: true },
+          `shards of each segment, 1 to ${SHARDS_MAX}`
+        ),
+        default: 3
+      })
+      .option('segment-size', {
+        ...sizeOption(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, 'bytes of a segment, 64KiB to 1GiB'),
+        default: '64MiB'
+      })
+      .option('frame-size', {
+        ...sizeOption(FRAME_BYTES_MIN, FRAME_BYTES_MAX, 'maximum bytes of a frame, up to 1MiB'),
+        default: '1MiB'
+      })
+      .option('block-size', blockSizeOption)
+      .option('durability', {
+        choices: ['sync', 'interval'] as const,
+        default: 'sync' as const,
+        describe: 'sync: an ack waits for the disks; interval: they follow within 50 ms'
+      })
+      .option('compression', { ...compression, default: 'producer' as const })
+      .option('content', {
+        choices: ['bytes', 'records'] as const,
+        describe: 'records: blocks have a key, headers and a value. The default is bytes, or records with --key-index'
+      })
+      .option('key-index', {
+        type: 'boolean',
+        describe: 'index the keys of records, for tables and reads by key; excludes the archive and more partitions'
+      })
+      .option('erasable', {
+        type: 'boolean',
+        default: true,
+        describe: "the data of single blocks may be erased later; --no-erasable guarantees that it can't"
+      })
+      .option('writers', peers('peer id that can append, or * for everyone; can be repeated'))
+      .option('readers', peers('peer id that may read, or *'))
+      .option('admins', peers('peer id that may change and lock it, or *'))
+      .option('archiving', STREAM_ARCHIVE_OPTIONS.archiving)
+      .option('archive-after', STREAM_ARCHIVE_OPTIONS.archiveAfter)
+      .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
+      .option('retention', retention),
+  run: (
+    {
+      name,
+      partitions,
+      replication,
+      segmentSize,
+      frameSize,
+      blockSize,
+      durability,
+      compression,
+      content,
+      keyIndex,
+      erasable,
+      writers,
+      readers,
+      admins,
+      retention,
+      archiving,
+      archiveAfter,
+      keepLocal,
+      ...given
+    }
+  ) => {
+    checkNewName(name)
+    const settings = {
+      replication,
+      segmentBytes: segmentSize,
+      frameBytesMax: frameSize,
+      blockBytesMax: blockSize,
+      durability,
+      compression,
+      content,
+      keyIndex,
+      erasable,
+      writers,
+      readers,
+      admins,
+      retention,
+      compact: compactOf(given)
+    }
+    return async ({ client, keyFile, terminal, output }) => {
+      const options = { signal: terminal.interrupt }
+      if ((archiving === true || (archiveAfter ?? 0) > 0) && (keyIndex ?? Boolean(settings.compact))) {
+        throw tableNotArchived(name)
+      }
+      const stream = await client.createStream(name, { ...settings, partitions }, options)
+      await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, options.signal).catch(
+        (err: unknown) => {
+          output.note(
+            `created ${name}, but without the options for the archive. An admin sets them with: catenary stream alter`
+          )
+          throw err
+        }
+      )
+      output.note(describeCreated(name, partitions, stream))
+      await output.result({ name, stream: stream.id, settings: stream.settings }, stream.id)
+      if (keyFile == null) {
+        output.note(
+          'the stream was created with a temporary key, so only an operator can change or lock it. To own your streams, create a key first: catenary key new'
+        )
+      }
+    }
+  }
+})
+
+export const alterCommand = defineCommand('alter <stream>', "change a stream's settings, and print all of them", {
+  example: 'orders --retention 30d',
+  options: cli =>
+    withCompact(withStream(cli))
+      .option(
+        'partitions',
+        partitionsOption('number of partitions, which can only grow; most keys move to another one')
+      )
+      .option('yes', {
+        type: 'boolean',
+        default: false,
+        describe: 'add partitions without confirmation, which is only requested on a terminal'
+      })
+      .option(
+        'replication',
+        numberOption(
+          { min: 1, max: SHARDS_MAX, whole: true },
+          `shards of each segment, 1 to ${SHARDS_MAX}`
+        )
+      )
+      .option(
+        'segment-size',
+        sizeOption(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX, 'bytes of a segment, 64KiB to 1GiB')
+      )
+      .option(
+        'frame-size',
+        sizeOption(
+          FRAME_BYTES_MIN,
+          FRAME_BYTES_MAX,
+          'maximum bytes of a frame, up to 1MiB; it can only be increased'
+        )
+      )
+      .option('block-size', blockSizeOption)
+      .option('durability', {
+        choices: ['sync', 'interval'] as const,
+        describe: 'sync: an ack waits for the disks; interval: they follow within 50 ms'
+      })
+      .option('compression', compression)
+      .option('erasable', {
+        type: 'boolean',
+        describe: 'the data of single blocks in new segments may be erased, or with --no-erasable not'
+      })
+      .option('key-index', {
+        type: 'boolean',
+        describe: 'index the keys of all records, for tables and reads by key; excludes the archive and more partitions'
+      })
+      .option(
+        'writers',
+        peers('peer id that can append, or * for everyone; can be repeated, and replaces the previous list')
+      )
+      .option('readers', peers('peer id that may read, or *'))
+      .option('admins', peers('peer id that may change and lock it, or *'))
+      .option('archiving', STREAM_ARCHIVE_OPTIONS.archiving)
+      .option('archive-after', STREAM_ARCHIVE_OPTIONS.archiveAfter)
+      .option('keep-local', STREAM_ARCHIVE_OPTIONS.keepLocal)
+      .option('retention', retention),
+  run:
+    (
+      {
+        stream: name,
+        partitions,
+        yes,
+        replication,
+        segmentSize,
+        frameSize,
+        blockSize,
+        durability,
+        compression,
+        erasable,
+        keyIndex,
+        writers,
+        readers,
+        admins,
+        retention,
+        archiving,
+        archiveAfter,
+        keepLocal,
+        ...flags
+      }
+    ) =>
+    async ({ client, terminal, output }) => {
+      const signal = terminal.interrupt
+      const stream = await client.openStream(name, { signal })
+      const given = {
+        partitions,
+        replication,
+        segmentBytes: segmentSize,
+        frameBytesMax: frameSize,
+        blockBytesMax: blockSize,
+        durability,
+        compression,
+        erasable,
+        keyIndex,
+        writers,
+        readers,
+        admins,
+        retention,
+        compact: compactOf(flags, stream.settings.compact)
+      }
+      const change = Object.fromEntries(Object.entries(given).filter(([, value]) => value !== undefined))
+      if (writers != null || readers != null || admins != null || partitions != null) {
+        stream.checkWhole(partitions == null ? 'a list of peers' : '--partitions')
+      }
+      const wantsArchive = archiving === true || (archiveAfter ?? 0) > 0
+      if (wantsArchive && (keyIndex ?? Boolean(given.compact))) {
+        throw tableNotArchived(stream.name)
+      }
+      if (partitions != null) {
+        await confirmGrowth(stream, { partitions, yes }, terminal, output)
+      }
+      if ((archiving ?? archiveAfter ?? keepLocal) != null && Object.keys(change).length > 0) {
+        await stream.checkAlter(change, signal)
+      }
+      if (wantsArchive && keyIndex === false && await stream.parts.first.compaction({ signal }) == null) {
+        stream.checkWhole('--archiving')
+        await stream.alter({ keyIndex, compact: given.compact }, { signal }) // otherwise it would still exclude the archive
+      }
+      const rows = await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, signal)
+      const settings = Object.keys(change).length === 0
+        ? (await stream.info({ last: 1, signal })).settings
+        : await stream.alter(change, { signal })
+      const facts = makeTable()
+      facts.push({ name: stream.name }, ...settingsRows(settings), ...rows)
+      await output.result({ stream: stream.id, settings }, facts.toString())
+    }
+})
+
+function describeCreated (name: string, partitions: number, stream: Stream): string {
+  const copies = Math.min(
+    ...stream.partitions.map(({ genesis }) =>
+      genesis == null ? Infinity : decodeGenesis(genesis).descriptor.shards.length
+    )
+  )
+
+  return `created ${name}${partitions === 1 ? '' : ` with ${partitions} partitions`}${
+    copies < stream.settings.replication
+      ? `, with ${copies} of ${stream.settings.replication} copies until more nodes have free space`
+      : ''
+  }`
+}
+
+/** Applies the options for the archive, which the catalog has instead of the settings. Returns rows that show them. */
+async function configureArchive (
+  client: Client,
+  stream: Stream,
+  { archiving, archiveAfter, keepLocal }: {
+    archiving?: boolean,
+    archiveAfter?: number,
+    keepLocal?: number | 'cluster'
+  },
+  signal: AbortSignal
+): Promise<Array<Record<string, string>>> {
+  if ((archiving ?? archiveAfter ?? keepLocal) == null) {
+    return []
+  }
+  const durationFlag = keepLocal == null ? '--archive-after' : '--keep-local'
+  stream.checkWhole(archiving == null ? durationFlag : '--archiving')
+  await client.cluster.archive.configureStream(stream.id, {
+    archive: archiving,
+    archiveAfterMs: archiveAfter,
+    keepLocalMs: keepLocal,
+    signal
+  })
+
+  return [
+    ...archiving == null ? [] : [{ archiving: archiving ? 'on' : 'off' }],
+    ...archiveAfter == null ? [] : [{ 'archive after': formatDuration(archiveAfter) }],
+    ...keepLocal == null ? [] : [{ 'keep local': keepLocal === 'cluster' ? keepLocal : formatDuration(keepLocal) }]
+  ]
+}
+
+async function confirmGrowth (
+  { name, partitions: { length } }: Stream,
+  { partitions, yes }: { readonly partitions: number, readonly yes: boolean },
+  terminal: Terminal,
+  output: Output
+): Promise<void> {
+  if (partitions > length) {
+    output.note(
+      `${name} grows from ${length} to ${partitions} partitions, which can't be undone. New records of most keys go to another partition. Catenary's clients keep the order of each key, and Kafka's clients don't`
+    )
+    if (!yes && !await isConfirmed('Add them?', terminal)) {
+      throw new Error(`${name} wasn't changed: adding partitions was not confirmed`)
+    }
+  }
+}
+
+function peerList (peers: readonly string[]): string[] {
+  const wrong = peers.find(peer => peer !== '*' && !isPeerId(peer))
+  if (wrong != null) {
+    throw new UsageError(
+      `invalid peer id ${wrong === '' ? "''" : wrong}: expected an Ed25519 peer id, or * for everyone`
+    )
+  }
+  if (peers.length > PEERS_MAX) {
+    throw new UsageError(`${peers.length} peers are too many: the maximum is ${PEERS_MAX}`)
+  }
+
+  return [...peers]
+}
+
+/** A stream's name can't look like the id of another stream. */
+function checkNewName (name: string): void {
+  if (!isStreamName(name)) {
+    throw new UsageError(`invalid stream name ${JSON.stringify(name)}: it must be ${STREAM_NAME_WORDS}`)
+  }
+  if (isHashId(name)) {
+    throw new UsageError(`invalid stream name ${name}: it looks like the id of a stream`)
+  }
+}

@@ -1,0 +1,189 @@
+/** Prints a stream for `stream info`: its state, its settings, and its segments or partitions. */
+import { inParallel } from '../../base/in-parallel.js'
+import { nodeInTable } from '../output/addresses.js'
+import { describeCopies, tryToCount } from '../output/copy-counts.js'
+import { covers } from '../../features/redundancy/count-copies.js'
+import { openPartitionById } from '../options/open-stream.js'
+import { describeRecovery, recoveryJson } from '../options/recoveries.js'
+import { ASKED_AT_ONCE, cellsOf, COLUMNS, listPartitions } from '../output/stream-list.js'
+import { formatRetention } from '../options/retention.js'
+import { formatCount, formatSize, formatTime } from '../syntax/sizes.js'
+import { makeTable } from '../output/table.js'
+import { describeCompact, describeCompaction } from './tables/compact.js'
+import type { Client, CopyCount, Stream, StreamInfo } from '../../api/surface.js'
+import type { Settings } from '../../chain/index.js'
+import type { Output, Terminal } from '../output/terminal.js'
+
+/** Shows a row for each partition, also if some are unavailable. */
+async function showPartitions (
+  client: Client,
+  whole: Stream,
+  signal: AbortSignal,
+  output: Output
+): Promise<void> {
+  const listed = await listPartitions(client, whole, signal)
+  const all = await inParallel(
+    listed,
+    ASKED_AT_ONCE,
+    async ({ stream, state }) =>
+      state !== 'open' && state !== 'locked'
+        ? undefined
+        : await (await openPartitionById(client, stream, signal)).info({ last: 1, signal })
+  )
+  const { name, id: stream } = whole
+  const settings = all[0]?.settings ?? whole.settings
+  const partitions = listed.map((row, index) => ({
+    ...row,
+    ...differenceOf(all[index]?.settings ?? settings, settings)
+  }))
+  const locked = all.every(info => info?.locked === true)
+  const storedBytes = all.includes(undefined) ? undefined : await whole.storedBytes({ signal })
+  if (output.isJson) {
+    await output.result({ name, stream, settings, locked, storedBytes, partitions }, '')
+    return
+  }
+
+  const facts = makeTable()
+  facts.push({ name }, { stream }, { state: locked ? 'locked' : 'open' })
+  facts.push(...storedBytes == null ? [] : [{ stored: formatSize(storedBytes) }], ...settingsRows(settings))
+  const table = makeTable(['partition', 'master', ...COLUMNS])
+  partitions.forEach((listed, partition) => {
+    table.push([partition, listed.master == null ? '' : nodeInTable(listed.master, output), ...cellsOf(listed)])
+  })
+  const differing = partitions.flatMap(({ differs }, partition) =>
+    Object.entries(differs ?? {}).map(([setting, value]) => `partition ${partition} differs: ${setting} ${value}\n`)
+  )
+  await output.write(`${facts.toString()}\n\n${table.toString()}\n${differing.join('')}`)
+}
+
+/** Returns the settings in which a partition differs from the first one, as they are shown. */
+function differenceOf (own: Settings, first: Settings): { differs?: Record<string, string | number> } {
+  const { partitions, writers, readers, admins } = first
+  const [shown, expected] = [own, first].map(settings =>
+    Object.assign(
+      { 'key index': 'no', compact: 'no', 'frame size': formatSize(settings.frameBytesMax) },
+      ...settingsRows({ ...settings, partitions, writers, readers, admins })
+    ) as Record<string, string | number>
+  )
+  const differing = Object.entries(shown!).filter(([setting, value]) => value !== expected![setting])
+
+  return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }
+}
+
+/** the number of a stream's newest segments in its table */
+const SEGMENTS_SHOWN = 100
+
+export async function showStream (client: Client, name: string, terminal: Terminal, output: Output): Promise<void> {
+  const signal = terminal.interrupt
+  const stream = await client.openStream(name, { signal })
+  if (stream.partitions.length > 1) {
+    await showPartitions(client, stream, signal, output)
+    return
+  }
+  const { partitions: _, ...info } = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
+  // the newest end would require a majority, and a recent one is enough here
+  const tail = await stream.tail({ fresh: false, signal })
+  const size = await stream.size({ signal })
+  const storedBytes = await stream.storedBytes({ signal })
+  const recoveries = await stream.recoveries({ signal })
+  const compaction = info.settings.content === 'records' ? await stream.compaction({ signal }) : undefined
+  const counts = await tryToCount(client, [stream.id], signal)
+  const count = counts instanceof Error ? undefined : counts[0]
+  if (output.isJson) {
+    const details = { tail, size, storedBytes, copies: count, compaction, recoveries: recoveries.map(recoveryJson) }
+    await output.result({ ...info, ...details }, '')
+    return
+  }
+
+  await client.status({ signal }) // reports the names of the nodes
+  const master = info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output)
+  const facts = makeTable()
+  facts.push(
+    { name: stream.name },
+    { stream: info.stream },
+    { state: info.locked ? 'locked' : 'open' },
+    { master: info.locked ? '' : master },
+    { epoch: info.epoch },
+    { size: `${formatCount(size.blocks, 'block')}, ${formatSize(size.bytes)}` },
+    { stored: formatSize(storedBytes) },
+    { copies: count == null ? 'unknown' : describeCopies(count) },
+    { end: tail.end },
+    { 'last block': tail.token ?? 'none' },
+    ...recoveries.map(recovery => ({ recovery: describeRecovery(recovery) })),
+    ...compaction == null ? [] : [{ compacted: describeCompaction(compaction) }],
+    ...settingsRows(info.settings)
+  )
+  const segments = makeTable(['segment', 'from height', 'since', 'state', 'shards'])
+  for (const { number, baseHeight, baseTimestamp, sealed, archived, shards } of info.segments) {
+    const state = sealed ? 'sealed' : 'open'
+    segments.push([
+      number,
+      baseHeight,
+      formatTime(baseTimestamp),
+      archived === true ? 'archived' : state,
+      describeHolders({ number, archived, shards }, count, output)
+    ])
+  }
+  await output.write(`${facts.toString()}\n\n${segments.toString()}\n`)
+  if (info.segments.length === SEGMENTS_SHOWN) {
+    output.note(`These are the newest ${SEGMENTS_SHOWN} segments. --json lists all`)
+  }
+}
+
+/** Lists the nodes that should have a segment, and marks those that don't have it or don't answer. */
+function describeHolders (
+  { number, archived, shards }: Pick<StreamInfo['segments'][number], 'number' | 'archived' | 'shards'>,
+  count: CopyCount | undefined,
+  output: Output
+): string {
+  const remarkOn = (peer: string): string => {
+    if (count == null || count.shortSegments === 0 || archived === true) {
+      return ''
+    }
+    if (count.unanswered.includes(peer)) {
+      return ' (no answer)'
+    }
+    const ranges = count.nodes.find(({ peerId }) => peerId === peer)?.segments ?? []
+
+    return covers(ranges, { from: number, to: number + 1 }) ? '' : ' (incomplete)'
+  }
+
+  return shards.map(({ peerId }) => `${nodeInTable(peerId, output)}${remarkOn(peerId)}`).join('\n')
+}
+
+export function settingsRows (
+  {
+    replication,
+    segmentBytes,
+    blockBytesMax,
+    durability,
+    compression = 'producer',
+    content = 'bytes',
+    keyIndex,
+    placedKeys,
+    compact,
+    erasable = false,
+    retention,
+    writers,
+    readers,
+    admins,
+    partitions
+  }: Settings
+): Array<Record<string, string | number>> {
+  return [
+    ...partitions == null ? [] : [{ partitions }],
+    { replication },
+    { 'segment size': formatSize(segmentBytes) },
+    ...blockBytesMax == null ? [] : [{ 'block size': formatSize(blockBytesMax) }],
+    { durability },
+    { compression },
+    { content },
+    ...keyIndex === true ? [{ 'key index': placedKeys === true || partitions == null ? 'yes' : 'for views only' }] : [],
+    ...compact == null ? [] : [{ compact: describeCompact(compact) }],
+    { erasable: erasable ? 'yes' : 'no' },
+    { retention: formatRetention(retention) },
+    { writers: writers.join('\n') },
+    { readers: readers.join('\n') },
+    { admins: admins.join('\n') }
+  ]
+}

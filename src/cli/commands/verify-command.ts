@@ -1,0 +1,174 @@
+/** The command `stream verify`, which verifies a stream in the cluster, in an archive or in a published log. */
+import { isHashId, ownNameOf } from '../../chain/index.js'
+import { textOption } from '../syntax/arguments.js'
+import { defineCommand } from '../command.js'
+import { archiveOptions, withArchive } from './backup/from-archive.js'
+import { onePartition } from '../options/open-stream.js'
+import { logPlace } from '../syntax/place.js'
+import { Progress } from '../output/progress.js'
+import { describeRecovery, recoveryJson } from '../options/recoveries.js'
+import { formatCount, formatSize } from '../syntax/sizes.js'
+import { UsageError } from '../syntax/usage-error.js'
+import { verifyPipelines } from './pipelines/pipeline.js'
+import { withStream } from '../options/stream-argument.js'
+import type { Client, Stream, VerifyOptions, VerifyResult } from '../../api/surface.js'
+import type { Archive } from '../../features/backup/offline/index.js'
+import type { Output, Terminal } from '../output/terminal.js'
+
+export const verifyCommand = defineCommand('verify <stream>', "verify a stream's whole chain, from its genesis", {
+  example: 'orders',
+  options: cli =>
+    withStream(cli)
+      .option('lineage', {
+        type: 'boolean',
+        default: false,
+        describe: 'also verify that the blocks of each pipeline come from its source, in order and without duplicates'
+      })
+      .option(
+        'log',
+        textOption(
+          'URL or directory of a published log, which must contain the hash of every block up to its checkpoint'
+        )
+      )
+      .options(archiveOptions).requires('accept-erased', 'archive').conflicts('archive', 'log'),
+  runLocally: given => {
+    if (given.archive != null && given.lineage) {
+      throw new UsageError("--lineage can't be combined with --archive")
+    }
+    return withArchive(given, async (archive, { terminal, output }) => {
+      await verifyArchived(archive, given.stream, terminal, output)
+    })
+  },
+  run: ({ stream: name, lineage, log }) => async ({ client, terminal, output }) => {
+    const stream = await client.openStream(name, { signal: terminal.interrupt })
+    if (log != null) {
+      onePartition(stream, 'A transparency log')
+    }
+    await verifyAll(stream, terminal, output)
+    if (lineage) {
+      await verifyPipelines(client, name, terminal, output)
+    }
+    if (log != null) {
+      await verifyPublished(client, name, log, terminal, output)
+    }
+  }
+})
+
+async function verifyAll (stream: Stream, terminal: Terminal, output: Output): Promise<void> {
+  const all = []
+  for (const partition of stream.partitions) {
+    all.push(await verifyStream(partition, partition.name, terminal, output))
+  }
+  await output.result(
+    stream.partitions.length > 1 ? { partitions: all.map(({ result }) => result) } : all[0]!.result,
+    all.map(({ text }) => text).join('\n\n')
+  )
+}
+
+async function verifyArchived (archive: Archive, name: string, terminal: Terminal, output: Output): Promise<void> {
+  const { partitions, missing } = await archive.openPartitions(name, { signal: terminal.interrupt })
+  const isWhole = partitions.length + missing.length > 1
+  const all = []
+  const unproven: string[] = []
+  for (const stream of partitions) {
+    const { result, text } = await verifyStream(stream, ownNameOf(stream.settings), terminal, output)
+    const last = result.token == null
+      ? 'it has no data blocks'
+      : `the last block is ${result.token}. Later ones may be missing here, so compare it with a token from elsewhere`
+    all.push({ result, text: `${text}\n${last}` })
+    if (isWhole && stream.settings.partition != null && result.partitionOf == null) {
+      unproven.push(`nothing here proves that ${stream.name} (${stream.id}) is a partition of this stream`)
+    }
+  }
+  const notes = [
+    ...missing.map(number => `partition ${number} has no objects: it is empty, new, or withheld`),
+    ...unproven
+  ]
+  await output.result(
+    isWhole ? { partitions: all.map(({ result }) => result), missing } : all[0]!.result,
+    [...all.map(({ text }) => text), ...notes.length === 0 ? [] : [notes.join('\n')]].join('\n\n')
+  )
+  // a name proves nothing about any partition
+  if (unproven.length > 0 && isHashId(name)) {
+    throw new Error(`${unproven[0]}. If the stream's owner confirms that id, verify it on its own`)
+  }
+}
+
+async function verifyStream<Result extends VerifyResult> (
+  stream: { verify(options: Pick<VerifyOptions, 'signal' | 'onProgress'>): Promise<Result> },
+  name: string,
+  terminal: Terminal,
+  output: Output
+): Promise<{ result: Omit<Result, 'recoveries'>, text: string }> {
+  const signal = terminal.interrupt
+  const progress = new Progress(terminal, output, 'verified {bar} {percentage}% {value}/{total}', 1)
+  const startedAt = performance.now()
+
+  const result = await stream.verify({
+    signal,
+    onProgress: ({ height, end }) => {
+      progress.update(height, end)
+    }
+  })
+    .finally(() => {
+      progress.stop()
+    })
+  const seconds = (performance.now() - startedAt) / 1000
+  const { blocks, certificates, recoveries, survivors } = result
+  const total = blocks.data + blocks.seal + blocks.producers
+  const lines = [
+    `verified ${name}: ${formatCount(total, 'block')} in ${formatCount(result.segments, 'segment')}, ${
+      formatSize(result.bytes)
+    } in ${seconds.toFixed(2)} s`,
+    `blocks by kind: data ${blocks.data}, seals ${blocks.seal}, producers ${blocks.producers}`,
+    ...(result.trimmed == null
+      ? []
+      : [
+        `the first ${result.trimmed.segments} segments were ${
+          survivors == null ? 'trimmed' : 'compacted'
+        }: verified their seals, and all blocks since height ${result.trimmed.to}`
+      ]),
+    ...(survivors == null
+      ? []
+      : [
+        `verified their ${formatCount(survivors.records, 'survivor')}, ${formatSize(survivors.bytes)}${
+          survivors.erased > 0 ? `, of which ${survivors.erased} erased` : ''
+        }`
+      ]),
+    result.genesis
+      ? 'the genesis matches the id of the stream'
+      : 'no node has the genesis: the first segment could not be checked against the id of the stream',
+    `${formatCount(certificates, 'certificate')}: each seal is signed by a majority of its segment's shards${
+      recoveries.length > 0 ? ', except for these' : ''
+    }`,
+    ...recoveries.map(recovery => `recovery ${describeRecovery(recovery)}`),
+    ...(result.erased > 0 ? [`the data of ${formatCount(result.erased, 'block')} was erased`] : []),
+    ...(result.locked ? ['the stream is locked'] : [])
+  ]
+
+  return { result: { ...result, recoveries: recoveries.map(recoveryJson), seconds }, text: lines.join('\n') }
+}
+
+async function verifyPublished (
+  client: Client,
+  name: string,
+  log: string,
+  { cwd, interrupt: signal }: Terminal,
+  output: Output
+): Promise<void> {
+  const { verifyLog } = await import('../../features/publish/index.js')
+  const stream = onePartition(await client.openStream(name, { signal }), 'A transparency log')
+  const result = await verifyLog(stream, { log: logPlace(cwd, log), signal })
+  await output.result(
+    result,
+    [
+      `verified the log ${result.origin}: it has the hashes of the first ${
+        formatCount(result.size, 'block')
+      } of ${stream.name}${result.from > 0 ? `, of which ${result.from} were trimmed and could not be compared` : ''}`,
+      ...result.lost > 0
+        ? [`${formatCount(result.lost, 'block')} in it could not be compared, because a recovery has cut them off`]
+        : [],
+      `its checkpoint is signed by ${result.key}`
+    ].join('\n')
+  )
+}

@@ -36,7 +36,7 @@ export function jsonLines (json: string): JsonLine[] {
       endLine()
       open.pop()!.end = lines.length
     }
-    text += token === ':' ? ': ' : /^[[{]/.test(token) ? token.replaceAll(/\s/g, '') : token
+    text += spaced(token)
     if (token === ',' || token === '{' || token === '[') {
       endLine()
     }
@@ -47,4 +47,13 @@ export function jsonLines (json: string): JsonLine[] {
   endLine()
 
   return lines
+}
+
+/** Adds a space after a colon, and removes the spaces within an empty array or object. */
+function spaced (token: string): string {
+  if (token === ':') {
+    return ': '
+  }
+
+  return /^[[{]/.test(token) ? token.replaceAll(/\s/g, '') : token
 }

@@ -86,11 +86,8 @@ export function Chain ({ stream: { name, segments, end, master, compacted }, gro
                   <a href={hashOf({ page: 'node', peerId })} title={peerId}>{shortPeer(peerId)}</a>
                 </th>
                 {columns.map(({ first, nodes, kind }) => {
-                  const state = away.has(peerId)
-                    ? 'unreachable'
-                    : kind === 'open' && peerId === master
-                    ? 'master'
-                    : 'copy'
+                  const role = kind === 'open' && peerId === master ? 'master' : 'copy'
+                  const state = away.has(peerId) ? 'unreachable' : role
                   return (
                     <td key={first}>
                       {nodes.includes(peerId)
@@ -122,27 +119,35 @@ export function Chain ({ stream: { name, segments, end, master, compacted }, gro
           </tbody>
         </table>
       </div>
-      <p class='legend'>
-        <span>
-          <span class='cell master' aria-hidden='true' /> master <MarkOf mark='peer' />
-        </span>
-        <span>
-          <span class='cell copy' aria-hidden='true' /> assigned a copy
-        </span>
-        {!hasArchive ? '' : (
-          <span>
-            <span class='cell archived' aria-hidden='true' /> archived, so nodes need no copy
-          </span>
-        )}
-        {holders.some(peerId => away.has(peerId))
-          ? (
-            <span>
-              <span class='cell unreachable' aria-hidden='true' /> unreachable
-            </span>
-          )
-          : ''}
-      </p>
+      <Legend hasArchive={hasArchive} hasUnreachable={holders.some(peerId => away.has(peerId))} />
     </section>
+  )
+}
+
+function Legend (
+  { hasArchive, hasUnreachable }: { readonly hasArchive: boolean, readonly hasUnreachable: boolean }
+): JSX.Element {
+  return (
+    <p class='legend'>
+      <span>
+        <span class='cell master' aria-hidden='true' /> master <MarkOf mark='peer' />
+      </span>
+      <span>
+        <span class='cell copy' aria-hidden='true' /> assigned a copy
+      </span>
+      {!hasArchive ? '' : (
+        <span>
+          <span class='cell archived' aria-hidden='true' /> archived, so nodes need no copy
+        </span>
+      )}
+      {hasUnreachable
+        ? (
+          <span>
+            <span class='cell unreachable' aria-hidden='true' /> unreachable
+          </span>
+        )
+        : ''}
+    </p>
   )
 }
 
@@ -159,15 +164,18 @@ function Box (
   const title = <strong>{first === last ? count(first) : `${count(first)} – ${count(last)}`}</strong>
   const search = { from: `${from}`, key: '', text: '' }
 
+  if (kind === 'trimmed') {
+    return (
+      <span {...shared} tabIndex={-1}>
+        {title} {survivors == null ? 'trimmed' : `compacted: ${counted(survivors, 'survivor')}`}
+      </span>
+    )
+  }
+  const archivedNote = archived > 0 ? ', archived' : ''
+
   return (
     <>
-      {kind === 'trimmed'
-        ? (
-          <span {...shared} tabIndex={-1}>
-            {title} {survivors == null ? 'trimmed' : `compacted: ${counted(survivors, 'survivor')}`}
-          </span>
-        )
-        : kind === 'older'
+      {kind === 'older'
         ? (
           <button type='button' {...shared} onClick={showMore}>
             {title} {archived === 0 ? '' : `${count(archived)} archived, `}show more
@@ -181,16 +189,20 @@ function Box (
           >
             {title} {kind === 'open' ? '' : 'from '}
             {count(from)}
-            {kind === 'open' ? ' – now' : archived > 0 ? ', archived' : ''}
+            {kind === 'open' ? ' – now' : archivedNote}
           </a>
         )}
-      {kind === 'open' || kind === 'trimmed' ? '' : (
-        <span class='seal'>
-          <MarkOf mark={seal == null ? 'linked' : 'verified'} bare />
-          {seal == null || seal === 'full' ? '' : <span class='reason'>{seal}</span>}
-        </span>
-      )}
+      {kind === 'open' ? '' : <Seal seal={seal} />}
     </>
+  )
+}
+
+function Seal ({ seal }: Pick<ChainColumn, 'seal'>): JSX.Element {
+  return (
+    <span class='seal'>
+      <MarkOf mark={seal == null ? 'linked' : 'verified'} bare />
+      {seal == null || seal === 'full' ? '' : <span class='reason'>{seal}</span>}
+    </span>
   )
 }
 
@@ -202,13 +214,14 @@ function Flag (
     readonly line: number
   }
 ): JSX.Element {
+  const lag = lagBlocks === 0 || oldestMs == null ? 'no lag' : `${duration(oldestMs)} lag`
+
   return (
     <span
       class={`flag ${paused === '' ? '' : 'paused'}`}
       style={{ right: `${((1 - part) * 100).toFixed(0)}%`, top: `${line * FLAG_HEIGHT}rem` }}
     >
-      <a href={hashOf({ page: 'group', stream: of, name: group })}>{group}</a>{' '}
-      {paused !== '' ? 'paused' : lagBlocks === 0 || oldestMs == null ? 'no lag' : `${duration(oldestMs)} lag`}
+      <a href={hashOf({ page: 'group', stream: of, name: group })}>{group}</a> {paused === '' ? lag : 'paused'}
     </span>
   )
 }

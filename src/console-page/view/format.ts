@@ -39,15 +39,14 @@ export function duration (ms: number): string {
   if (ms < 10 * SECOND) {
     return ms < SECOND ? `${Math.max(0, Math.floor(ms))} ms` : `${(ms / SECOND).toFixed(1)} s`
   }
-  const [unit, name] = ms < MINUTE
-    ? [SECOND, 's']
-    : ms < 2 * HOUR
-    ? [MINUTE, 'min']
-    : ms < 2 * DAY_MS
-    ? [HOUR, 'h']
-    : [DAY_MS, 'days']
+  if (ms < MINUTE) {
+    return `${Math.floor(ms / SECOND)} s`
+  }
+  if (ms < 2 * HOUR) {
+    return `${Math.floor(ms / MINUTE)} min`
+  }
 
-  return `${Math.floor(ms / unit)} ${name}`
+  return ms < 2 * DAY_MS ? `${Math.floor(ms / HOUR)} h` : `${Math.floor(ms / DAY_MS)} days`
 }
 
 /** @param micros - microseconds since 1970 */

@@ -143,7 +143,14 @@ function GroupTable ({ state }: { readonly state: State }): JSX.Element {
 }
 
 function stateOf ({ paused, full, members }: GroupRow): string {
-  return paused !== '' ? 'paused' : full !== '' ? 'full' : members === 0 ? 'no members' : 'running'
+  if (paused !== '') {
+    return 'paused'
+  }
+  if (full !== '') {
+    return 'full'
+  }
+
+  return members === 0 ? 'no members' : 'running'
 }
 
 export function GroupPage (
@@ -169,7 +176,7 @@ export function GroupPage (
 function Group (
   { info, members, deadLetters, deadLetterStreams, lags }: GroupDetail & Pick<State, 'lags'>
 ): JSX.Element {
-  const { of, group, paused, resumesItself, full, lagBlocks, oldestMs, floor, end, leased, lost } = info
+  const { of, group, paused, resumesItself, full } = info
 
   return (
     <>
@@ -189,36 +196,7 @@ function Group (
           </span>
         </div>
       )}
-      <section aria-labelledby='position'>
-        <h2 id='position'>
-          Position <MarkOf mark='reported' />
-        </h2>
-        <progress max={Math.max(1, end)} value={floor} aria-labelledby='position' />
-        <dl class='facts'>
-          <div>
-            <dt>Completed below</dt>
-            <dd>{count(floor)}</dd>
-          </div>
-          <div>
-            <dt>End of the stream</dt>
-            <dd>{count(end)}</dd>
-          </div>
-          <div>
-            <dt>Lag</dt>
-            <dd>{counted(lagBlocks, 'block')}{oldestMs == null ? '' : `, ${duration(oldestMs)}`}</dd>
-          </div>
-          <div>
-            <dt>Leased</dt>
-            <dd>{counted(leased, 'block')}</dd>
-          </div>
-          {lost === 0 ? '' : (
-            <div>
-              <dt>Trimmed before they were handled</dt>
-              <dd>{counted(lost, 'block')}</dd>
-            </div>
-          )}
-        </dl>
-      </section>
+      <Position info={info} />
       {lags == null ? '' : (
         <section aria-labelledby='lag'>
           <h2 id='lag'>
@@ -233,68 +211,122 @@ function Group (
           />
         </section>
       )}
-      <section>
-        <h2 id='members'>{counted(members.length, 'member')}</h2>
-        <Table
-          labelledBy='members'
-          rows={members}
-          keyOf={({ session }) => session}
-          empty={<Command text={`catenary consume ${of} --group ${group}`} />}
-          columns={[
-            {
-              title: 'Member',
-              value: ({ peer }) => peer,
-              cell: ({ peer }) => <span title={peer}>{peer === '' ? 'not heard of yet' : shortPeer(peer)}</span>
-            },
-            { title: 'Blocks', isNumber: true, value: ({ holds }) => holds, cell: ({ holds }) => count(holds) },
-            { title: 'Accepts', isNumber: true, cell: ({ credit }) => count(credit) },
-            {
-              title: 'Last heard from',
-              isNumber: true,
-              value: ({ silentMs }) => silentMs,
-              cell: ({ silentMs }) => `${duration(silentMs)} ago`
-            }
-          ]}
-        />
-      </section>
-      <section>
-        <h2 id='letters'>
-          {deadLetterStreams.length === 0 ? counted(deadLetters.length, 'dead letter') : 'Dead letters'}
-        </h2>
-        {deadLetterStreams.map(name => (
-          <p key={name}>
-            Members move each dead letter to <a href={streamHash(name)}>{name}</a>.
-          </p>
-        ))}
-        <Table
-          labelledBy='letters'
-          rows={deadLetters}
-          keyOf={({ height }) => `${height}`}
-          empty='None is waiting in the group.'
-          columns={[
-            {
-              title: 'Height',
-              isNumber: true,
-              value: ({ height }) => height,
-              cell: ({ height, token }) =>
-                token === '' ? count(height) : <a href={streamHash(of, token)}>{count(height)}</a>
-            },
-            {
-              title: 'Since',
-              value: ({ timestamp }) => timestamp,
-              cell: ({ timestamp }) => ago(timestamp, Date.now())
-            },
-            { title: 'Attempts', isNumber: true, cell: ({ deliveries }) => count(deliveries) },
-            { title: 'Reason', cell: ({ reason }) => <span class='wrap'>{reason}</span> }
-          ]}
-        />
-        {deadLetters.length === 0 ? '' : (
-          <p class='actions'>
-            <Command text={`catenary group retry ${of} ${group} --all`} />{' '}
-            <Command text={`catenary group skip ${of} ${group} ${deadLetters[0]!.height}`} />
-          </p>
-        )}
-      </section>
+      <Members info={info} members={members} />
+      <DeadLetters info={info} deadLetters={deadLetters} deadLetterStreams={deadLetterStreams} />
     </>
+  )
+}
+
+function Position (
+  { info: { lagBlocks, oldestMs, floor, end, leased, lost } }: Pick<GroupDetail, 'info'>
+): JSX.Element {
+  return (
+    <section aria-labelledby='position'>
+      <h2 id='position'>
+        Position <MarkOf mark='reported' />
+      </h2>
+      <progress max={Math.max(1, end)} value={floor} aria-labelledby='position' />
+      <dl class='facts'>
+        <div>
+          <dt>Completed below</dt>
+          <dd>{count(floor)}</dd>
+        </div>
+        <div>
+          <dt>End of the stream</dt>
+          <dd>{count(end)}</dd>
+        </div>
+        <div>
+          <dt>Lag</dt>
+          <dd>{counted(lagBlocks, 'block')}{oldestMs == null ? '' : `, ${duration(oldestMs)}`}</dd>
+        </div>
+        <div>
+          <dt>Leased</dt>
+          <dd>{counted(leased, 'block')}</dd>
+        </div>
+        {lost === 0 ? '' : (
+          <div>
+            <dt>Trimmed before they were handled</dt>
+            <dd>{counted(lost, 'block')}</dd>
+          </div>
+        )}
+      </dl>
+    </section>
+  )
+}
+
+function Members ({ info: { of, group }, members }: Pick<GroupDetail, 'info' | 'members'>): JSX.Element {
+  return (
+    <section>
+      <h2 id='members'>{counted(members.length, 'member')}</h2>
+      <Table
+        labelledBy='members'
+        rows={members}
+        keyOf={({ session }) => session}
+        empty={<Command text={`catenary consume ${of} --group ${group}`} />}
+        columns={[
+          {
+            title: 'Member',
+            value: ({ peer }) => peer,
+            cell: ({ peer }) => <span title={peer}>{peer === '' ? 'not heard of yet' : shortPeer(peer)}</span>
+          },
+          { title: 'Blocks', isNumber: true, value: ({ holds }) => holds, cell: ({ holds }) => count(holds) },
+          { title: 'Accepts', isNumber: true, cell: ({ credit }) => count(credit) },
+          {
+            title: 'Last heard from',
+            isNumber: true,
+            value: ({ silentMs }) => silentMs,
+            cell: ({ silentMs }) => `${duration(silentMs)} ago`
+          }
+        ]}
+      />
+    </section>
+  )
+}
+
+function DeadLetters (
+  { info: { of, group }, deadLetters, deadLetterStreams }: Pick<
+    GroupDetail,
+    'info' | 'deadLetters' | 'deadLetterStreams'
+  >
+): JSX.Element {
+  return (
+    <section>
+      <h2 id='letters'>
+        {deadLetterStreams.length === 0 ? counted(deadLetters.length, 'dead letter') : 'Dead letters'}
+      </h2>
+      {deadLetterStreams.map(name => (
+        <p key={name}>
+          Members move each dead letter to <a href={streamHash(name)}>{name}</a>.
+        </p>
+      ))}
+      <Table
+        labelledBy='letters'
+        rows={deadLetters}
+        keyOf={({ height }) => `${height}`}
+        empty='None is waiting in the group.'
+        columns={[
+          {
+            title: 'Height',
+            isNumber: true,
+            value: ({ height }) => height,
+            cell: ({ height, token }) =>
+              token === '' ? count(height) : <a href={streamHash(of, token)}>{count(height)}</a>
+          },
+          {
+            title: 'Since',
+            value: ({ timestamp }) => timestamp,
+            cell: ({ timestamp }) => ago(timestamp, Date.now())
+          },
+          { title: 'Attempts', isNumber: true, cell: ({ deliveries }) => count(deliveries) },
+          { title: 'Reason', cell: ({ reason }) => <span class='wrap'>{reason}</span> }
+        ]}
+      />
+      {deadLetters.length === 0 ? '' : (
+        <p class='actions'>
+          <Command text={`catenary group retry ${of} ${group} --all`} />{' '}
+          <Command text={`catenary group skip ${of} ${group} ${deadLetters[0]!.height}`} />
+        </p>
+      )}
+    </section>
   )
 }

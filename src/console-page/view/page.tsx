@@ -16,7 +16,7 @@ import { StreamsPage } from './streams.js'
 import { textsOf } from './texts.js'
 import type { JSX, TargetedSubmitEvent } from 'preact'
 import type { FromWorker, ToWorker } from '../messages.js'
-import type { Place } from './address.js'
+import type { Place, StreamPlace } from './address.js'
 import type { State } from './state.js'
 
 interface TrustedTypes {
@@ -85,76 +85,14 @@ const PAGES = [
 const LIST_OF: Partial<Record<Place['page'], string>> = { node: 'cluster', stream: 'streams', group: 'groups' }
 
 function Console ({ state }: { readonly state: State }): JSX.Element {
-  const { place, session, invalid, verifiedBlocks, failed, cluster, stream, proven, otherCluster } = state
+  const { place, failed, cluster, stream, proven, otherCluster } = state
   if (otherCluster != null) {
     return <OtherCluster {...otherCluster} />
-  }
-  const open = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
-    event.preventDefault()
-    const { name = '' } = textsOf(event.currentTarget)
-    // a stream takes precedence over a node of the same name
-    const isStream = cluster?.streams.some(stream => stream.name === name || stream.whole === name) === true
-    const node = cluster?.nodes.find(node =>
-      (name === node.name && !isStream) || name === node.peerId || name.replace('…', '') === node.peerId.slice(-8)
-    )
-    if (TOKEN.test(name)) {
-      ask({ type: 'find', token: name })
-    } else if (node != null) {
-      go({ page: 'node', peerId: node.peerId })
-    } else if (place.page === 'stream' && /^\d[\d,]*$/.test(name)) {
-      go({ ...place, search: { from: name, key: '', text: '' }, token: undefined })
-    } else if (name !== '') {
-      go({ page: 'stream', name, search: undefined, token: undefined })
-    }
   }
 
   return (
     <>
-      <header>
-        <a class='logo' href='#/'>
-          <img src='icon.svg' alt='' width='24' height='24' /> Catenary
-          {session == null
-            ? ''
-            : <span class='fact' title={`Cluster ${session.cluster}`}>{session.cluster.slice(0, 8)}</span>}
-        </a>
-        <nav aria-label='Pages'>
-          {PAGES.map(([page, title]) => (
-            <a
-              key={page}
-              href={hashOf({ page })}
-              aria-current={place.page === page ? 'page' : LIST_OF[place.page] === page ? 'true' : undefined}
-            >
-              {title}
-            </a>
-          ))}
-        </nav>
-        <form onSubmit={open} role='search'>
-          <input
-            id='open'
-            name='name'
-            list='streams'
-            aria-label='Open a stream, a token, a height or a node'
-            placeholder='Stream, token, height, peer id'
-            title='Press / to search'
-            autocomplete='off'
-          />
-          <Suggestions names={[...new Set(cluster?.streams.map(({ name, whole = name }) => whole))].join(' ')} />
-        </form>
-        {invalid.length === 0 && verifiedBlocks === 0
-          ? ''
-          : (
-            <span class={`pill ${invalid.length > 0 ? 'bad' : 'verified'}`} title='Blocks that this page has checked'>
-              {invalid.length > 0 ? `✖ ${invalid.length} invalid` : `◆ ${count(verifiedBlocks)} verified`}
-            </span>
-          )}
-        {session == null
-          ? ''
-          : (
-            <span class='pill identity' title={`This page’s key is ${session.peerId}. It can only read.`}>
-              read-only · {shortPeer(session.peerId)}
-            </span>
-          )}
-      </header>
+      <Header state={state} />
       {isSecureContext ? '' : (
         <div class='banner warn' role='alert'>
           <span>
@@ -185,34 +123,7 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
         )}
       {place.page !== 'stream'
         ? <OtherPage state={state} />
-        : (
-          <StreamPage
-            state={state}
-            place={place}
-            go={go}
-            setUtc={isUtc => {
-              update({ ...state, isUtc })
-            }}
-            showAll={token => {
-              ask({ type: 'block', stream: place.name, token, whole: true })
-            }}
-            checkAll={name => {
-              ask({ type: 'check', name })
-            }}
-            saveProof={token => {
-              ask({ type: 'prove', stream: place.name, token })
-            }}
-            stopSearch={() => {
-              ask({ type: 'stop' })
-              update({
-                ...state,
-                stream: state.stream?.search == null
-                  ? state.stream
-                  : { ...state.stream, search: { ...state.stream.search, done: true } }
-              })
-            }}
-          />
-        )}
+        : <ConnectedStreamPage state={state} place={place} />}
       <footer>
         <label>
           Verify a proof file{' '}
@@ -227,6 +138,118 @@ function Console ({ state }: { readonly state: State }): JSX.Element {
         <span class='quiet'>or drop it anywhere on the page. This needs no cluster.</span>
       </footer>
     </>
+  )
+}
+
+function Header (
+  { state: { place, session, invalid, verifiedBlocks, cluster } }: { readonly state: State }
+): JSX.Element {
+  const open = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
+    event.preventDefault()
+    const { name = '' } = textsOf(event.currentTarget)
+    // a stream takes precedence over a node of the same name
+    const isStream = cluster?.streams.some(stream => stream.name === name || stream.whole === name) === true
+    const node = cluster?.nodes.find(node =>
+      (name === node.name && !isStream) || name === node.peerId || name.replace('…', '') === node.peerId.slice(-8)
+    )
+    if (TOKEN.test(name)) {
+      ask({ type: 'find', token: name })
+    } else if (node != null) {
+      go({ page: 'node', peerId: node.peerId })
+    } else if (place.page === 'stream' && /^\d[\d,]*$/.test(name)) {
+      go({ ...place, search: { from: name, key: '', text: '' }, token: undefined })
+    } else if (name !== '') {
+      go({ page: 'stream', name, search: undefined, token: undefined })
+    }
+  }
+
+  return (
+    <header>
+      <a class='logo' href='#/'>
+        <img src='icon.svg' alt='' width='24' height='24' /> Catenary
+        {session == null
+          ? ''
+          : <span class='fact' title={`Cluster ${session.cluster}`}>{session.cluster.slice(0, 8)}</span>}
+      </a>
+      <nav aria-label='Pages'>
+        {PAGES.map(([page, title]) => (
+          <a
+            key={page}
+            href={hashOf({ page })}
+            aria-current={currentOf(place, page)}
+          >
+            {title}
+          </a>
+        ))}
+      </nav>
+      <form onSubmit={open} role='search'>
+        <input
+          id='open'
+          name='name'
+          list='streams'
+          aria-label='Open a stream, a token, a height or a node'
+          placeholder='Stream, token, height, peer id'
+          title='Press / to search'
+          autocomplete='off'
+        />
+        <Suggestions names={[...new Set(cluster?.streams.map(({ name, whole = name }) => whole))].join(' ')} />
+      </form>
+      {invalid.length === 0 && verifiedBlocks === 0
+        ? ''
+        : (
+          <span class={`pill ${invalid.length > 0 ? 'bad' : 'verified'}`} title='Blocks that this page has checked'>
+            {invalid.length > 0 ? `✖ ${invalid.length} invalid` : `◆ ${count(verifiedBlocks)} verified`}
+          </span>
+        )}
+      {session == null
+        ? ''
+        : (
+          <span class='pill identity' title={`This page’s key is ${session.peerId}. It can only read.`}>
+            read-only · {shortPeer(session.peerId)}
+          </span>
+        )}
+    </header>
+  )
+}
+
+/** Returns the value of `aria-current` for the link to a page. A detail page marks the link to its list. */
+function currentOf (place: Place, page: string): 'page' | 'true' | undefined {
+  if (place.page === page) {
+    return 'page'
+  }
+
+  return LIST_OF[place.page] === page ? 'true' : undefined
+}
+
+/** Shows a stream, and passes the user's actions on to the worker. */
+function ConnectedStreamPage ({ state, place }: { readonly state: State, readonly place: StreamPlace }): JSX.Element {
+  return (
+    <StreamPage
+      state={state}
+      place={place}
+      go={go}
+      setUtc={isUtc => {
+        update({ ...state, isUtc })
+      }}
+      showAll={token => {
+        ask({ type: 'block', stream: place.name, token, whole: true })
+      }}
+      checkAll={name => {
+        ask({ type: 'check', name })
+      }}
+      saveProof={token => {
+        ask({ type: 'prove', stream: place.name, token })
+      }}
+      stopSearch={() => {
+        ask({ type: 'stop' })
+        update({
+          ...state,
+          stream: state.stream?.search == null
+            ? state.stream
+            : { ...state.stream, search: { ...state.stream.search, done: true } }
+        })
+      }}
+    />
   )
 }
 

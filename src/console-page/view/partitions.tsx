@@ -36,7 +36,10 @@ export function Partitions ({ state, groups: rows, parts, views }: PartitionsPro
           blocksPerSecond,
           blocks,
           bytes,
-          { title: 'Stored as', cell: ({ parts }) => segmentsOf(views.find(({ id }) => id === parts[0]!.id)) },
+          {
+            title: 'Stored as',
+            cell: ({ parts }) => segmentsOf(views.find(({ id }) => parts.some(part => part.id === id)))
+          },
           copies,
           master,
           groups

@@ -17,6 +17,7 @@ export function PipelinesPage (
   const { lineages, cluster } = state
   // a group's page names its dead-letter stream
   const pipelines = state.pipelines?.rows.filter(({ isDeadLetters }) => isDeadLetters !== true)
+  const isEmpty = pipelines?.length === 0 && state.pipelines?.unread === 0
 
   return (
     <main>
@@ -24,9 +25,8 @@ export function PipelinesPage (
         {pipelines == null ? 'Pipelines' : counted(pipelines.length, 'pipeline')} <MarkOf mark='reported' />
       </h1>
       <Unread of={state.pipelines} noun='pipeline' />
-      {pipelines == null
-        ? <Loading state={state} />
-        : pipelines.length + state.pipelines!.unread === 0
+      {pipelines == null ? <Loading state={state} /> : ''}
+      {isEmpty
         ? (
           <section>
             <p class='quiet'>
@@ -34,21 +34,22 @@ export function PipelinesPage (
             </p>
           </section>
         )
-        : (
-          <ul class='pipelines'>
-            {inOrder(pipelines).map(pipeline => (
-              <Pipeline
-                key={`${pipeline.target} ${pipeline.name}`}
-                pipeline={pipeline}
-                rate={cluster?.streams.find(({ name }) => name === pipeline.target)?.blocksPerSecond ?? 0}
-                lineage={lineages[`${pipeline.target} ${pipeline.name}`]}
-                verify={() => {
-                  verify(pipeline)
-                }}
-              />
-            ))}
-          </ul>
-        )}
+        : ''}
+      {pipelines == null || isEmpty ? '' : (
+        <ul class='pipelines'>
+          {inOrder(pipelines).map(pipeline => (
+            <Pipeline
+              key={`${pipeline.target} ${pipeline.name}`}
+              pipeline={pipeline}
+              rate={cluster?.streams.find(({ name }) => name === pipeline.target)?.blocksPerSecond ?? 0}
+              lineage={lineages[`${pipeline.target} ${pipeline.name}`]}
+              verify={() => {
+                verify(pipeline)
+              }}
+            />
+          ))}
+        </ul>
+      )}
     </main>
   )
 }
@@ -74,11 +75,7 @@ function Pipeline (
         />
         <span class='hidden'>writes to</span>
         <span>
-          {isRunning ? `● running, ${count(rate)} blocks/s` : '▲ stopped'}, {lag == null
-            ? `done below height ${count(upTo)}`
-            : lag === 0
-            ? 'no lag'
-            : `${counted(lag, 'block')} behind`}
+          {isRunning ? `● running, ${count(rate)} blocks/s` : '▲ stopped'}, {lagWords(lag, upTo)}
         </span>
       </div>
       <a class='box' href={streamHash(target)}>{target}</a>
@@ -88,11 +85,7 @@ function Pipeline (
         </span>
         {lineage == null ? <button type='button' onClick={verify}>Verify lineage</button> : (
           <span role='status'>
-            {lineage.state === 'running'
-              ? <progress aria-label='Verification' />
-              : lineage.state === 'unfinished'
-              ? '▲ Could not finish:'
-              : <MarkOf mark={lineage.state === 'valid' ? 'verified' : 'invalid'} bare />} {lineage.text}
+            <LineageMark state={lineage.state} /> {lineage.text}
           </span>
         )}
       </div>
@@ -116,4 +109,23 @@ export function inOrder (pipelines: readonly PipelineRow[]): readonly PipelineRo
   })
 
   return [...sorted]
+}
+
+function lagWords (lag: number | undefined, upTo: number): string {
+  if (lag == null) {
+    return `done below height ${count(upTo)}`
+  }
+
+  return lag === 0 ? 'no lag' : `${counted(lag, 'block')} behind`
+}
+
+function LineageMark ({ state }: Pick<Lineage, 'state'>): JSX.Element {
+  switch (state) {
+    case 'running':
+      return <progress aria-label='Verification' />
+    case 'unfinished':
+      return <>▲ Could not finish:</>
+    default:
+      return <MarkOf mark={state === 'valid' ? 'verified' : 'invalid'} bare />
+  }
 }

@@ -172,32 +172,14 @@ export function hasTooFewCopies ({ copies, wanted = 0 }: StreamRow, nodes: numbe
 }
 
 export function problemsOfNode (
-  { peerId, state, connected, others, freeBytes, overloadedMs, health }: NodeRow,
+  node: NodeRow,
   nodes: readonly NodeRow[],
   streams: readonly StreamRow[]
 ): Problem[] {
+  const { peerId, state, freeBytes, overloadedMs, health } = node
   const title = `Node ${shortPeer(peerId)}`
   if (state === 'unreachable') {
-    const affected = streams.filter(stream => hasTooFewCopies(stream, nodes.length)).length
-    // the metrics don't say which node is away
-    const awayMs = nodes.filter(({ error }) => error != null).length > 1
-      ? 0
-      : Math.min(...nodes.flatMap(({ health }) => health?.awayMs ?? []))
-    const seen = connected === 0
-      ? awayMs > 0 && awayMs < Infinity
-        ? `No other node has been connected to it for ${duration(awayMs)}.`
-        : 'No other node is connected to it.'
-      : `${connected} of ${others} other nodes are connected to it, so it may only be unreachable from this page.`
-    return [{
-      isSevere: true,
-      title: `${title} is unreachable.`,
-      text: `${seen}${
-        affected === 0 ? '' : ` ${counted(affected, 'stream')} ${affected === 1 ? 'has' : 'have'} too few copies.`
-      }`,
-      command: 'catenary status',
-      runbook: connected === 0 ? 'CatenaryNodeDown' : 'CatenaryMemberAway',
-      mark: 'peer'
-    }]
+    return [ofUnreachable(node, nodes, streams)]
   }
 
   const {
@@ -334,6 +316,35 @@ export function problemsOfNode (
       )
     ].map(problem => ({ ...problem, command: 'catenary archive status' }))
   ]
+}
+
+function ofUnreachable (
+  { peerId, connected, others }: NodeRow,
+  nodes: readonly NodeRow[],
+  streams: readonly StreamRow[]
+): Problem {
+  const affected = streams.filter(stream => hasTooFewCopies(stream, nodes.length)).length
+  // the metrics don't say which node is away
+  const awayMs = nodes.filter(({ error }) => error != null).length > 1
+    ? 0
+    : Math.min(...nodes.flatMap(({ health }) => health?.awayMs ?? []))
+  const alone = awayMs > 0 && awayMs < Infinity
+    ? `No other node has been connected to it for ${duration(awayMs)}.`
+    : 'No other node is connected to it.'
+  const seen = connected === 0
+    ? alone
+    : `${connected} of ${others} other nodes are connected to it, so it may only be unreachable from this page.`
+
+  return {
+    isSevere: true,
+    title: `Node ${shortPeer(peerId)} is unreachable.`,
+    text: `${seen}${
+      affected === 0 ? '' : ` ${counted(affected, 'stream')} ${affected === 1 ? 'has' : 'have'} too few copies.`
+    }`,
+    command: 'catenary status',
+    runbook: connected === 0 ? 'CatenaryNodeDown' : 'CatenaryMemberAway',
+    mark: 'peer'
+  }
 }
 
 /** Returns one problem for all streams that have it. @param predicates - of one stream, and of several */

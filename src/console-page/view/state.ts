@@ -192,6 +192,7 @@ export function moved (state: State, place: Place): State {
   const isSame = place.page === 'stream' && state.place.page === 'stream' && place.name === state.place.name
   const isSameView = isSame && JSON.stringify(place.search) === JSON.stringify(state.place.search)
   const { connection, cluster } = state.failed
+  const withoutRows = isSame && state.stream != null ? { ...state.stream, rows: [], search: undefined } : undefined
 
   return {
     ...state,
@@ -203,11 +204,7 @@ export function moved (state: State, place: Place): State {
     metrics: undefined,
     values: isSame ? state.values : undefined,
     lineages: {},
-    stream: isSameView
-      ? state.stream
-      : isSame && state.stream != null
-      ? { ...state.stream, rows: [], search: undefined }
-      : undefined,
+    stream: isSameView ? state.stream : withoutRows,
     block: place.page === 'stream' && state.block?.token === place.token ? state.block : undefined
   }
 }

@@ -1,46 +1,27 @@
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { formatOf, formatted } from '../value.js'
-import { hashOf, streamHash } from './address.js'
+import { useRef, useState } from 'preact/hooks'
+import { streamHash } from './address.js'
 import { Chain } from './chain.js'
 import { Sparkline } from './chart.js'
 import { Command } from './command.js'
 import { Table } from './table.js'
-import { textsOf } from './texts.js'
-import { ago, count, counted, day, duration, heights, keptBy, shortPeer, size, time } from './format.js'
-import { JsonValue } from './json-value.js'
+import { count, counted, day, duration, heights, keptBy, shortPeer, size, time } from './format.js'
 import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
-import { moveFocus } from './move-focus.js'
 import { Partitions } from './partitions.js'
 import { entriesOf, sizeOf, totalOf } from './stream-entries.js'
 import { Values } from './values.js'
 import { streamStateOf } from './stream-state.js'
-import type { ComponentChildren, JSX, TargetedSubmitEvent } from 'preact'
-import type { BlockDetail, BlockRow, StreamView } from '../messages.js'
+import { Detail } from './block-detail.js'
+import { Blocks } from './block-list.js'
+import type { ComponentChildren, JSX } from 'preact'
+import type { BlockRow, StreamView } from '../messages.js'
 import type { StreamErasure } from '../../client/partitions/stream-erasures.js'
 import type { AccessEntry } from '../../protocols/admin/service.js'
-import type { Format } from '../value.js'
-import type { Place, Search, StreamPlace } from './address.js'
 import type { State } from './state.js'
 import type { StreamState } from './stream-state.js'
-
-export interface StreamPageProps {
-  readonly state: State
-  readonly place: StreamPlace
-  readonly go: (place: Place) => void
-  readonly setUtc: (isUtc: boolean) => void
-  /** requests all of a block's value */
-  readonly showAll: (token: string) => void
-  readonly stopSearch: () => void
-  /** verifies every block of the stream with this name */
-  readonly checkAll: (name: string) => void
-  /** creates a proof of a block, and saves it as a file */
-  readonly saveProof: (token: string) => void
-}
+import type { StreamPageProps } from './stream-page-props.js'
 
 const SUMMARY_MS = 10_000
-/** data that has one of these formats can also be shown in the later ones */
-const FORMATS: readonly Format[] = ['json', 'text', 'hex']
 const PILLS: Readonly<Record<StreamState, readonly [kind: string, text: string]>> = {
   locked: ['', 'locked'],
   open: ['good', '● open'],
@@ -232,8 +213,12 @@ function Erasures (
           },
           {
             title: 'State',
-            cell: ({ canceled, due, dueAt }) =>
-              canceled != null ? 'canceled' : due != null ? 'in effect' : `can be canceled until ${at(dueAt)}`
+            cell: ({ canceled, due, dueAt }) => {
+              if (canceled != null) {
+                return 'canceled'
+              }
+              return due == null ? `can be canceled until ${at(dueAt)}` : 'in effect'
+            }
           },
           { title: 'Requested', cell: ({ requestedAt }) => at(requestedAt) },
           { title: 'By', cell: ({ by }) => <span title={by}>{shortPeer(by)}</span> },
@@ -266,7 +251,7 @@ function Permissions (
             value: ({ subject }) => subject,
             cell: ({ subject }) => (
               <span title={subject}>
-                {subject === '*' ? 'everyone' : subject.startsWith('@') ? subject : shortPeer(subject)}
+                {subjectWords(subject)}
               </span>
             )
           },
@@ -287,6 +272,14 @@ function Permissions (
       </p>
     </section>
   )
+}
+
+function subjectWords (subject: string): string {
+  if (subject === '*') {
+    return 'everyone'
+  }
+
+  return subject.startsWith('@') ? subject : shortPeer(subject)
 }
 
 function Recoveries ({ stream: { recoveries } }: { readonly stream: StreamView }): JSX.Element {
@@ -391,30 +384,26 @@ function Verdict (
           </span>
         </div>
       )}
-      {whole != null
-        ? rows.length === linked ? '' : (
-          <div class='banner verified'>
-            <span>
-              <span aria-hidden='true'>◆</span>{' '}
-              <strong>Blocks with this mark are verified</strong>, each from the id of its partition.
-            </span>
-            {children}
-          </div>
-        )
-        : verified == null
-        ? ''
-        : (
-          <div class='banner verified'>
-            <span>
-              <span aria-hidden='true'>◆</span>{' '}
-              <strong>Verified up to height {count(verified.to - 1)}</strong>, from the stream’s id
-              {verified.segment === 0 ? '' : ' through its signed seals'}. {verified.nodes} of{' '}
-              {counted(verified.of, 'node')} confirmed the last block at{' '}
-              {time(verified.atMs * 1000, false).slice(0, 8)}.
-            </span>
-            {children}
-          </div>
-        )}
+      {whole == null || rows.length === linked ? '' : (
+        <div class='banner verified'>
+          <span>
+            <span aria-hidden='true'>◆</span>{' '}
+            <strong>Blocks with this mark are verified</strong>, each from the id of its partition.
+          </span>
+          {children}
+        </div>
+      )}
+      {whole != null || verified == null ? '' : (
+        <div class='banner verified'>
+          <span>
+            <span aria-hidden='true'>◆</span>{' '}
+            <strong>Verified up to height {count(verified.to - 1)}</strong>, from the stream’s id
+            {verified.segment === 0 ? '' : ' through its signed seals'}. {verified.nodes} of{' '}
+            {counted(verified.of, 'node')} confirmed the last block at {time(verified.atMs * 1000, false).slice(0, 8)}.
+          </span>
+          {children}
+        </div>
+      )}
     </div>
   )
 }
@@ -426,330 +415,24 @@ function CheckAll (
   if (check == null) {
     return <button type='button' onClick={start}>Verify all blocks</button>
   }
-  const { height, end, isDone, reason, isInvalid, partition } = check
-  const where = partition == null ? '' : ` of partition ${partition}`
+  const { height, end, isDone } = check
 
   return (
     <span class='check' role='status'>
-      {reason != null
-        ? `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after height ${
-          count(height)
-        }${where}: ${reason}`
-        : isDone
-        ? `◆ All blocks ${partition == null ? `below height ${count(end)}` : 'of all partitions'} are valid.`
-        : `Verifying height ${count(height)}${where}`}
+      {checkWords(check)}
       {isDone ? '' : <progress max={Math.max(1, end)} value={height} aria-label='Verified blocks' />}
     </span>
   )
 }
 
-function Blocks (
-  { stream, place, state, go, setUtc, stopSearch }: StreamPageProps & { readonly stream: StreamView }
-): JSX.Element {
-  const { isUtc } = state
-  const { search, skipped, whole, settings: { content } } = stream
-  const isRecord = content === 'records'
-  /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
-  const [held, setHeld] = useState<readonly BlockRow[]>()
-  const isHeld = place.search == null && held != null
-  const newest = new Map(stream.rows.map(row => [row.token, row]))
-  const rows = isHeld ? held.map(row => newest.get(row.token) ?? row) : stream.rows
-
-  return (
-    <section aria-labelledby='blocks'>
-      <h2 id='blocks'>Blocks</h2>
-      <SearchForm key={JSON.stringify(place.search)} place={place} isRecord={isRecord} go={go} />
-      <p class='quiet' role='status'>
-        {isHeld ? 'The list waits while the pointer is over it.' : statusOf(stream, place.search)}{' '}
-        {search?.done === false ? <button type='button' onClick={stopSearch}>Stop</button> : ''}
-      </p>
-      {whole == null || whole.read === whole.partitions
-        ? ''
-        : (
-          <p class='lacking'>
-            These are only the blocks of the first {whole.read} partitions. To see another one, select it above.
-          </p>
-        )}
-      {skipped === 0
-        ? ''
-        : (
-          <p class='quiet'>
-            {count(skipped)} blocks were left out, because they arrive faster than this page can verify them.
-          </p>
-        )}
-      <div class='scroll' tabIndex={0} role='group' aria-labelledby='blocks'>
-        <table class='blocks'>
-          <thead>
-            <tr>
-              <th scope='col' class={`number height ${rows.some(({ height }) => height >= 1e9) ? 'long' : ''}`}>
-                Height
-              </th>
-              {whole == null ? '' : <th scope='col' class='number partition'>Partition</th>}
-              <th scope='col' class='time'>
-                <button
-                  type='button'
-                  class='plain'
-                  title='Switch between local time and UTC'
-                  onClick={() => {
-                    setUtc(!isUtc)
-                  }}
-                >
-                  Time{isUtc ? ' (UTC)' : ''}
-                </button>
-              </th>
-              {isRecord ? <th scope='col' class='key'>Key</th> : ''}
-              <th scope='col' class='wide'>{isRecord ? 'Value' : 'Data'}</th>
-              <th scope='col' class='number bytes'>Bytes</th>
-            </tr>
-          </thead>
-          <tbody
-            onKeyDown={moveFocus('ArrowUp', 'ArrowDown', 'a')}
-            onPointerEnter={({ pointerType }) => {
-              setHeld(pointerType === 'mouse' ? stream.rows : undefined)
-            }}
-            onPointerLeave={() => {
-              setHeld(undefined)
-            }}
-          >
-            {rows.map(row => (
-              <BlockLine
-                key={row.token}
-                row={row}
-                isRecord={isRecord}
-                isWhole={whole != null}
-                isUtc={isUtc}
-                href={hashOf({ ...place, token: row.token })}
-                isChosen={row.token === place.token}
-              />
-            ))}
-          </tbody>
-        </table>
-      </div>
-      {rows.length === 0 && place.search == null ? <NoRows stream={stream} state={state} /> : ''}
-    </section>
-  )
-}
-
-function NoRows (
-  { stream: { name, end, isEmpty, locked }, state }: { readonly stream: StreamView, readonly state: State }
-): JSX.Element {
-  return (
-    <p class='quiet'>
-      {!isEmpty
-        ? <Loading state={state} />
-        : locked
-        ? 'The stream has no blocks.'
-        : (
-          <>
-            {end === 0 ? 'The stream has no blocks yet.' : 'The stream has no blocks with data now.'}{' '}
-            <Command text={`echo hello | catenary append ${name}`} />
-          </>
-        )}
-    </p>
-  )
-}
-
-function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | undefined): string {
-  if (wanted == null) {
-    return isSample
-      ? 'Live: blocks arrive too fast to read them, so this is a sample. Search from a height to see all of them.'
-      : 'Live: the newest blocks appear first.'
+function checkWords ({ height, end, isDone, reason, isInvalid, partition }: NonNullable<State['check']>): string {
+  const where = `height ${count(height)}${partition == null ? '' : ` of partition ${partition}`}`
+  if (reason != null) {
+    return `${isInvalid === true ? '✖ Invalid' : '▲ Could not continue'} after ${where}: ${reason}`
   }
-  const found = `${counted(rows.length, 'block')} found`
-
-  return search == null
-    ? 'Searching …'
-    : `${search.done ? found : `Searching${search.at == null ? '' : ` at height ${count(search.at)}`}: ${found}`} in ${
-      count(search.blocks)
-    }, ${size(search.bytes)} read.`
-}
-
-function SearchForm (
-  { place, isRecord, go }: Pick<StreamPageProps, 'place' | 'go'> & { readonly isRecord: boolean }
-): JSX.Element {
-  const { search } = place
-  const submit = (event: TargetedSubmitEvent<HTMLFormElement>): void => {
-    event.preventDefault()
-    const wanted = { from: '', key: '', text: '', ...textsOf(event.currentTarget) }
-    go({ ...place, search: Object.values(wanted).every(value => value === '') ? undefined : wanted, token: undefined })
+  if (isDone) {
+    return `◆ All blocks ${partition == null ? `below height ${count(end)}` : 'of all partitions'} are valid.`
   }
 
-  return (
-    <form class='search' onSubmit={submit}>
-      <button
-        type='button'
-        class={search == null ? 'live' : ''}
-        aria-pressed={search == null}
-        onClick={() => {
-          go({ ...place, search: undefined })
-        }}
-      >
-        ● Live
-      </button>
-      <label>
-        From <input name='from' defaultValue={search?.from} placeholder='height, time, 10m' autocomplete='off' />
-      </label>
-      {isRecord
-        ? (
-          <label>
-            Key <input name='key' defaultValue={search?.key} autocomplete='off' />
-          </label>
-        )
-        : ''}
-      <label>
-        Text <input name='text' defaultValue={search?.text} autocomplete='off' />
-      </label>
-      <button type='submit'>Search</button>
-    </form>
-  )
-}
-
-function BlockLine (
-  { row, isRecord, isWhole, isUtc, href, isChosen }: {
-    readonly row: BlockRow,
-    readonly isRecord: boolean,
-    readonly isWhole: boolean,
-    readonly isUtc: boolean,
-    readonly href: string,
-    readonly isChosen: boolean
-  }
-): JSX.Element {
-  const { height, timestamp, key, preview, bytes, absent, mark } = row
-
-  return (
-    <tr class={isChosen ? 'chosen' : ''}>
-      <th scope='row' class='number'>
-        <a href={href} aria-current={isChosen ? 'true' : undefined}>{count(height)}</a> <MarkOf mark={mark} bare />
-      </th>
-      {isWhole ? <td class='number'>{row.partition}</td> : ''}
-      <td class='mono'>{time(timestamp, isUtc)}</td>
-      {isRecord ? <td class='key'>{key ?? <span class='quiet'>{absent === 'erased' ? '' : 'none'}</span>}</td> : ''}
-      {absent == null ? <td class='mono value'>{preview}</td> : (
-        <td>
-          <span class='pill'>{absent}</span>
-        </td>
-      )}
-      <td class='number'>{absent == null ? count(bytes) : ''}</td>
-    </tr>
-  )
-}
-
-function Detail (
-  { block, token, place, state: { isUtc, failed }, go, showAll, saveProof }: StreamPageProps & {
-    readonly block: BlockDetail | undefined,
-    readonly token: string
-  }
-): JSX.Element {
-  const [format, setFormat] = useState<Format>()
-  useEffect(() => {
-    setFormat(undefined)
-  }, [token])
-  const close = (): void => {
-    go({ ...place, token: undefined })
-  }
-  if (block == null) {
-    return (
-      <section class='detail'>
-        <h2>Block</h2>
-        <p class='quiet'>{failed.block?.message ?? 'Reading …'}</p>
-        <button type='button' onClick={close}>Close</button>
-      </section>
-    )
-  }
-  const { height, timestamp, key, headers, value, bytes, absent, mark, producer, sequence, previous } = block
-  const isWhole = absent != null || value.length === bytes
-  const problem = failed.proof?.name === token ? failed.proof.message : undefined
-  const suited = formatOf(value, isWhole)
-  const shown = format ?? suited
-
-  return (
-    <section class='detail' aria-labelledby='block'>
-      <h2 id='block'>
-        Block {count(height)} <MarkOf mark={mark} />
-      </h2>
-      <p class='formats'>
-        {(absent == null ? FORMATS.slice(FORMATS.indexOf(suited)) : []).map(each => (
-          <button
-            type='button'
-            key={each}
-            aria-pressed={shown === each}
-            onClick={() => {
-              setFormat(each)
-            }}
-          >
-            {each === 'json' ? 'JSON' : each === 'text' ? 'Text' : 'Hex'}
-          </button>
-        ))}
-        <button type='button' class='close' onClick={close}>Close</button>
-      </p>
-      {absent != null
-        ? (
-          <p>
-            {absent === 'erased'
-              ? 'Its data was erased. Its hash remains in the chain.'
-              : 'It is a tombstone: its key has no value.'}
-          </p>
-        )
-        : shown === 'json' && suited === 'json'
-        ? <JsonValue key={token} json={formatted(value, 'text')} />
-        : <pre class={shown} tabIndex={0} aria-label='Value'>{formatted(value, shown, isWhole)}</pre>}
-      {isWhole ? '' : (
-        <p class='quiet'>
-          The first {size(value.length)} of {size(bytes)}.{' '}
-          <button
-            type='button'
-            onClick={() => {
-              showAll(token)
-            }}
-          >
-            Show all
-          </button>
-        </p>
-      )}
-      <dl>
-        <dt>Time</dt>
-        <dd>
-          {day(timestamp, isUtc)} {time(timestamp, isUtc)}
-          {isUtc ? ' UTC' : ''} <span class='fact'>{ago(timestamp, Date.now())}</span>
-        </dd>
-        {key == null ? '' : [<dt key='k'>Key</dt>, <dd key='v' class='data'>{key}</dd>]}
-        {(absent === 'erased' ? [] : headers).map((
-          [name, value],
-          at
-        ) => [<dt key={`${at} k`}>{name}</dt>, <dd key={`${at} v`} class='data'>{value}</dd>])}
-        <dt>Producer</dt>
-        <dd class='mono'>{producer.slice(0, 12)}…{sequence === 0 ? '' : `, block ${count(sequence)}`}</dd>
-        <dt>Previous</dt>
-        <dd class='mono'>{previous.slice(0, 16)}…</dd>
-        <dt>Token</dt>
-        <dd>
-          <Command text={token} />
-        </dd>
-        <dt>Link</dt>
-        <dd>
-          <Command text={new URL(streamHash(place.name, token), location.href).href} />
-        </dd>
-        {absent === 'erased' ? '' : (
-          <>
-            <dt>Read it</dt>
-            <dd>
-              <Command text={`catenary fetch ${token}`} />
-            </dd>
-            <dt>Prove it</dt>
-            <dd>
-              <button
-                type='button'
-                onClick={() => {
-                  saveProof(token)
-                }}
-              >
-                Save proof
-              </button>
-              {problem == null ? '' : <span class='quiet' role='status'> {problem}</span>}
-            </dd>
-          </>
-        )}
-      </dl>
-    </section>
-  )
+  return `Verifying ${where}`
 }

@@ -51,15 +51,7 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
           keyOf={({ name }) => name}
           childrenOf={({ name, parts }) =>
             expanded.includes(name) ? parts.map(part => ({ name: part.name, parts: [part], isWhole: false })) : []}
-          empty={cluster == null
-            ? <Loading state={state} />
-            : wanted !== ''
-            ? 'No stream has this text in its name.'
-            : (
-              <>
-                No streams yet, or none that you may read. Create one: <Command text='catenary stream create orders' />
-              </>
-            )}
+          empty={cluster == null ? <Loading state={state} /> : <NoStreams isFiltered={wanted !== ''} />}
           columns={[
             {
               title: 'Stream',
@@ -148,9 +140,10 @@ export function streamColumns (
       cell: entry => {
         const kept = entry.parts.filter(({ facts }) => facts?.locked?.isArchived !== true)
         const { wanted } = kept[0] ?? {}
-        return kept.length === 0
-          ? 'archived'
-          : kept.some(isUnknown)
+        if (kept.length === 0) {
+          return 'archived'
+        }
+        return kept.some(isUnknown)
           ? ''
           : (
             <span class={copiesOf(entry) < (wanted ?? 0) ? 'lacking' : ''}>
@@ -164,9 +157,10 @@ export function streamColumns (
       value: entry => mastersOf(entry).join(),
       cell: entry => {
         const [peerId, ...others] = mastersOf(entry)
-        return peerId == null
-          ? entry.parts.every(({ facts }) => facts?.locked != null) ? 'locked' : '–'
-          : others.length > 0
+        if (peerId == null) {
+          return entry.parts.every(({ facts }) => facts?.locked != null) ? 'locked' : '–'
+        }
+        return others.length > 0
           ? counted(others.length + 1, 'node')
           : <a href={hashOf({ page: 'node', peerId })}>{shortPeer(peerId)}</a>
       }
@@ -229,4 +223,12 @@ function rateColumn (
       )
     }
   }
+}
+
+function NoStreams ({ isFiltered }: { readonly isFiltered: boolean }): JSX.Element {
+  return isFiltered ? <>No stream has this text in its name.</> : (
+    <>
+      No streams yet, or none that you may read. Create one: <Command text='catenary stream create orders' />
+    </>
+  )
 }

@@ -32,9 +32,13 @@ export function Table<Row> (
   const [shown, setShown] = useState(step)
   const value = columns[sorting.column]?.value
   const sorted = value == null ? rows : [...rows].sort((a, b) => {
-    const [first, second] = [value(a), value(b)]
-    return (first < second ? -1 : first > second ? 1 : 0) * (sorting.isDown ? -1 : 1)
+    const first = value(a)
+    const second = value(b)
+    const order = Number(first > second) - Number(first < second)
+    return sorting.isDown ? -order : order
   })
+  const direction = sorting.isDown ? 'descending' : 'ascending'
+  const arrow = sorting.isDown ? ' ↓' : ' ↑'
   if (rows.length === 0) {
     return <p class='quiet'>{empty}</p>
   }
@@ -52,7 +56,7 @@ export function Table<Row> (
                     key={title}
                     scope='col'
                     class={isNumber === true ? 'number' : ''}
-                    aria-sort={isSorted ? sorting.isDown ? 'descending' : 'ascending' : undefined}
+                    aria-sort={isSorted ? direction : undefined}
                   >
                     {value == null ? title : (
                       <button
@@ -64,7 +68,7 @@ export function Table<Row> (
                         }}
                       >
                         {title}
-                        <span aria-hidden='true'>{isSorted ? sorting.isDown ? ' ↓' : ' ↑' : ''}</span>
+                        <span aria-hidden='true'>{isSorted ? arrow : ''}</span>
                       </button>
                     )}
                   </th>

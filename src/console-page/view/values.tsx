@@ -4,7 +4,7 @@ import { count, counted, day, time } from './format.js'
 import { MarkOf } from './marks.js'
 import { Table } from './table.js'
 import { textsOf } from './texts.js'
-import type { JSX } from 'preact'
+import type { ComponentChildren, JSX } from 'preact'
 import type { TableValues } from '../messages.js'
 import type { Place, StreamPlace } from './address.js'
 
@@ -20,7 +20,7 @@ interface ValuesProps {
 /** The current values of a table, and a form that finds a key. */
 export function Values ({ name, values, place, isUtc, go }: ValuesProps): JSX.Element {
   const { find = '' } = place
-  const { rows = [], keys, failure } = values ?? {}
+  const { rows = [], keys } = values ?? {}
 
   return (
     <section aria-labelledby='values'>
@@ -47,19 +47,7 @@ export function Values ({ name, values, place, isUtc, go }: ValuesProps): JSX.El
         rows={rows}
         step={10}
         keyOf={({ token }) => token}
-        empty={values == null
-          ? 'Reading …'
-          : failure != null
-          ? `Could not read the values: ${failure}`
-          : keys != null
-          ? ''
-          : (
-            <>
-              {find === '' ? '' : 'This key has no value. '}The table is too large to list here, so type a whole key.
-              {' '}
-              <Command text={`catenary table list ${name}`} />
-            </>
-          )}
+        empty={whyEmpty(name, values, find)}
         columns={[
           { title: 'Key', cell: ({ key, token }) => <a href={hashOf({ ...place, token })}>{key || '(empty)'}</a> },
           { title: 'Value', cell: ({ preview }) => <span class='mono wrap'>{preview}</span> },
@@ -71,5 +59,25 @@ export function Values ({ name, values, place, isUtc, go }: ValuesProps): JSX.El
         ]}
       />
     </section>
+  )
+}
+
+/** Returns what is shown instead of an empty list of values. */
+function whyEmpty (name: string, values: TableValues | undefined, find: string): ComponentChildren {
+  if (values == null) {
+    return 'Reading …'
+  }
+  if (values.failure != null) {
+    return `Could not read the values: ${values.failure}`
+  }
+  if (values.keys != null) {
+    return ''
+  }
+
+  return (
+    <>
+      {find === '' ? '' : 'This key has no value. '}The table is too large to list here, so type a whole key.{' '}
+      <Command text={`catenary table list ${name}`} />
+    </>
   )
 }

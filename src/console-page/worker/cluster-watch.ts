@@ -159,12 +159,13 @@ export class ClusterWatch {
       return
     }
     this.#hasChanged = false
-    const overview = this.#overview = overviewOf(
+    const overview = overviewOf(
       nodes.map(node => this.#reportOf(node)),
       this.#summaries,
       this.#overview,
       this.#counts.byStream
     )
+    this.#overview = overview
     const outline = JSON.stringify([
       overview.nodes.map((
         { peerId, name, state, connected, health }
@@ -202,8 +203,12 @@ export class ClusterWatch {
     const isKept = pool.keeps(peer.peerId)
     while (!signal.aborted) {
       // the second answer comes as soon as possible, because rates need two
-      const isPrompt = !isKept || node.cursor == null || node.answers < 2
-      const waitMs = !isKept || node.cursor == null ? 0 : isPrompt || this.#isWorking(node) ? METRICS_EVERY_MS : WAIT_MS
+      const canWait = isKept && node.cursor != null
+      const isPrompt = !canWait || node.answers < 2
+      let waitMs = 0
+      if (canWait) {
+        waitMs = isPrompt || this.#isWorking(node) ? METRICS_EVERY_MS : WAIT_MS
+      }
       try {
         await pool.ask(peer.peerId, signal, async signal => {
           await this.#readStatus(node, waitMs, isPrompt ? 0 : PROGRESS_MS, signal)
@@ -218,7 +223,9 @@ export class ClusterWatch {
         }
       }
       // a node that the page doesn't stay connected to is visited when it has more history
-      await (isKept ? undefined : clock.delay(HISTORY_EVERY_MS, signal))
+      if (!isKept) {
+        await clock.delay(HISTORY_EVERY_MS, signal)
+      }
     }
   }
 

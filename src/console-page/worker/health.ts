@@ -62,7 +62,8 @@ export function healthOf ({ values, everyMs }: Series): Health {
   const run = (name: string): Float32Array => all(name).slice(all(name).findLastIndex(value => !(value > 0)) + 1)
   const progress = (name: string): Progress | undefined => {
     const lefts = run(name)
-    const [left, of] = [last(name), Math.max(...lefts)]
+    const left = last(name)
+    const of = Math.max(...lefts)
     const tookMs = (lefts.length - 1 - lefts.indexOf(of)) * everyMs
 
     return left === 0 ? undefined : { left, of, leftMs: left === of ? undefined : tookMs * left / (of - left) }

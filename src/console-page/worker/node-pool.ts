@@ -54,7 +54,9 @@ export class NodePool {
       try {
         return await ask()
       } finally {
-        await (wasOpen ? undefined : this.#connections.close(peerId))
+        if (!wasOpen) {
+          await this.#connections.close(peerId)
+        }
       }
     })
     this.#lanes.push(visit.catch(() => {/* the caller gets the error */}))

@@ -7,6 +7,8 @@ import type { NewestSegment, StreamSize } from '../../client/stream-size.js'
 import type { CopyCount } from '../../features/redundancy/protocol/redundancy.pb.js'
 import type { Health } from './health.js'
 
+type Status = NonNullable<NodeReport['status']>
+
 export type WatchedReport = NodeReport & { readonly health?: Health | undefined }
 
 export interface NodeRow {
@@ -112,37 +114,7 @@ export function overviewOf (
   const statuses = reports.flatMap(({ status }) => status ?? [])
   // the node that has read most of the catalog knows the members
   const newest = [...statuses].sort((a, b) => (b.catalogEnd ?? 0) - (a.catalogEnd ?? 0))[0]
-  const nodes = reports.filter(({ peerId }) => newest?.nodes.some(node => node.peerId === peerId) !== false).map(
-    ({ peerId, addresses, status, error, health }): NodeRow => {
-      const seen = newest?.nodes.find(node => node.peerId === peerId)
-      const others = statuses.filter(status => status.peerId !== peerId)
-      const shards = (status?.shards ?? []).filter(({ state, name }) => state === 'opened' && isShown(name))
-
-      return {
-        peerId,
-        name: seen?.name,
-        address: addresses[0] ?? '',
-        zone: seen?.zone,
-        state: seen?.lost != null
-          ? 'lost'
-          : status == null
-          ? 'unreachable'
-          : seen?.draining != null
-          ? 'draining'
-          : 'up',
-        error: error?.message,
-        connected: others.filter(({ nodes }) => nodes.some(node => node.peerId === peerId && node.connected)).length,
-        others: others.length,
-        startedAtMs: status?.startedAtMs,
-        freeBytes: status?.roomBytes,
-        overloadedMs: status?.overloadedMs,
-        build: status && { version: status.version, levelMax: status.levelMax, level: newest!.level },
-        masters: shards.filter(({ role }) => role === 'master').length,
-        shards: shards.length,
-        health
-      }
-    }
-  ).sort((a, b) => `${a.zone} ${a.address}` < `${b.zone} ${b.address}` ? -1 : 1)
+  const nodes = nodeRowsOf(reports, statuses, newest)
 
   const now = new Map<string, Sample>()
   const copies = new Map<string, Record<string, CopyState>>()
@@ -168,7 +140,8 @@ export function overviewOf (
         now.set(stream, { atMs, end: commitEnd, number, bytes })
       }
       const ofStream = copies.get(stream) ?? {}
-      ofStream[peerId] = state === 'opened' ? role === 'master' ? 'master' : 'copy' : state
+      const opened = role === 'master' ? 'master' : 'copy'
+      ofStream[peerId] = state === 'opened' ? opened : state
       copies.set(stream, ofStream)
     }
   }
@@ -206,6 +179,51 @@ export function overviewOf (
   return { nodes, streams, names, catalogEnd: newest?.catalogEnd ?? 0, isBusy, samples }
 }
 
+/** @param newest - the status that determines which nodes are members */
+function nodeRowsOf (
+  reports: readonly WatchedReport[],
+  statuses: readonly Status[],
+  newest: Status | undefined
+): NodeRow[] {
+  return reports.filter(({ peerId }) => newest?.nodes.some(node => node.peerId === peerId) !== false).map(
+    ({ peerId, addresses, status, error, health }): NodeRow => {
+      const seen = newest?.nodes.find(node => node.peerId === peerId)
+      const others = statuses.filter(status => status.peerId !== peerId)
+      const shards = (status?.shards ?? []).filter(({ state, name }) => state === 'opened' && isShown(name))
+
+      return {
+        peerId,
+        name: seen?.name,
+        address: addresses[0] ?? '',
+        zone: seen?.zone,
+        state: nodeStateOf(seen, status != null),
+        error: error?.message,
+        connected: others.filter(({ nodes }) => nodes.some(node => node.peerId === peerId && node.connected)).length,
+        others: others.length,
+        startedAtMs: status?.startedAtMs,
+        freeBytes: status?.roomBytes,
+        overloadedMs: status?.overloadedMs,
+        build: status && { version: status.version, levelMax: status.levelMax, level: newest!.level },
+        masters: shards.filter(({ role }) => role === 'master').length,
+        shards: shards.length,
+        health
+      }
+    }
+  ).sort((a, b) => `${a.zone} ${a.address}` < `${b.zone} ${b.address}` ? -1 : 1)
+}
+
+/** @param seen - what the catalog has about the node */
+function nodeStateOf (seen: Status['nodes'][number] | undefined, hasAnswered: boolean): NodeRow['state'] {
+  if (seen?.lost != null) {
+    return 'lost'
+  }
+  if (!hasAnswered) {
+    return 'unreachable'
+  }
+
+  return seen?.draining == null ? 'up' : 'draining'
+}
+
 /** Keeps the newest sample that is older than `RATE_MS`, so that a rate covers the whole time. */
 function withSample (earlier: readonly Sample[], sample: Sample): readonly Sample[] {
   const samples = [
@@ -220,7 +238,8 @@ function ratesOf (
   samples: readonly Sample[],
   before: StreamRow | undefined
 ): Pick<StreamRow, 'blocksPerSecond' | 'bytesPerSecond'> {
-  const [first, last] = [samples[0], samples.at(-1)]
+  const first = samples[0]
+  const last = samples.at(-1)
   if (first == null || last == null || last.atMs - first.atMs < FIRST_RATE_MS) {
     return { blocksPerSecond: undefined, bytesPerSecond: undefined }
   }

@@ -21,7 +21,7 @@ export function rowOf (block: StreamBlock, isRecord: boolean, mark: Mark): Block
     key: key == null ? undefined : preview(key),
     preview: preview(value ?? NOTHING),
     bytes: value?.length ?? 0,
-    absent: block.isErased ? 'erased' : value == null ? 'tombstone' : undefined,
+    absent: absenceOf(block, value),
     token: block.token,
     mark
   }
@@ -45,7 +45,8 @@ export function detailOf (block: StreamBlock, isRecord: boolean, mark: Mark, isW
 
 /** Returns a function that selects blocks by the text in their key and their value; both ignore case. */
 export function matcher (key: string, text: string, isRecord: boolean): (block: StreamBlock) => boolean {
-  const [wantedKey, wantedText] = [key.toLowerCase(), text.toLowerCase()]
+  const wantedKey = key.toLowerCase()
+  const wantedText = text.toLowerCase()
   if (wantedKey === '' && wantedText === '') {
     return () => true
   }
@@ -66,5 +67,17 @@ export function blocksOf (batch: ReadBatch): Iterable<StreamBlock> {
 }
 
 function contentOf (block: StreamBlock, isRecord: boolean): Partial<StreamRecord> {
-  return block.isErased ? {} : isRecord ? block.record() : { value: block.data }
+  if (block.isErased) {
+    return {}
+  }
+
+  return isRecord ? block.record() : { value: block.data }
+}
+
+function absenceOf ({ isErased }: StreamBlock, value: Uint8Array | null | undefined): BlockRow['absent'] {
+  if (isErased) {
+    return 'erased'
+  }
+
+  return value == null ? 'tombstone' : undefined
 }

@@ -29,8 +29,10 @@ export class FactReader {
         : this.#known.get(row.id)?.number != null || ageOf(row) >= AGAIN_MS
     ).sort((a, b) => ageOf(b) - ageOf(a)).slice(0, STREAMS_AT_ONCE)
     const { rows } = await readEach(due, signal, async (row, signal) => [await this.#factsOf(row, signal)])
-    // the page doesn't get the result of an aborted call
-    for (const { id } of signal.aborted ? [] : due) {
+    if (signal.aborted) {
+      return rows // the page doesn't get the result of an aborted call, so these facts must be read again
+    }
+    for (const { id } of due) {
       this.#known.set(id, { number: rows.find(facts => facts.id === id)?.open?.number, atMs })
     }
 
@@ -40,7 +42,7 @@ export class FactReader {
   async #factsOf ({ id, open }: StreamRow, signal: AbortSignal): Promise<StreamFacts> {
     const stream = await this.#client.openPartition(id, { signal })
     const info = open == null ? await stream.info({ last: 1, signal }) : undefined
-    const last = info?.locked === true ? info.segments.at(-1)! : undefined
+    const last = info?.locked === true ? info.segments.at(-1) : undefined
 
     return {
       id,

@@ -351,16 +351,15 @@ export class StreamWatch {
         // nodes don't list the seal that ends a stream, but a read of its last blocks verifies it
         const isLockVerified = locked && at === segments.length - 1 && this.#verified?.to === this.#end
         const reason = isLockVerified ? SealReason.locked : this.#seals.get(number)?.reason
+        // other nodes may have taken over the copies of a sealed segment
+        const holders = reported.sealed ? reported.shards : shards
         return {
           number,
           baseHeight,
           sealed: reported.sealed,
           isArchived: reported.archived === true,
           end: this.#recoveries.find(({ resumeAt }) => resumeAt === segments[at + 1]?.baseHeight)?.end,
-          // other nodes may have taken over the copies of a sealed segment
-          nodes: (reported.archived === true ? [] : reported.sealed ? reported.shards : shards).map(({ peerId }) =>
-            peerId
-          ),
+          nodes: reported.archived === true ? [] : holders.map(({ peerId }) => peerId),
           seal: reason == null ? undefined : SealReason[reason]
         }
       }),

@@ -8,6 +8,7 @@ import { TableWatch } from '../../features/tables/client/table-watch.js'
 import { rowOf } from './rows.js'
 import type { Stream } from '../../api/stream.js'
 import type { BlockRow, TableValues } from '../messages.js'
+import type { StreamBlock } from '../../client/read/block.js'
 
 /** The page has to read all of a table to list its values. In a larger one it only finds single keys. */
 const TABLE_BYTES_MAX = 32 * 1024 * 1024
@@ -48,11 +49,13 @@ async function listValues (
   send: (values: Pick<TableValues, 'keys' | 'rows'>) => void
 ): Promise<void> {
   const rows = new Map<string, BlockRow>()
-  let [isReady, hasChanged] = [false, false]
+  let isReady = false
+  let hasChanged = false
   const update = (): void => {
     if (isReady && hasChanged) {
       hasChanged = false
-      send({ keys: rows.size, rows: [...rows.keys()].sort().slice(0, KEYS_SHOWN).map(key => rows.get(key)!) })
+      const sorted = [...rows].sort(([a], [b]) => a < b ? -1 : 1)
+      send({ keys: rows.size, rows: sorted.slice(0, KEYS_SHOWN).map(([, row]) => row) })
     }
   }
   const stop = systemClock.every(UPDATE_MS, update)
@@ -60,12 +63,16 @@ async function listValues (
     for await (const change of new TableWatch(parts.all, { trust: undefined, prefix }).changes([], false, signal)) {
       hasChanged = true
       if (change.type === 'put') {
-        rows.set(toHex(change.block.record().key!), rowOf(change.block, true, 'verified'))
+        rows.set(keyOf(change.block), rowOf(change.block, true, 'verified'))
       } else if (change.type === 'delete') {
-        rows.delete(toHex(change.block.record().key!))
+        rows.delete(keyOf(change.block))
       } else {
         isReady = change.type === 'ready'
-        void (isReady ? update() : rows.clear())
+        if (isReady) {
+          update()
+        } else {
+          rows.clear()
+        }
       }
       if (rows.size > KEYS_MAX) {
         return
@@ -77,4 +84,9 @@ async function listValues (
   } finally {
     stop()
   }
+}
+
+/** Returns the key of a table's record in hexadecimal digits, which sort like the bytes. */
+function keyOf (block: StreamBlock): string {
+  return toHex(block.record().key!)
 }

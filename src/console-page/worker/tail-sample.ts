@@ -25,9 +25,14 @@ export class TailSample<Block extends { readonly height: number }> {
   next (newest: readonly Block[]): readonly Block[] {
     const added = newest.filter(({ height }) => height > this.#newest)
     const isAllNew = this.#newest >= 0 && added.length >= LIVE_ROWS_MAX
-    this.#pressure = !isAllNew ? Math.max(0, this.#pressure - 1) : this.#pressure === 0 ? 1 : 1 + CALM_UPDATES
+    if (isAllNew) {
+      this.#pressure = this.#pressure === 0 ? 1 : 1 + CALM_UPDATES
+    } else {
+      this.#pressure = Math.max(0, this.#pressure - 1)
+    }
     this.#newest = added.at(-1)?.height ?? this.#newest
+    this.#shown = this.isSample ? [...this.#shown, ...added.slice(-SAMPLED)].slice(-LIVE_ROWS_MAX) : newest
 
-    return this.#shown = this.isSample ? [...this.#shown, ...added.slice(-SAMPLED)].slice(-LIVE_ROWS_MAX) : newest
+    return this.#shown
   }
 }

@@ -19,7 +19,8 @@ export function throughPage (base: URL): NonNullable<Libp2pOptions['transports']
       dialFilter: (addresses => addresses.filter(address => peerIn(address) != null)) satisfies Transport['dialFilter'],
       dial: (async (address, options) => {
         const path = encodeURIComponent(`${base.pathname.slice(1)}ws/${peerIn(address)}`)
-        const port = base.port === '' ? base.protocol === 'https:' ? '443' : '80' : base.port
+        const defaultPort = base.protocol === 'https:' ? '443' : '80'
+        const port = base.port === '' ? defaultPort : base.port
         const host = /^[\d.]+$/.test(base.hostname) ? 'ip4' : 'dns4'
 
         return await dial(

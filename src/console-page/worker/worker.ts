@@ -216,13 +216,22 @@ function watch (place: Place): void {
       await clusterWatch.run(signal)
     })
   }
-  const stream = place.page === 'stream' ? place.name : place.page === 'group' ? place.stream : undefined
+  const stream = streamAt(place)
   void repeat('page', { name: stream ?? `the ${place.page}`, stream }, signal, async (session, signal) => {
     await Promise.all([
       session.pages.read(place, signal, postToPage),
       ...place.page === 'stream' ? [readStream(place, session, signal), readValues(place, session, signal)] : []
     ])
   })
+}
+
+/** Returns the name of the stream that a page is about; undefined for the other pages. */
+function streamAt (place: Place): string | undefined {
+  if (place.page === 'stream') {
+    return place.name
+  }
+
+  return place.page === 'group' ? place.stream : undefined
 }
 
 async function showBlock (name: string, token: string, isWhole: boolean): Promise<void> {

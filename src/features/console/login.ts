@@ -87,7 +87,8 @@ export class Login {
       return
     }
     if (!this.#isValid(this.#told)) {
-      this.#onCode((this.#told = this.#issue()).replaceAll(/\w{4}\B/g, '$&-'))
+      this.#told = this.#issue()
+      this.#onCode(this.#told.replaceAll(/\w{4}\B/g, '$&-'))
     }
     response.writeHead(401).end(pageWith(`<main>
 <h1>Catenary console</h1>
@@ -113,7 +114,7 @@ ${isPost ? '<p role="alert">This code is wrong, was already used, or is older th
 
   /** Writes a new code to the file. */
   async #renew (): Promise<void> {
-    await (this.#writing = this.#writing.then(async () => {
+    this.#writing = this.#writing.then(async () => {
       if (this.#file != null) {
         const form = `<form method="post" action="${this.#file.origin}/">
 <input type="hidden" name="code" value="${this.#issue()}"><button>Open the console</button>
@@ -121,7 +122,8 @@ ${isPost ? '<p role="alert">This code is wrong, was already used, or is older th
 <script>document.forms[0].submit()</script>`
         await writeInstead(join(this.#file.folder, FILE), pageWith(form), 0o600)
       }
-    }).catch(() => {/* the temporary folder was cleaned: the user can still type a code */}))
+    }).catch(() => {/* the temporary folder was cleaned: the user can still type a code */})
+    await this.#writing
   }
 }
 

@@ -44,15 +44,16 @@ export class Pipes {
     })
     const from = addressGroupOf(request.socket.remoteAddress)
     const node = this.#nodes().find(node => node.peerId === peerId)
-    const status = peerId == null
-      ? '403 Forbidden'
-      : node == null
-      ? '404 Not Found'
-      : this.#limiter.backInMs(from) > 0
-      ? '429 Too Many Requests'
-      : undefined
-    if (status != null) {
-      refuse(socket, status)
+    if (peerId == null) {
+      refuse(socket, '403 Forbidden')
+      return false
+    }
+    if (node == null) {
+      refuse(socket, '404 Not Found')
+      return false
+    }
+    if (this.#limiter.backInMs(from) > 0) {
+      refuse(socket, '429 Too Many Requests')
       return false
     }
     this.#limiter.use(from)
@@ -61,7 +62,7 @@ export class Pipes {
       this.#open.delete(socket)
     })
 
-    connectToAny(node!.addresses).then(port => {
+    connectToAny(node.addresses).then(port => {
       if (socket.destroyed) {
         port.destroy()
         return

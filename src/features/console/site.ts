@@ -190,8 +190,11 @@ export class ConsoleSite {
       if (HASHED.test(path.pathname)) {
         response.setHeader('cache-control', 'private, max-age=31536000, immutable')
       }
+      if (isZipped) {
+        file.zipped ??= promisify(gzip)(file.bytes, { level: 9 })
+      }
       response.writeHead(200, { 'content-type': file.type, ...isZipped ? { 'content-encoding': 'gzip' } : {} })
-        .end(isZipped ? await (file.zipped ??= promisify(gzip)(file.bytes, { level: 9 })) : file.bytes)
+        .end(isZipped ? await file.zipped : file.bytes)
     } else if (path.pathname === 'session') {
       const session = await this.#options.session(path.searchParams.get('for') ?? '')
       response.writeHead(200, { 'content-type': 'application/json' }).end(JSON.stringify(session))

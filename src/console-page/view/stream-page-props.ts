@@ -1,0 +1,16 @@
+import type { Place, StreamPlace } from './address.js'
+import type { State } from './state.js'
+
+export interface StreamPageProps {
+  readonly state: State
+  readonly place: StreamPlace
+  readonly go: (place: Place) => void
+  readonly setUtc: (isUtc: boolean) => void
+  /** requests all of a block's value */
+  readonly showAll: (token: string) => void
+  readonly stopSearch: () => void
+  /** verifies every block of the stream with this name */
+  readonly checkAll: (name: string) => void
+  /** creates a proof of a block, and saves it as a file */
+  readonly saveProof: (token: string) => void
+}

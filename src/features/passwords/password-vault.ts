@@ -13,7 +13,8 @@ import type { UserPassword } from '../../chain/pb/catalog.pb.js'
 import type { SaltedPassword } from '../../protocols/admin/service.js'
 
 const CIPHER = 'aes-256-gcm'
-const [NONCE_BYTES, TAG_BYTES] = [12, 16]
+const NONCE_BYTES = 12
+const TAG_BYTES = 16
 /** a shorter secret could be guessed with a copy of the catalog */
 const SECRET_LENGTH_MIN = 32
 const SALT_BYTES_MAX = 1024
@@ -82,12 +83,14 @@ export class PasswordVault {
   decrypt (password: UserPassword): Verifier | undefined {
     const { mechanism, iterations, encrypted } = password
     const { bytes } = SCRAM[mechanism as ScramNumber]
-    const [nonce, tag] = [encrypted.subarray(0, NONCE_BYTES), encrypted.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES)]
+    const nonce = encrypted.subarray(0, NONCE_BYTES)
+    const tag = encrypted.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES)
     try {
       const decipher = createDecipheriv(CIPHER, this.#derive('key'), nonce, { authTagLength: TAG_BYTES })
       decipher.setAAD(boundTo(password)).setAuthTag(tag)
       const text = Buffer.concat([decipher.update(encrypted.subarray(NONCE_BYTES + TAG_BYTES)), decipher.final()])
-      const [storedKey, serverKey] = [text.subarray(0, bytes), text.subarray(bytes, 2 * bytes)]
+      const storedKey = text.subarray(0, bytes)
+      const serverKey = text.subarray(bytes, 2 * bytes)
 
       return { iterations, storedKey, serverKey, salt: text.subarray(2 * bytes) }
     } catch {

@@ -155,13 +155,7 @@ export class Transaction {
       return undefined
     }
     const { first: table } = this.#appended[0]!.stream
-    const obstacle = this.#deliveries.size > 0
-      ? 'acknowledges blocks. Use a group of order key instead of the conditions'
-      : this.#appended.some(({ stream }) => partitionCountOf(stream.first.settings) > 1)
-      ? 'writes to a stream with several. Keep the keys that change together in a table with one partition'
-      : this.#appended.some(({ stream }) => stream.first.id !== table.id)
-      ? 'writes to several streams. Write to the table alone, and derive the other records from it with a pipeline'
-      : undefined
+    const obstacle = this.#obstacleToConditions(table)
     if (obstacle != null) {
       throw new InvalidArgumentError(
         `transaction: ifHeight and ifAbsent only work within one table with one partition, and this transaction ${obstacle}`
@@ -169,6 +163,21 @@ export class Transaction {
     }
 
     return { table, records: this.#appended.map(({ data }) => data), conditions: this.#conditions }
+  }
+
+  /** Returns why this transaction can't have conditions, as the end of a sentence; undefined if it can have them. */
+  #obstacleToConditions (table: Partition): string | undefined {
+    if (this.#deliveries.size > 0) {
+      return 'acknowledges blocks. Use a group of order key instead of the conditions'
+    }
+    if (this.#appended.some(({ stream }) => partitionCountOf(stream.first.settings) > 1)) {
+      return 'writes to a stream with several. Keep the keys that change together in a table with one partition'
+    }
+    if (this.#appended.some(({ stream }) => stream.first.id !== table.id)) {
+      return 'writes to several streams. Write to the table alone, and derive the other records from it with a pipeline'
+    }
+
+    return undefined
   }
 
   /** Tells the members that their blocks are done. @internal */

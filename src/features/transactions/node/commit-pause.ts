@@ -6,7 +6,8 @@ import type { Clock } from '../../../base/clock.js'
 import type { Decisions } from '../protocol/transaction.pb.js'
 
 /** all pauses within the window may take this long, in ms */
-const [PAUSED_MS_MAX, WINDOW_MS] = [60_000, 600_000]
+const PAUSED_MS_MAX = 60_000
+const WINDOW_MS = 600_000
 /** least time that a pause counts as, in ms, which limits their number */
 const PAUSE_MS_MIN = 10
 /** how long a commit waits in one call, in ms: then its client repeats it */
@@ -52,8 +53,9 @@ export class CommitPause {
   decisions (since: number | undefined): Decisions {
     const fromMs = this.#clock.nowMs() - WINDOW_MS
     const touched = [...this.#touched].filter(([, { count, atMs }]) => since == null ? atMs > fromMs : count > since)
+    this.#load ??= this.#clock.randomHex(16)
 
-    return { load: this.#load ??= this.#clock.randomHex(16), count: this.#count, touched: touched.map(([key]) => key) }
+    return { load: this.#load, count: this.#count, touched: touched.map(([key]) => key) }
   }
 
   /**

@@ -235,8 +235,10 @@ async function framesOf (
     frames.push(builder.finish())
   }
 
-  for (const frame of genesis.descriptor.settings.content === 'records' ? frames : []) {
-    checkRecordFrame(frame, rules)
+  if (genesis.descriptor.settings.content === 'records') {
+    for (const frame of frames) {
+      checkRecordFrame(frame, rules)
+    }
   }
 
   return frames.map(({ count, bytes }) => ({ target, count, bytes }))

@@ -40,8 +40,7 @@ export async function stageRecords (
         if (!(err instanceof Refusal || err instanceof CatenaryError)) {
           throw err
         }
-        const reason = err instanceof Refusal ? err.reason : err instanceof StreamLockedError ? 'closed' : 'busy'
-        refusals.set(target, { before: 0, refused: reason === 'concurrent' ? 'busy' : reason, message: err.message })
+        refusals.set(target, { before: 0, refused: refusedFor(err), message: err.message })
         results.push(refusals.get(target)!)
       }
     }
@@ -108,4 +107,12 @@ async function hasSameRecords (
   }
 
   return true
+}
+
+function refusedFor (err: Refusal | CatenaryError): Exclude<Refusal['reason'], 'concurrent'> {
+  if (err instanceof Refusal) {
+    return err.reason === 'concurrent' ? 'busy' : err.reason
+  }
+
+  return err instanceof StreamLockedError ? 'closed' : 'busy'
 }

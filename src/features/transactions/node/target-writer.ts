@@ -126,7 +126,8 @@ export class TargetWriter {
 
   async #writeParts (parts: readonly TargetPart[]): Promise<Height | undefined> {
     const { read, codec, signal } = this.#options
-    const writer = this.#writer ??= await this.#open()
+    this.#writer ??= await this.#open()
+    const writer = this.#writer
     writer.codec = codec() || undefined
     const missing = parts.flatMap(({ firstSequence, batches }) =>
       batches.map(batch => ({ ...batch, first: firstSequence + batch.position }))

@@ -32,7 +32,8 @@ const LOADED_KEPT_MS = 600_000
 
 const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
 /** the share of a time of overload that doesn't count towards a timeout, unless its producer wants a shorter one */
-const [EXCUSED_SHARE, EXCUSED_TIMEOUT_MS_MIN] = [3 / 4, 10_000]
+const EXCUSED_SHARE = 3 / 4
+const EXCUSED_TIMEOUT_MS_MIN = 10_000
 const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
 
 export type KeyChange = readonly [key: string, value: Uint8Array | undefined]
@@ -327,8 +328,10 @@ export class TransactionState {
     for (const [target, { count }] of transaction.byTarget) {
       known.set(target, { target, sequence: ((known.get(target)?.sequence ?? 0) + count) % SEQUENCES })
     }
-    for (const target of outcome === 'abort' ? stored.targets.filter(target => !known.has(target)) : []) {
-      known.set(target, { target })
+    if (outcome === 'abort') {
+      for (const target of stored.targets.filter(target => !known.has(target))) {
+        known.set(target, { target })
+      }
     }
     const ended = { ...stored, outcome, sequences: [...known.values()] }
     if (outcome === 'abort') {

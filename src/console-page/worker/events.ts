@@ -5,7 +5,7 @@ import { applyBlock, applySeal, decodeState, foundCatalog, partOf } from '../../
 import { ERASURE_DELAY_MS, erasures } from '../../cluster/state/erasures.js'
 import { streams } from '../../cluster/state/streams.js'
 import { decodeGenesis, hashToId, kindOf, parentOf, readCommand, streamIdOf } from '../../chain/index.js'
-import { GROUP_STREAMS } from '../../features/kafka/groups/group-streams.js'
+import { GROUP_STREAMS } from '../../features/kafka/group-streams.js'
 import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
 import type { CatalogCommand, AnyCatalogChange, Genesis } from '../../chain/index.js'
@@ -70,7 +70,8 @@ export class CatalogEvents {
     if (this.#catalog?.isConfirmed === false && await hasMajority(this.#catalog.stream, signal)) {
       this.#catalog = undefined // the node may have lied, so its blocks are read again
     }
-    const catalog = this.#catalog ??= await this.#open(signal)
+    this.#catalog ??= await this.#open(signal)
+    const catalog = this.#catalog
     if (end > catalog.asOf) {
       for await (const batch of batchesOf(catalog.stream, { from: catalog.state.end, signal })) {
         await this.#apply(batch, catalog)
@@ -228,74 +229,80 @@ function erasureEventOf (
 
 function created ({ descriptor: { settings: { name } } }: Genesis): string {
   const [, target, kind, own] = /^(.+)\/(groups|pipelines)\/(.+)$/.exec(name) ?? []
+  if (kind === 'groups') {
+    return `created group ${own} on ${target}`
+  }
+  if (kind === 'pipelines') {
+    return `created pipeline or dead-letter writer ${own} to ${target}`
+  }
+  if (GROUP_STREAMS.includes(name)) {
+    return 'created a stream for the groups of Kafka clients'
+  }
+  if (kindOf(name).name === 'coordinator') {
+    return 'created a stream for transactions'
+  }
 
-  return kind === 'groups'
-    ? `created group ${own} on ${target}`
-    : kind === 'pipelines'
-    ? `created pipeline or dead-letter writer ${own} to ${target}`
-    : GROUP_STREAMS.includes(name)
-    ? 'created a stream for the groups of Kafka clients'
-    : kindOf(name).name === 'coordinator'
-    ? 'created a stream for transactions'
-    : `created stream ${name}`
+  return `created stream ${name}`
 }
 
 /** Returns undefined for commands by which nodes only describe themselves. */
 function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
-  const {
-    streamRemoved,
-    streamRestored,
-    streamPurged,
-    streamListed,
-    granted,
-    revoked,
-    keyGroup,
-    nodeAdmitted,
-    nodeDraining,
-    nodeResumed,
-    nodeRemoved,
-    nodeForgotten,
-    nodeLost,
-    ticketIssued,
-    ticketWithdrawn
-  } = change
   const streamsOf = (pattern: string): string => pattern === ALL ? 'all streams' : pattern
+  if (change.streamRemoved != null) {
+    return `removed ${name}`
+  }
+  if (change.streamRestored != null) {
+    return `undeleted ${name}`
+  }
+  if (change.streamPurged != null) {
+    return `deleted the blocks of ${name}`
+  }
+  if (change.streamReturned != null) {
+    return `brought back ${decodeGenesis(change.streamReturned.genesis).descriptor.settings.name} from a backup`
+  }
+  if (change.streamListed != null) {
+    return `changed the permissions of ${name}`
+  }
+  if (change.granted != null) {
+    return `granted ${change.granted.rights.join(', ')} on ${
+      streamsOf(change.granted.pattern)
+    } to ${change.granted.subject}`
+  }
+  if (change.revoked != null) {
+    return `revoked ${change.revoked.rights.join(', ') || 'all permissions'} on ${
+      streamsOf(change.revoked.pattern)
+    } from ${change.revoked.subject}`
+  }
+  if (change.keyGroup != null) {
+    return `set the members of ${change.keyGroup.name}`
+  }
+  if (change.nodeAdmitted != null) {
+    return `added node ${change.nodeAdmitted.peerId}`
+  }
+  if (change.nodeDraining != null) {
+    return `started to drain node ${change.nodeDraining.peerId}`
+  }
+  if (change.nodeResumed != null) {
+    return `cancelled the drain of node ${change.nodeResumed.peerId}`
+  }
+  if (change.nodeRemoved != null) {
+    return `removed node ${change.nodeRemoved.peerId}`
+  }
+  if (change.nodeForgotten != null) {
+    return `confirmed that the data of node ${change.nodeForgotten.peerId} was deleted`
+  }
+  if (change.nodeLost != null) {
+    return `declared node ${change.nodeLost.peerId} lost`
+  }
+  if (change.ticketIssued != null) {
+    return 'created a ticket for new nodes'
+  }
+  if (change.ticketWithdrawn != null) {
+    return 'withdrew a ticket'
+  }
+  if (change.levelRaised != null) {
+    return `set the cluster's level to ${change.levelRaised.level}`
+  }
 
-  return streamRemoved != null
-    ? `removed ${name}`
-    : streamRestored != null
-    ? `undeleted ${name}`
-    : streamPurged != null
-    ? `deleted the blocks of ${name}`
-    : change.streamReturned != null
-    ? `brought back ${decodeGenesis(change.streamReturned.genesis).descriptor.settings.name} from a backup`
-    : streamListed != null
-    ? `changed the permissions of ${name}`
-    : granted != null
-    ? `granted ${granted.rights.join(', ')} on ${streamsOf(granted.pattern)} to ${granted.subject}`
-    : revoked != null
-    ? `revoked ${revoked.rights.join(', ') || 'all permissions'} on ${
-      streamsOf(revoked.pattern)
-    } from ${revoked.subject}`
-    : keyGroup != null
-    ? `set the members of ${keyGroup.name}`
-    : nodeAdmitted != null
-    ? `added node ${nodeAdmitted.peerId}`
-    : nodeDraining != null
-    ? `started to drain node ${nodeDraining.peerId}`
-    : nodeResumed != null
-    ? `cancelled the drain of node ${nodeResumed.peerId}`
-    : nodeRemoved != null
-    ? `removed node ${nodeRemoved.peerId}`
-    : nodeForgotten != null
-    ? `confirmed that the data of node ${nodeForgotten.peerId} was deleted`
-    : nodeLost != null
-    ? `declared node ${nodeLost.peerId} lost`
-    : ticketIssued != null
-    ? 'created a ticket for new nodes'
-    : ticketWithdrawn != null
-    ? 'withdrew a ticket'
-    : change.levelRaised != null
-    ? `set the cluster's level to ${change.levelRaised.level}`
-    : undefined
+  return undefined
 }

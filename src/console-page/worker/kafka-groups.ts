@@ -1,5 +1,5 @@
 /** Reads the committed positions of the groups of Kafka clients. */
-import { GROUP_STREAMS } from '../../features/kafka/groups/group-streams.js'
+import { GROUP_STREAMS } from '../../features/kafka/group-streams.js'
 import { readOffsets } from '../../features/kafka/groups/offsets.js'
 import { readEach } from './read-each.js'
 import type { Client } from '../../api/client.js'

@@ -1,6 +1,6 @@
 /** Three simulated nodes with Kafka clients, and the faults with which a test brings about one particular race. */
 import { decodeRecord, toText } from '../../../src/chain/index.js'
-import { streamNameOfGroup } from '../../../src/features/kafka/groups/group-streams.js'
+import { streamNameOfGroup } from '../../../src/features/kafka/group-streams.js'
 import { random } from '../../../src/replication/random.js'
 import { coordinatorOf, TRANSACTION_STREAMS } from '../../../src/features/transactions/rules/coordinator-streams.js'
 import { exchange } from '../../features/kafka/raw-client.js'

@@ -1,7 +1,7 @@
 import { NotAllowedError } from '../../../base/errors.js'
 import { groupStreamName } from '../../../chain/index.js'
 import { formatHeights } from '../../../client/partitions/position.js'
-import { GROUP_STREAMS } from '../../../features/kafka/groups/group-streams.js'
+import { GROUP_STREAMS } from '../../../features/kafka/group-streams.js'
 import { readOffsets } from '../../../features/kafka/groups/offsets.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { Client, Stream } from '../../../api/surface.js'
@@ -38,8 +38,9 @@ async function kafkaGroupsOf (
   try {
     return [...await readOffsets(state, signal)].flatMap(([group, offsets]) => {
       const heights = source.partitions.map(({ id }) => offsets.get(id)?.offset)
-      const committed = source.partitions.length > 1 ? formatHeights(heights) : heights[0]!
-      return heights.every(height => height == null) ? [] : [{ group, stream: state.id, committed }]
+      const committed = source.partitions.length > 1 ? formatHeights(heights) : heights[0]
+      const hasNone = committed == null || heights.every(height => height == null)
+      return hasNone ? [] : [{ group, stream: state.id, committed }]
     })
   } catch (err) {
     if (err instanceof NotAllowedError) {

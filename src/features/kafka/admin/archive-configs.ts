@@ -6,9 +6,11 @@ import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
 
-const [ENABLE, LOCAL_MS] = ['remote.storage.enable', 'local.retention.ms']
+const ENABLE = 'remote.storage.enable'
+const LOCAL_MS = 'local.retention.ms'
 /** the values of `local.retention.ms` for no limit, and for the default */
-const [UNLIMITED, DEFAULT] = [-1, -2]
+const UNLIMITED = -1
+const DEFAULT = -2
 /** a time to keep local copies that never ends, in ms: 100 years */
 const UNLIMITED_MS = 100 * 365 * 86_400_000
 
@@ -20,14 +22,21 @@ export function checkArchiveConfigs (
   configs: Configs,
   hasKeyIndex = false
 ): void {
-  const obstacle = !archive.enabled
-    ? 'the cluster has no archive. An operator enables one with: catenary archive enable'
-    : cleanupOf(configs).includes('compact') || hasKeyIndex
-    ? 'compacted topics are not archived, and neither are others with a key index. Copy it into another topic'
-    : undefined
+  const obstacle = obstacleToArchiving(archive.enabled, cleanupOf(configs).includes('compact') || hasKeyIndex)
   if (obstacle != null && configs.get(ENABLE)?.toLowerCase() === 'true') {
     throw new KafkaError(KAFKA.invalidConfig, `${ENABLE} can't be true, because ${obstacle}`)
   }
+}
+
+function obstacleToArchiving (hasArchive: boolean, hasKeyIndex: boolean): string | undefined {
+  if (!hasArchive) {
+    return 'the cluster has no archive. An operator enables one with: catenary archive enable'
+  }
+  if (hasKeyIndex) {
+    return 'compacted topics are not archived, and neither are others with a key index. Copy it into another topic'
+  }
+
+  return undefined
 }
 
 /** Returns the names of the configs that a new topic's stream needs a command for. */

@@ -36,7 +36,10 @@ import type { Handlers, Session } from '../session.js'
 import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
 
 /** what IncrementalAlterConfigs does with a config */
-const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3]
+const SET = 0
+const DELETE = 1
+const APPEND = 2
+const SUBTRACT = 3
 /** how many topics of a request are looked up or changed concurrently */
 const CONCURRENCY = 16
 /** how long a topic's current settings are looked for, in ms */
@@ -97,7 +100,8 @@ export class ConfigAdmin {
   ): ResponseOf<'ListConfigResources'> {
     const { access, catalog, members } = this.#runtime
     const known: readonly number[] = Object.values(RESOURCE)
-    const types = version === 0 ? [RESOURCE.clientMetrics] : resourceTypes.length === 0 ? known : resourceTypes
+    const asked = resourceTypes.length === 0 ? known : resourceTypes
+    const types = version === 0 ? [RESOURCE.clientMetrics] : asked
     if (!access.may(peer, 'describe')) {
       return { errorCode: KAFKA.clusterAuthorizationFailed }
     }
@@ -260,7 +264,10 @@ export class ConfigAdmin {
     const named = changes.map(({ name }) => name)
     const stored = configsFrom(whole.kafkaConfigs)
     let opened: Partition | undefined
-    const partition = async (): Promise<Partition> => opened ??= await client.openPartition(whole.stream)
+    const partition = async (): Promise<Partition> => {
+      opened ??= await client.openPartition(whole.stream)
+      return opened
+    }
     if (replacesAll || [...ARCHIVE_CONFIGS, 'cleanup.policy'].some(name => named.includes(name))) {
       const { keyIndex = false } = (await partition()).settings
       checkArchiveConfigs(catalog, configs, keyIndex && !cleanupOf(stored).includes('compact'))

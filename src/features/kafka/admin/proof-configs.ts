@@ -79,7 +79,8 @@ export class ProofConfigs {
     const { access: { rates }, client, clock } = this.#runtime
     const { peer } = session
     const [, topic, partition, offset] = RECORD_NAME.exec(name)!
-    const [place, height] = [{ topic: topic!, partition: Number(partition) }, Number(offset)]
+    const place = { topic: topic!, partition: Number(partition) }
+    const height = Number(offset)
     const late = (): Error => new DeadlineError(`The proof of ${name} could not be made in time. Ask again`)
     this.#budget.charge(session, PROOF_COST_BYTES)
     if (!await awaitPartitions(this.#runtime, peer, 'read', [place])) {

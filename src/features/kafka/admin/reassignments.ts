@@ -25,7 +25,8 @@ import type { Handlers, Session } from '../session.js'
 /** how many partitions of a request are changed concurrently */
 const CONCURRENCY = 16
 /** how long a request waits for its moves, and how often it looks, in ms. Later ones are listed as in progress */
-const [MOVES_WAIT_MS, MOVES_EVERY_MS] = [5_000, 50]
+const MOVES_WAIT_MS = 5_000
+const MOVES_EVERY_MS = 50
 /** how many segments a cancellation looks back for the nodes that a partition had before its move */
 const LOOK_BACK_SEGMENTS = 1_024
 

@@ -163,7 +163,8 @@ export class TopicAdmin {
       if (assignments.some((_, index) => !indexes.has(index))) {
         throw new KafkaError(KAFKA.invalidReplicaAssignment, 'An assignment must number its partitions from 0')
       }
-      ;[numPartitions, replicationFactor] = [assignments.length, assignments[0]!.brokerIds.length]
+      numPartitions = assignments.length
+      replicationFactor = assignments[0]!.brokerIds.length
       assigned = new Map(
         assignments.map(one => [one.partitionIndex, peersOf(this.#runtime, one.brokerIds, replicationFactor)])
       )

@@ -16,7 +16,8 @@ export const SESSION_PARTITIONS_MAX = 131_072
 /** the id that stands for no session */
 const NO_SESSION = 0
 /** the epochs of a request that begins a session, and of one that wants none */
-const [INITIAL_EPOCH, FINAL_EPOCH] = [0, -1]
+const INITIAL_EPOCH = 0
+const FINAL_EPOCH = -1
 const INT32_MAX = 2 ** 31 - 1
 
 type FetchRequest = RequestOf<'Fetch'>
@@ -143,7 +144,10 @@ export class FetchSessions<Memo> {
   #update ({ partitions: kept }: FetchSession<Memo>, request: FetchRequest): boolean {
     this.#partitions -= kept.size
     for (const { topic, partitions } of request.topics) {
-      for (const partition of isTopicName(topic) ? partitions : []) {
+      if (!isTopicName(topic)) {
+        continue
+      }
+      for (const partition of partitions) {
         const key = keyOf(topic, partition.partition)
         const wanted = kept.get(key) ?? wantedOf(topic, partition)
         wanted.offset = partition.fetchOffset
@@ -152,7 +156,10 @@ export class FetchSessions<Memo> {
       }
     }
     for (const { topic, partitions } of request.forgottenTopicsData) {
-      for (const partition of isTopicName(topic) ? partitions : []) {
+      if (!isTopicName(topic)) {
+        continue
+      }
+      for (const partition of partitions) {
         kept.delete(keyOf(topic, partition))
       }
     }

@@ -43,6 +43,8 @@ type FetchedPartition = ItemOf<ItemOf<ResponseOf<'Fetch'>['responses']>['partiti
 
 /** One look at a partition. */
 interface Look {
+  /** what the client has asked for */
+  readonly wanted: Wanted<Look>
   /** the partition, or the error code for the client */
   readonly served: Served | number
   readonly offset: Height
@@ -102,7 +104,9 @@ export class Fetch {
     const startedMs = clock.nowMs()
     const lookAtAll = (): Look[] => asked.map(wanted => this.#look(wanted, session))
     let looks = lookAtAll()
-    const refused = asked.flatMap((one, at) => typeof looks[at]!.served === 'number' ? this.#named(one, session) : [])
+    const refused = looks.flatMap(({ wanted, served }) =>
+      typeof served === 'number' ? this.#named(wanted, session) : []
+    )
     const isReady = refused.length === 0 || await this.#noteRefused(refused, session)
     looks = refused.length === 0 ? looks : lookAtAll()
     const streams = (): StreamId[] => looks.flatMap(({ served }) => typeof served === 'number' ? [] : served.stream)
@@ -111,8 +115,10 @@ export class Fetch {
     this.#lost.set(session.signal, lost)
 
     for (;; looks = lookAtAll()) {
-      for (const look of isReady ? [] : looks.filter(({ served }) => typeof served === 'number')) {
-        look.found = nothing({ end: -1, error: KAFKA.notLeader })
+      if (!isReady) {
+        for (const look of looks.filter(({ served }) => typeof served === 'number')) {
+          look.found = nothing({ end: -1, error: KAFKA.notLeader })
+        }
       }
       if (lost.aborted) {
         // makes the client ask for the cluster's nodes, and for its coordinator
@@ -122,11 +128,11 @@ export class Fetch {
         })
         break
       }
-      const { bytes, available } = await this.#readAll(asked, Math.min(maxBytes, RESPONSE_BYTES_MAX), session)
+      const { bytes, available } = await this.#readAll(looks, Math.min(maxBytes, RESPONSE_BYTES_MAX), session)
       const leftMs = startedMs + Math.min(maxWaitMs, bytes > available ? EMPTY_WAIT_MS : WAIT_MS_MAX) - clock.nowMs()
       if (
         available >= Math.min(minBytes, Math.max(1, maxBytes)) || leftMs <= 0 || session.leaving.aborted ||
-        looks.some(({ found }) => found!.error != null)
+        looks.some(({ found }) => found?.error != null)
       ) {
         break
       }
@@ -179,7 +185,7 @@ export class Fetch {
       ? KAFKA.unknownTopicId
       : this.#partitions.find(named, session)
     const changes = typeof served === 'number' ? 0 : served.owner?.changes ?? 0
-    wanted.memo = { served, offset, changes, unchanged, found: undefined }
+    wanted.memo = { wanted, served, offset, changes, unchanged, found: undefined }
 
     return wanted.memo
   }
@@ -189,15 +195,15 @@ export class Fetch {
    * with more records than fit counts with its limit, and an empty batch doesn't count.
    */
   async #readAll (
-    asked: ReadonlyArray<Wanted<Look>>,
+    looks: readonly Look[],
     responseBytesMax: number,
     session: Session
   ): Promise<{ readonly bytes: number, readonly available: number }> {
-    let [bytes, available] = [0, 0]
-    for (const { maxBytes, memo } of asked) {
-      const look = memo!
+    let bytes = 0
+    let available = 0
+    for (const look of looks) {
       if (look.found == null) {
-        const { served, offset } = look
+        const { served, offset, wanted: { maxBytes } } = look
         const bytesMax = Math.min(maxBytes, responseBytesMax - bytes)
         const limits = { bytesMax, partitionBytesMax: maxBytes, isFirst: bytes === 0, session }
         look.found = typeof served === 'number'

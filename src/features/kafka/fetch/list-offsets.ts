@@ -168,7 +168,10 @@ export class ListOffsets {
   async #firstLocal (stream: StreamId): Promise<Height> {
     const { catalog, segments, sealedSegments } = this.#runtime
     let first = { number: catalog.archivedBelow(stream), baseHeight: await this.#archivedEnd(stream) }
-    for (const listed of first.number === 0 ? [] : segments.of(stream).toReversed()) {
+    if (first.number === 0) {
+      return first.baseHeight
+    }
+    for (const listed of segments.of(stream).toReversed()) {
       first = listed.number === first.number - 1 && sealedSegments.serves(listed.segment) ? listed : first
     }
 

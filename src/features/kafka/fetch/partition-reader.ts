@@ -55,7 +55,10 @@ export class PartitionReader {
   /** Serves a consumer at or near the end, as most are, without any promise. Returns undefined for all others. */
   readNearEnd (served: Served, offset: Height, limits: Limits): Found | undefined {
     const { stream, owner } = served
-    const end = owner == null ? undefined : this.#partitions.knownEnd(owner)
+    if (owner == null) {
+      return undefined
+    }
+    const end = this.#partitions.knownEnd(owner)
     const start = startOf(this.#runtime, stream)
     if (end == null || offset < start || offset > end || limits.bytesMax <= 0) {
       return undefined
@@ -71,7 +74,7 @@ export class PartitionReader {
         return undefined
       }
       const taken = newTaken({ start, end }, offset, limits, false)
-      pieces.every(piece => this.#filler.takeAll(served, owner!.packs.partsOf(piece) ?? headersOf(piece), taken))
+      pieces.every(piece => this.#filler.takeAll(served, owner.packs.partsOf(piece) ?? headersOf(piece), taken))
       return completed(served, taken)
     } catch {
       return undefined // `read` can ask other nodes, or else finds the error code
@@ -106,12 +109,11 @@ export class PartitionReader {
     const { found, session } = taken
     try {
       const from = await this.#takeSurvivors(served, taken, session)
+      if (found.isFull) {
+        return completed(served, taken)
+      }
       const range = { from, until: found.end, asStored: true, archiveWaitMs: 0 }
-      for await (
-        const { frames, survivors, stored } of found.isFull
-          ? []
-          : this.#partitions.parts(served.stream, range, session)
-      ) {
+      for await (const { frames, survivors, stored } of this.#partitions.parts(served.stream, range, session)) {
         const fits = stored instanceof Uint8Array
           ? this.#filler.takePiece(served, stored, taken)
           : this.#filler.takeAll(served, stored ?? survivors?.frames ?? frames, taken)
@@ -165,7 +167,8 @@ export class PartitionReader {
         }
         this.#filler.add(batch, to - at, taken)
         access.rates.count(peer, 'read', stream, { bytes: batch.length, blocks: to - at })
-        ;[at, next] = [to, survivors[to - 1]!.height + 1]
+        at = to
+        next = survivors[to - 1]!.height + 1
       }
     }
     if (next < until) {
@@ -207,7 +210,10 @@ export class PartitionReader {
 
 /** Returns true if an offset is far behind the end of its partition, or before its open segment. */
 function isHistory (owner: SegmentOwner | undefined, offset: Height): boolean {
-  const place = owner?.stopped === false && owner.certificate == null ? owner.store.frameAt(offset) : undefined
+  if (owner == null || owner.stopped || owner.certificate != null) {
+    return true
+  }
+  const place = owner.store.frameAt(offset)
 
-  return place == null || owner!.store.usedBytes - place.offset > HISTORY_BYTES_MIN
+  return place == null || owner.store.usedBytes - place.offset > HISTORY_BYTES_MIN
 }

@@ -102,7 +102,8 @@ export class ResponseFiller {
       room,
       memory => native.toBatches(piece, content === 'records', memory, CONVERTED)
     )
-    const [bytes, records] = [CONVERTED[0]!, CONVERTED[1]!]
+    const bytes = CONVERTED[0]!
+    const records = CONVERTED[1]!
     if (batches.length > 0) {
       this.add(batches, records - skipped, taken)
     }
@@ -242,8 +243,9 @@ export function nothing ({ error, start, end, isFull = false }: Partial<Found> &
 /** Returns a partition's result. As after Kafka's cleaner, only the last batch may be empty. */
 export function completed ({ format }: Served, { found, emptied, bytesMax, needsRecord }: Taken): Found {
   if (emptied != null && !found.isFull && (needsRecord || found.bytes + BATCH_HEADER_BYTES <= bytesMax)) {
-    found.batches.push(emptyBatch(emptied, format.hasAppendTime))
-    found.bytes += found.batches.at(-1)!.length
+    const batch = emptyBatch(emptied, format.hasAppendTime)
+    found.batches.push(batch)
+    found.bytes += batch.length
   }
 
   return found

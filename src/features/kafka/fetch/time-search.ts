@@ -168,7 +168,7 @@ export async function withGreatestTime (partition: Searched): Promise<TimedOffse
   }
   const { next, blocks } = await scan(partition, partition.start, SEARCHED_BYTES, compare)
   // if the newest blocks are much larger than the oldest, skip ahead until the rest fits
-  for (let [from, count] = [next, blocks]; from < partition.end; count = Math.ceil(count / 2)) {
+  for (let from = next, count = blocks; from < partition.end; count = Math.ceil(count / 2)) {
     from = (await scan(partition, Math.max(from, partition.end - count), SEARCHED_BYTES, compare)).next
   }
 
@@ -185,8 +185,12 @@ async function scan (
   bytesMax: number,
   isLast: (record: TimedOffset) => boolean
 ): Promise<{ readonly next: Height, readonly blocks: number }> {
-  let [bytes, blocks] = [0, 0]
-  for await (const frame of from < partition.end ? partition.frames(from) : []) {
+  if (from >= partition.end) {
+    return { next: partition.end, blocks: 0 }
+  }
+  let bytes = 0
+  let blocks = 0
+  for await (const frame of partition.frames(from)) {
     const isFound = partition.timesOf(frame).some((timestamp, index) =>
       frame.height + index >= from && ++blocks > 0 && isLast({ offset: frame.height + index, timestamp })
     )

@@ -68,8 +68,14 @@ function poolsOf (subscribers: readonly Subscriber[]): Pool[] {
 function range (subscribers: readonly Subscriber[]): Partition[][] {
   const result = subscribers.map((): Partition[] => [])
   const names = subscribers.map(({ instance, id }) => instance ?? id)
+  const byName = (a: number, b: number): number => {
+    if (names[a] === names[b]) {
+      return a - b
+    }
+    return names[a]! < names[b]! ? -1 : 1
+  }
   for (const { members, topics } of poolsOf(subscribers)) {
-    const sorted = members.toSorted((a, b) => names[a]! < names[b]! ? -1 : names[a]! > names[b]! ? 1 : a - b)
+    const sorted = members.toSorted(byName)
     for (const { id, partitions } of topics) {
       for (let rank = 0, next = 0; next < partitions; rank++) {
         const end = next + Math.floor(partitions / sorted.length) + Number(rank < partitions % sorted.length)

@@ -204,9 +204,11 @@ function memberOf (
   if (instance != null && [...members.values()].some(other => other.instance === instance && other !== found)) {
     return KAFKA.fencedInstanceId
   }
-  const isKnown = found != null && (instance == null || found.instance === instance)
+  if (found == null || (instance != null && found.instance !== instance)) {
+    return KAFKA.unknownMemberId
+  }
 
-  return !isKnown ? KAFKA.unknownMemberId : generation !== current ? KAFKA.illegalGeneration : found
+  return generation === current ? found : KAFKA.illegalGeneration
 }
 
 function isWaiting ({ joining, syncing }: Member): boolean {
@@ -320,12 +322,12 @@ class Run {
         (member === '' && instance != null ? [...known.values()].find(one => one.instance === instance) : undefined)
       const isFenced = instance != null && found?.instance !== instance &&
         [...known.values()].some(one => one.instance === instance)
+      if (isFenced) {
+        return { memberId: member, groupInstanceId: instance, errorCode: KAFKA.fencedInstanceId }
+      }
       if (found == null || (instance != null && found.instance !== instance)) {
-        return {
-          memberId: member,
-          groupInstanceId: instance,
-          errorCode: isFenced ? KAFKA.fencedInstanceId : invited.delete(member) ? KAFKA.none : KAFKA.unknownMemberId
-        }
+        const errorCode = invited.delete(member) ? KAFKA.none : KAFKA.unknownMemberId
+        return { memberId: member, groupInstanceId: instance, errorCode }
       }
       this.#remove([found])
       return { memberId: member, groupInstanceId: instance, errorCode: KAFKA.none }

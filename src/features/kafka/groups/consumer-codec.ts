@@ -50,7 +50,8 @@ function runsOf (epochs: ReadonlyMap<Partition, number>): KafkaRuns[] {
   return byTopic(epochs.keys()).map(({ topicId, partitions }) => {
     const runs: Array<{ from: number, to: number, epoch: number }> = []
     for (const index of partitions) {
-      const [last, epoch] = [runs.at(-1), epochs.get(partitionId(topicId, index))!]
+      const last = runs.at(-1)
+      const epoch = epochs.get(partitionId(topicId, index))!
       if (last?.to === index && last.epoch === epoch) {
         last.to++
       } else {

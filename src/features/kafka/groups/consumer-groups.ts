@@ -18,7 +18,8 @@ export const PATTERNS_MAX = 16
 /** most bytes of a stored member, which must fit into a block */
 const MEMBER_BYTES_MAX = 896 * 1024
 /** what a member is charged besides its stored bytes, and each of its partitions, which take little space in runs */
-const [MEMBER_COST_BYTES, PARTITION_COST_BYTES] = [256, 16]
+const MEMBER_COST_BYTES = 256
+const PARTITION_COST_BYTES = 16
 
 /** What these groups share with the classic ones of their coordinator. */
 export interface ConsumerHost {
@@ -187,9 +188,11 @@ export class ConsumerGroups {
     const { charges } = this.#host
     const refused: string[] = []
     const changes = state.takeChanged().map((id): Change => {
-      const [key, member] = [memberKey(group, id), state.members.get(id)]
+      const key = memberKey(group, id)
+      const member = state.members.get(id)
       if (member != null) {
-        const [bytes, payer] = [encodeMember(member), payerOf(member.subscription.peer)]
+        const bytes = encodeMember(member)
+        const payer = payerOf(member.subscription.peer)
         if (bytes.length <= MEMBER_BYTES_MAX && charges.admits(payer, [[key, costOf(member, bytes)]])) {
           charges.set(key, payer, costOf(member, bytes))
           return [key, bytes]

@@ -6,12 +6,13 @@
 import { KAFKA } from '../wire/errors.js'
 import { ASSIGNORS } from './assignors.js'
 import { MEMBERS_MAX, SESSION_MS_MAX } from './classic.js'
+import { SESSION_MS } from '../topics/config-definitions.js'
 import type { AssignorName, Partition, Topic } from './assignors.js'
 
-export const HEARTBEAT_EVERY_MS = 3_000
-export const SESSION_MS = 45_000
 /** the epochs with which a member joins, leaves, and leaves to come back with its instance id */
-export const [JOIN, LEAVE, AWAY] = [0, -1, -2]
+export const JOIN = 0
+export const LEAVE = -1
+export const AWAY = -2
 
 /** What a member subscribes to, and on whose behalf. */
 export interface Subscription {
@@ -118,11 +119,11 @@ export class ConsumerGroup {
     const isSettled = ({ assigned, revoking, target }: LiveMember): boolean =>
       revoking.size === 0 && assigned.size === target.size && [...target].every(partition => assigned.has(partition))
 
-    return this.members.size === 0
-      ? 'Empty'
-      : !this.#isTargetStale && [...this.members.values()].every(isSettled)
-      ? 'Stable'
-      : 'Reconciling'
+    if (this.members.size === 0) {
+      return 'Empty'
+    }
+
+    return !this.#isTargetStale && [...this.members.values()].every(isSettled) ? 'Stable' : 'Reconciling'
   }
 
   /** when the group needs the next `expire`, in ms; Infinity if it doesn't */
@@ -322,10 +323,12 @@ export class ConsumerGroup {
         revoking.set(partition, since)
       }
     }
-    for (const partition of revoking.size === 0 ? target : []) {
-      if (!this.#taken.has(partition) && !surroundings.isPending(partition)) {
-        assigned.set(partition, 0)
-        this.#taken.add(partition)
+    if (revoking.size === 0) {
+      for (const partition of target) {
+        if (!this.#taken.has(partition) && !surroundings.isPending(partition)) {
+          assigned.set(partition, 0)
+          this.#taken.add(partition)
+        }
       }
     }
 

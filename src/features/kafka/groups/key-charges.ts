@@ -20,7 +20,8 @@ export class KeyCharges {
 
   /** Returns true if the payer may give keys these sizes. */
   admits (payer: string, sizes: Iterable<readonly [key: string, bytes: number]>): boolean {
-    let [all, held] = [0, 0]
+    let all = 0
+    let held = 0
     for (const [key, bytes] of sizes) {
       const before = this.#charges.get(key)
       all += bytes - (before?.bytes ?? 0)

@@ -10,7 +10,8 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 
 /** how many partitions are looked at concurrently, and how long all of them may take, in ms */
-const [CONCURRENCY, LOOKUP_MS] = [16, 2_000]
+const CONCURRENCY = 16
+const LOOKUP_MS = 2_000
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock'>
 

@@ -233,13 +233,14 @@ export class PendingOffsets {
   async #ask (pending: Pending, aborts = false): Promise<void> {
     const { inquire, write } = this.#options
     const { group, id, transaction } = pending
-    await (pending.asking ??= inquire(id, aborts ? transaction : undefined).then(async ({ unfinished }) => {
+    pending.asking ??= inquire(id, aborts ? transaction : undefined).then(async ({ unfinished }) => {
       if (!isSame(transaction, unfinished) && this.#groups.get(group)?.get(id) === pending) {
         await write([this.#remove(pending)])
       }
     }).catch(() => {/* it is asked again, or this coordinator has stopped */}).finally(() => {
       pending.asking = undefined
-    }))
+    })
+    await pending.asking
   }
 }
 

@@ -1,19 +1,15 @@
 /** Finds the topics of the subscriptions in groups of the consumer protocol. */
-import { RE2JS } from 're2js'
 import { nextTurn } from '../../../base/clock.js'
 import { partitionName } from '../../../chain/index.js'
-import { KAFKA, KafkaError } from '../wire/errors.js'
 import { allTopics, partitionOf, topicId, topicOf } from '../topics/topics.js'
 import { partitionId, splitPartitionId } from './assignors.js'
+import { compile } from '../wire/regular-expression.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Partition, Topic } from './assignors.js'
 import type { Surroundings } from './consumer.js'
 
-export const PATTERN_BYTES_MAX = 1024
-/** most instructions of a compiled expression, which limits the time for one name: a repetition multiplies them */
-const PROGRAM_SIZE_MAX = 4096
 /** matching lets other work run after this time, in ms */
 const SLICE_MS = 5
 
@@ -68,8 +64,11 @@ export class SubscribedTopics {
     let expression = before == null ? compile(pattern) : undefined
     let sliceMs = clock.nowMs()
     for (const name of snapshot.byName.keys()) {
-      if (before?.snapshot.byName.has(name) !== true && (expression ??= compile(pattern)).testExact(name)) {
-        names.push(name)
+      if (before?.snapshot.byName.has(name) !== true) {
+        expression ??= compile(pattern)
+        if (expression.testExact(name)) {
+          names.push(name)
+        }
       }
       if (clock.nowMs() - sliceMs >= SLICE_MS) {
         await nextTurn(clock)
@@ -114,26 +113,4 @@ export class SubscribedTopics {
 
     return first && this.#runtime.catalog.byName(partitionName(first.name, index))?.stream
   }
-}
-
-/** Compiles a client's regular expression. @throws {KafkaError} if it is invalid or too large */
-export function compile (pattern: string): RE2JS {
-  // RE2JS can take long to compile these, before their size is known
-  if (/\(\?[a-zA-Z-]*i/.test(pattern) && /[^ -~]|\\[pP]|\\x\{/.test(pattern)) {
-    throw new KafkaError(KAFKA.invalidRegularExpression, 'A regular expression that ignores case may only match ASCII')
-  }
-  let expression: RE2JS | undefined
-  try {
-    expression = Buffer.byteLength(pattern) > PATTERN_BYTES_MAX ? undefined : RE2JS.compile(pattern)
-  } catch (err) {
-    throw new KafkaError(KAFKA.invalidRegularExpression, `The regular expression is invalid: ${(err as Error).message}`)
-  }
-  if (expression == null || expression.programSize() > PROGRAM_SIZE_MAX) {
-    throw new KafkaError(
-      KAFKA.invalidRegularExpression,
-      `The regular expression is too large: it may have ${PATTERN_BYTES_MAX} bytes, and ${PROGRAM_SIZE_MAX} instructions when its repetitions are written out`
-    )
-  }
-
-  return expression
 }

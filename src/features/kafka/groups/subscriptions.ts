@@ -45,12 +45,17 @@ export function assignedPartitions ({ type }: ClassicGroup, assignment: Uint8Arr
 function topicsIn (structure: Uint8Array, kind: 'subscription' | 'assignment'): TopicPartitions[] {
   const bytes = Buffer.from(structure.buffer, structure.byteOffset, structure.length)
   let at = 2
-  const int = (): number => bytes.readInt32BE((at += 4) - 4)
+  const int = (): number => {
+    const value = bytes.readInt32BE(at)
+    at += 4
+    return value
+  }
   const topics: TopicPartitions[] = []
   for (const count = int(); topics.length < count;) {
     const start = at + 2
     at = start + bytes.readUInt16BE(at)
-    const [topic, indexes] = [bytes.toString('utf8', start, at), [] as number[]]
+    const topic = bytes.toString('utf8', start, at)
+    const indexes: number[] = []
     for (const count = kind === 'assignment' ? int() : 0; indexes.length < count;) {
       indexes.push(int())
     }

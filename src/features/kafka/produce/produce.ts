@@ -30,7 +30,7 @@ import { nameOfId } from '../topics/topic-ids.js'
 import { checkLargeRecords, checkRecords, policyOf, RecordError } from '../topics/topic-policy.js'
 import { partitionOf } from '../topics/topics.js'
 import type { AppendRequest } from '../../../protocols/append/service.js'
-import type { Frame, Height, StreamId } from '../../../chain/index.js'
+import type { Frame, Height, Settings, StreamId } from '../../../chain/index.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Ack } from '../../../chain/ack.js'
 import type { Counter } from '../../../base/meter.js'
@@ -106,6 +106,17 @@ interface Writing {
    * whole, so that batch must not use them up for the others
    */
   readonly mayOverdraw: () => boolean
+}
+
+/** A batch that is ready to be appended. */
+interface CheckedBatch {
+  readonly batch: Batch
+  readonly frames: readonly Frame[]
+  /** the bytes of all frames together */
+  readonly batchBytes: number
+  readonly numbers: Numbers
+  readonly ack: Ack
+  readonly timeoutMs: number
 }
 
 export class Produce {
@@ -195,7 +206,7 @@ export class Produce {
   // no await before all batches have taken their place in the connection's turns, so that records are written in the
   // order of the requests
   async #produce (request: RequestOf<'Produce'>, session: Session): Promise<ResponseOf<'Produce'> | undefined> {
-    const { transactionalId, acks, timeoutMs, topicData } = request
+    const { acks, timeoutMs, topicData } = request
     const ack = ACKS.get(acks)
     const { admission, clock } = this.#runtime
     const { turns, lane } = this.#turns.get(session.signal) ??
@@ -208,21 +219,7 @@ export class Produce {
     const demand = { ...patience, weight: BATCH_WEIGHT }
     const arrivedMs = clock.nowMs()
     let waitedMs = 0
-    let granted: Promise<boolean> | undefined
-    const awaitCatalog = async (): Promise<boolean> =>
-      await (granted ??= awaitPartitions(
-        this.#runtime,
-        session.peer,
-        'append',
-        topicData.flatMap(({ name: topic, partitionData }) =>
-          partitionData.map(({ index }) => ({ topic, partition: index }))
-        )
-      ))
-    const deadline = new RequestDeadline(clock)
-    let isWithinQuota: boolean | undefined
-    // the connection has waited for the quota, and a client without responses would never repeat a refused batch
-    const mayOverdraw = (): boolean => isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
-    const writing = { transactionalId, ack: ack!, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
+    const writing = this.#writingOf(request, ack!, session, turns)
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
@@ -259,7 +256,7 @@ export class Produce {
     const responses = await Promise.all(
       results.map(async ({ name, partitions }) => ({ name, partitionResponses: await Promise.all(partitions) }))
     )
-    deadline.release()
+    writing.deadline.release()
     if (ack !== 'none') {
       return waitedMs < THROTTLED_AFTER_MS ? { responses } : { responses, throttleTimeMs: THROTTLE_MS }
     }
@@ -269,6 +266,31 @@ export class Produce {
     }
 
     return undefined
+  }
+
+  #writingOf (request: RequestOf<'Produce'>, ack: Ack, session: Session, turns: BatchTurns): Writing {
+    const { transactionalId, timeoutMs, topicData } = request
+    const deadline = new RequestDeadline(this.#runtime.clock)
+    let granted: Promise<boolean> | undefined
+    const awaitCatalog = async (): Promise<boolean> => {
+      granted ??= awaitPartitions(
+        this.#runtime,
+        session.peer,
+        'append',
+        topicData.flatMap(({ name: topic, partitionData }) =>
+          partitionData.map(({ index }) => ({ topic, partition: index }))
+        )
+      )
+      return await granted
+    }
+    let isWithinQuota: boolean | undefined
+    const mayOverdraw = (): boolean => {
+      // the connection has waited for the quota, and a client without responses would never repeat a refused batch
+      isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
+      return isWithinQuota
+    }
+
+    return { transactionalId, ack, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
   }
 
   /** Returns how long a batch has to wait because earlier ones have exceeded the quota as far as they may, in ms. */
@@ -365,20 +387,9 @@ export class Produce {
     const batchBytes = frames.reduce((sum, { length }) => sum + length, 0)
     try {
       checkLargeRecords(frames, records.length, policy, settings)
-      // clients count offsets up from the first one, so no segment may end within a batch. One grows for a large record
-      if (
-        !batch.isTransactional && batchBytes > owner.batchBytesMax && frames.every(({ length }) => length <= bytesMax)
-      ) {
-        throw new KafkaError(
-          KAFKA.recordListTooLarge,
-          `The batch takes ${batchBytes} bytes, and a segment holds ${owner.batchBytesMax}. Send smaller batches`
-        )
-      }
+      checkFitsSegment(batch, frames, batchBytes, owner)
       checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
-      // the append checks each frame too, but would write those before an invalid one
-      for (const frame of settings.keyIndex === true && (batch.isTransactional || frames.length > 1) ? frames : []) {
-        checkRecordFrame(frame, recordRulesOf(settings))
-      }
+      checkKeys(batch, frames, settings)
     } catch (err) {
       this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
       throw err
@@ -387,29 +398,8 @@ export class Produce {
       const baseOffset = await this.#stage(owner, batch, frames, request)
       return policy.hasAppendTime ? { baseOffset, logAppendTimeMs: nowMs } : { baseOffset }
     }
-    const writing = Promise.all(
-      frames.map(async (frame, index) =>
-        await this.#place(
-          {
-            stream,
-            frame,
-            batchBytes: index === 0 ? batchBytes : undefined,
-            // counted with the last frame, so that a quota refuses all of them or none
-            used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
-            mayOverdraw: request.mayOverdraw(),
-            ack,
-            follows: Math.max(0, frame.sequence - 1),
-            mayBeFrom: owner.end,
-            recalled: numbers.recalled,
-            mayIntroduce: index === 0 && numbers.mayIntroduce,
-            producerName: numbers.name,
-            ackTimeoutMs: timeoutMs
-          },
-          place.peer,
-          { isFirst: index === 0, isLast: index === frames.length - 1, isResumed: numbers.isResumed }
-        )
-      )
-    ).catch((err: unknown) => {
+    const placing = this.#placeAll(owner, { batch, frames, batchBytes, numbers, ack, timeoutMs }, place, request)
+    const writing = Promise.all(placing).catch((err: unknown) => {
       if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
         this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
       }
@@ -432,6 +422,34 @@ export class Produce {
     const time = this.#runtime.shards.tail(stream)?.store.frameAt(first)?.timestamp
 
     return { baseOffset: first, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
+  }
+
+  /** Appends all frames of a batch concurrently. Returns the result of `#place` for each frame. */
+  #placeAll (owner: SegmentOwner, checked: CheckedBatch, place: Place, request: Writing): Array<Promise<Height>> {
+    const { batch, frames, batchBytes, numbers, ack, timeoutMs } = checked
+    const { stream } = owner
+
+    return frames.map(async (frame, index) =>
+      await this.#place(
+        {
+          stream,
+          frame,
+          batchBytes: index === 0 ? batchBytes : undefined,
+          // counted with the last frame, so that a quota refuses all of them or none
+          used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
+          mayOverdraw: request.mayOverdraw(),
+          ack,
+          follows: Math.max(0, frame.sequence - 1),
+          mayBeFrom: owner.end,
+          recalled: numbers.recalled,
+          mayIntroduce: index === 0 && numbers.mayIntroduce,
+          producerName: numbers.name,
+          ackTimeoutMs: timeoutMs
+        },
+        place.peer,
+        { isFirst: index === 0, isLast: index === frames.length - 1, isResumed: numbers.isResumed }
+      )
+    )
   }
 
   /** Passes a batch to its transaction's coordinator. Returns a lower bound for its offset. */
@@ -533,5 +551,31 @@ export class Produce {
     const rest = { ...request, frame: splitFrame(frame, count)[1], follows: lastSequence }
 
     return await this.#place(rest, peer, { ...part, isFirst: false }) === first + count ? first : -1
+  }
+}
+
+/**
+ * Checks that a batch fits into one segment. Clients count offsets up from a batch's first offset, so no segment may
+ * end within a batch. A batch with a large record is exempt, because the segment grows for that record.
+ */
+function checkFitsSegment (batch: Batch, frames: readonly Frame[], batchBytes: number, owner: SegmentOwner): void {
+  const isTooLarge = !batch.isTransactional && batchBytes > owner.batchBytesMax
+  if (isTooLarge && frames.every(({ length }) => length <= frameBytesMax(owner.descriptor))) {
+    throw new KafkaError(
+      KAFKA.recordListTooLarge,
+      `The batch takes ${batchBytes} bytes, and a segment holds ${owner.batchBytesMax}. Send smaller batches`
+    )
+  }
+}
+
+/**
+ * Checks the records for a stream with a key index in advance. The append checks each frame too, but it would already
+ * have written the frames before an invalid frame.
+ */
+function checkKeys (batch: Batch, frames: readonly Frame[], settings: Settings): void {
+  if (settings.keyIndex === true && (batch.isTransactional || frames.length > 1)) {
+    for (const frame of frames) {
+      checkRecordFrame(frame, recordRulesOf(settings))
+    }
   }
 }

@@ -28,9 +28,7 @@ export class CpuShortage {
     const nowMs = this.#clock.nowMs()
     if (nowMs - this.#sampledMs >= SAMPLE_MS) {
       const usages = this.#usages(nowMs)
-      this.#isShort = this.#before.some(([used, available], at) =>
-        usages[at]![0] - used > BUSY_SHARE * (usages[at]![1] - available)
-      )
+      this.#isShort = usages.some((usage, at) => isBusy(this.#before[at], usage))
       this.#before = usages
       this.#sampledMs = nowMs
     }
@@ -39,19 +37,25 @@ export class CpuShortage {
   }
 }
 
+/** @param before - undefined at the first sample */
+function isBusy (before: Usage | undefined, [used, available]: Usage): boolean {
+  return before != null && used - before[0] > BUSY_SHARE * (available - before[1])
+}
+
 /** A figure that this system doesn't have is NaN, which is never busy. */
 function systemUsages (nowMs: number): readonly Usage[] {
   const { active, idle } = performance.eventLoopUtilization()
   const { user, system } = process.cpuUsage()
   // not `os.cpus()`, which also asks each core for its frequency
   const [, ...ticks] = numbersIn('/proc/stat')
+  const [idleTicks = NaN, diskWaitTicks = NaN] = ticks.slice(3)
   const allTicks = ticks.slice(0, 8).reduce((sum, each) => sum + each, 0)
   const [quota = NaN, period = NaN] = ['cpu.max', 'cpu/cpu.cfs_quota_us', 'cpu/cpu.cfs_period_us']
     .flatMap(name => numbersIn(`/sys/fs/cgroup/${name}`))
 
   return [
     [active, active + idle],
-    [allTicks - ticks[3]! - ticks[4]!, allTicks], // without idle time and waits for the disk
+    [allTicks - idleTicks - diskWaitTicks, allTicks],
     [(user + system) / 1000, quota > 0 ? nowMs * quota / period : NaN]
   ]
 }
@@ -59,7 +63,7 @@ function systemUsages (nowMs: number): readonly Usage[] {
 /** Returns the fields of a file's first line; none if there is no such file. */
 function numbersIn (path: string): number[] {
   try {
-    return readFileSync(path, 'latin1').split('\n', 1)[0]!.split(/ +/).map(Number)
+    return readFileSync(path, 'latin1').replace(/\n.*/s, '').split(/ +/).map(Number)
   } catch {
     return []
   }

@@ -27,7 +27,8 @@ const LOOKUP_WAIT_MS = 2_000
 /** most partitions in a response to DescribeTopicPartitions, as in Kafka */
 const PAGE_PARTITIONS_MAX = 2_000
 /** the kinds of nodes that DescribeCluster asks for */
-const [BROKERS, CONTROLLERS] = [1, 2]
+const BROKERS = 1
+const CONTROLLERS = 2
 /** so long after its creation, a stream's first master may not have reported yet, in microseconds */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1

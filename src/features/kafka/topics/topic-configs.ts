@@ -7,9 +7,8 @@ import {
   SEGMENT_BYTES_MAX
 } from '../../../chain/index.js'
 import { checkConfigsSize } from '../../../cluster/state/kafka-configs.js'
-import { CONFIG_TYPE, itemsOf, TOPIC_CONFIGS } from './config-definitions.js'
+import { CONFIG_TYPE, HEARTBEAT_EVERY_MS, itemsOf, SESSION_MS, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
-import { HEARTBEAT_EVERY_MS, SESSION_MS } from '../groups/consumer.js'
 import { resolveCompact } from '../../../client/options.js'
 import type { Compact, Compression, Settings } from '../../../chain/index.js'
 import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
@@ -172,7 +171,8 @@ export function overriddenBy (
   if (
     (retention != null && !cleanupOf(configs).includes('delete')) || (compact != null) !== (wanted.compact !== false)
   ) {
-    overridden.set('cleanup.policy', compact == null ? 'delete' : retention == null ? 'compact' : 'compact,delete')
+    const compacting = retention == null ? 'compact' : 'compact,delete'
+    overridden.set('cleanup.policy', compact == null ? 'delete' : compacting)
   }
 
   return overridden

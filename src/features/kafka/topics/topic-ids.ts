@@ -27,8 +27,8 @@ export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
   const { catalog } = runtime
   const named = <T extends Identified>(topics: readonly T[]): Array<T & { name: string }> =>
     topics.map(topic => ({ ...topic, name: nameOfId(catalog, topic.topicId) }))
-  const results = <P>(name: string | undefined, partitions: readonly P[] = []): readonly P[] =>
-    isUnknownId(name!) ? partitions.map(one => ({ ...one, errorCode: KAFKA.unknownTopicId })) : partitions
+  const results = <P>(name: string, partitions: readonly P[] = []): readonly P[] =>
+    isUnknownId(name) ? partitions.map(one => ({ ...one, errorCode: KAFKA.unknownTopicId })) : partitions
   // another node may just have created a topic
   const awaitIds = async (topics: readonly Identified[], { peer }: Session): Promise<boolean> =>
     await awaitPartitions(
@@ -39,12 +39,16 @@ export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
     )
   const produceByIds: Handlers['Produce'] = async (request, session) => {
     // it awaits nothing first, so that no later request overtakes it
-    const response = await handlers.Produce({ ...request, topicData: named(request.topicData) }, session)
-    const responses = response?.responses?.map(({ name, partitionResponses }, index) => ({
-      topicId: request.topicData[index]!.topicId,
-      partitionResponses: results(name, partitionResponses)
+    const topicData = named(request.topicData)
+    const response = await handlers.Produce({ ...request, topicData }, session)
+    if (response == null) {
+      return undefined
+    }
+    const responses = topicData.map(({ name, topicId }, index) => ({
+      topicId,
+      partitionResponses: results(name, response.responses?.[index]?.partitionResponses)
     }))
-    return response && { ...response, responses }
+    return { ...response, responses }
   }
 
   return {
@@ -56,10 +60,11 @@ export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
         return await handlers.OffsetCommit(request, session)
       }
       await awaitIds(request.topics, session)
-      const response = await handlers.OffsetCommit({ ...request, topics: named(request.topics) }, session)
-      const topics = response?.topics?.map(({ name, partitions }, index) => ({
-        topicId: request.topics[index]!.topicId,
-        partitions: results(name, partitions)
+      const asked = named(request.topics)
+      const response = await handlers.OffsetCommit({ ...request, topics: asked }, session)
+      const topics = asked.map(({ name, topicId }, index) => ({
+        topicId,
+        partitions: results(name, response?.topics?.[index]?.partitions)
       }))
       return { ...response, topics }
     },
@@ -73,8 +78,8 @@ export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
       const response = await handlers.OffsetFetch({ ...request, groups: asked }, session)
       const groups = response?.groups?.map(group => ({
         ...group,
-        topics: group.topics?.map(({ name, partitions }) => ({
-          topicId: ids.get(name!) ?? topicId([partitionOf(catalog, name!, 0) ?? []].flat()),
+        topics: group.topics?.map(({ name = '', partitions }) => ({
+          topicId: ids.get(name) ?? topicId([partitionOf(catalog, name, 0) ?? []].flat()),
           partitions: results(name, partitions)
         }))
       }))

@@ -53,13 +53,15 @@ export function mayUseId ({ access }: Pick<IdsRuntime, 'access'>, id: string, pe
 
 /** Returns the code for a request to a coordinator that has failed. */
 export function transactionCode (err: unknown): number {
-  return err instanceof KafkaError
-    ? err.code
-    : err instanceof Refusal
-    ? REFUSED[err.reason]
-    : err instanceof NotMasterError
-    ? KAFKA.notCoordinator
-    : err instanceof BusyError
-    ? KAFKA.coordinatorLoadInProgress
-    : KAFKA.coordinatorNotAvailable
+  if (err instanceof KafkaError) {
+    return err.code
+  }
+  if (err instanceof Refusal) {
+    return REFUSED[err.reason]
+  }
+  if (err instanceof NotMasterError) {
+    return KAFKA.notCoordinator
+  }
+
+  return err instanceof BusyError ? KAFKA.coordinatorLoadInProgress : KAFKA.coordinatorNotAvailable
 }

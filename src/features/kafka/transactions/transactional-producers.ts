@@ -5,8 +5,8 @@ import { TIMEOUT_MS_MAX } from '../../transactions/rules/limits.js'
 import { Refusal } from '../../transactions/rules/refusal.js'
 import { idOfKey, kafkaKey } from '../../transactions/rules/transaction-state.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
-import { streamNameOfGroup } from '../groups/group-streams.js'
-import { compile } from '../groups/subscribed-topics.js'
+import { streamNameOfGroup } from '../group-streams.js'
+import { compile } from '../wire/regular-expression.js'
 import { allowedPartition } from '../topics/topic-access.js'
 import { topicOf } from '../topics/topics.js'
 import { ConnectionRule } from './connection-rule.js'
@@ -238,7 +238,8 @@ export class TransactionalProducers {
     { peer }: Session
   ): Promise<ResponseOf<'ListTransactions'>> {
     const { catalog, shards, services, self } = this.#runtime
-    const [states, producers] = [new Set(stateFilters), new Set(producerIdFilters)]
+    const states = new Set(stateFilters)
+    const producers = new Set(producerIdFilters)
     const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
       .filter(stream => shards.tail(stream)?.role === 'master')
     try {
@@ -307,6 +308,9 @@ function stateOf ({ phase, outcome }: StoredId): typeof STATES[number] {
   if (phase !== 'idle') {
     return phase === 'open' ? 'Ongoing' : 'PrepareCommit'
   }
+  if (outcome == null) {
+    return 'Empty'
+  }
 
-  return outcome == null ? 'Empty' : outcome === 'commit' ? 'CompleteCommit' : 'CompleteAbort'
+  return outcome === 'commit' ? 'CompleteCommit' : 'CompleteAbort'
 }

@@ -15,7 +15,8 @@ import type { Logins } from './logins.js'
 /** Kafka's numbers: `ANY` is the same in all parts of a filter, and 0 is unknown. */
 const ANY = 1
 const PATTERN = { match: 2, literal: 3, prefixed: 4 } as const
-const [DENY, ALLOW] = [2, 3]
+const DENY = 2
+const ALLOW = 3
 const CLUSTER_NAME = 'kafka-cluster'
 /** most filters of a request, each of which is compared with every ACL */
 const FILTERS_MAX = 256
@@ -160,12 +161,8 @@ function aclFrom (creation: Creation): Acl {
         : `A resource needs a name without ${ALL}. Use a prefix, or the literal name ${ALL} for all resources`
     )
   }
-  const acl = {
-    user,
-    resourceType,
-    operation,
-    pattern: isCluster ? ALL : type === PATTERN.prefixed ? name + ALL : name
-  }
+  const pattern = type === PATTERN.prefixed ? name + ALL : name
+  const acl = { user, resourceType, operation, pattern: isCluster ? ALL : pattern }
   const reason = whyNotAcl(acl)
   if (reason != null) {
     throw invalid(reason)
@@ -176,10 +173,11 @@ function aclFrom (creation: Creation): Acl {
 
 function bindingOf ({ user, pattern, resourceType, operation }: Acl): Binding {
   const isPrefix = pattern !== ALL && pattern.endsWith(ALL)
+  const name = isPrefix ? pattern.slice(0, -1) : pattern
 
   return {
     resourceType,
-    resourceName: resourceType === RESOURCE_TYPES.cluster ? CLUSTER_NAME : isPrefix ? pattern.slice(0, -1) : pattern,
+    resourceName: resourceType === RESOURCE_TYPES.cluster ? CLUSTER_NAME : name,
     patternType: isPrefix ? PATTERN.prefixed : PATTERN.literal,
     principal: USER_PREFIX + user,
     host: ALL,

@@ -22,9 +22,9 @@ export function certificateName (der: Uint8Array, part: 'subject' | 'cn'): strin
   if (part === 'subject') {
     return subject.reverse().map(attributes => attributes.map(printed).join('+')).join(',')
   }
-  const names = subject.flat().filter(({ type }) => KEYWORDS[type] === 'CN')
+  const [name, ...others] = subject.flat().filter(({ type }) => KEYWORDS[type] === 'CN')
 
-  return names.length === 1 && names[0]!.value.anyValue == null ? names[0]!.value.toString() : ''
+  return name != null && others.length === 0 && name.value.anyValue == null ? name.value.toString() : ''
 }
 
 function printed ({ type, value }: AttributeTypeAndValue): string {

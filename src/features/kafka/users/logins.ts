@@ -118,8 +118,10 @@ export class Logins {
   #mechanisms (): Map<string, Exchange> {
     const { vault, clock } = this.#runtime
     const mechanisms = new Map([['PLAIN', this.#passwords.plain]])
-    for (const number of vault.hasSecret ? SCRAM_NUMBERS : []) {
-      mechanisms.set(SCRAM[number].name, this.#passwords.scram(number))
+    if (vault.hasSecret) {
+      for (const number of SCRAM_NUMBERS) {
+        mechanisms.set(SCRAM[number].name, this.#passwords.scram(number))
+      }
     }
 
     return this.#options.tokens == null

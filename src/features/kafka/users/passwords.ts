@@ -121,8 +121,11 @@ export class Passwords {
     try {
       return await this.#derivations.add(derive, { priority: -ahead })
     } finally {
-      if (this.#deriving.set(address, this.#deriving.get(address)! - 1).get(address) === 0) {
+      const left = this.#deriving.get(address)! - 1
+      if (left === 0) {
         this.#deriving.delete(address)
+      } else {
+        this.#deriving.set(address, left)
       }
     }
   }
@@ -187,7 +190,9 @@ export class Passwords {
       try {
         matched = await check()
       } finally {
-        await (matched == null ? clock.delay(Math.max(0, beganMs + WRONG_PASSWORD_MS - clock.nowMs())) : undefined)
+        if (matched == null) {
+          await clock.delay(Math.max(0, beganMs + WRONG_PASSWORD_MS - clock.nowMs()))
+        }
       }
       return matched
     })

@@ -57,9 +57,14 @@ export class UserAdmin {
           passwords.get(passwordKey({ user, mechanism })) ?? []
         )
           .map(({ mechanism, iterations }) => ({ mechanism, iterations }))
-        return repeated.has(user)
-          ? { user, errorCode: KAFKA.duplicateResource, errorMessage: 'The request names this user more than once' }
-          : credentialInfos.length === 0
+        if (repeated.has(user)) {
+          return {
+            user,
+            errorCode: KAFKA.duplicateResource,
+            errorMessage: 'The request names this user more than once'
+          }
+        }
+        return credentialInfos.length === 0
           ? { user, errorCode: KAFKA.resourceNotFound, errorMessage: 'This user has no password' }
           : { user, credentialInfos }
       })
@@ -71,7 +76,8 @@ export class UserAdmin {
     delegation: Delegation
   ): Promise<ResponseOf<'AlterUserScramCredentials'>> {
     const all = [...deletions, ...upsertions]
-    const [changes, repeated] = [distinct(all, ({ name }) => name), repeatedKeys(all, ({ name }) => name)]
+    const changes = distinct(all, ({ name }) => name)
+    const repeated = repeatedKeys(all, ({ name }) => name)
     const results = await delegation.apply(changes, {
       check: change => {
         delegation.demand(ALL)
@@ -84,7 +90,7 @@ export class UserAdmin {
       commandOf: (passwords, requester) => ({ usersChanged: { passwords, quotas: [], requester } })
     })
 
-    return { results: results.map((result, index) => ({ user: changes[index]!.name, ...result })) }
+    return { results: changes.map(({ name }, index) => ({ user: name, ...results[index] })) }
   }
 
   #passwordOf (change: ItemOf<PasswordChanges['deletions'] | PasswordChanges['upsertions']>): UserPassword {
@@ -155,7 +161,8 @@ async function alterQuotas (
   delegation: Delegation
 ): Promise<ResponseOf<'AlterClientQuotas'>> {
   const keyOf = ({ entity }: QuotaChange): string => JSON.stringify(entity)
-  const [changes, repeated] = [distinct(entries, keyOf), repeatedKeys(entries, keyOf)]
+  const changes = distinct(entries, keyOf)
+  const repeated = repeatedKeys(entries, keyOf)
   const results = await delegation.apply(changes, {
     check: change => {
       delegation.demand(ALL)
@@ -168,7 +175,7 @@ async function alterQuotas (
     commandOf: (quotas, requester) => validateOnly ? undefined : { usersChanged: { passwords: [], quotas, requester } }
   })
 
-  return { entries: results.map((result, index) => ({ entity: changes[index]!.entity, ...result })) }
+  return { entries: changes.map(({ entity }, index) => ({ entity, ...results[index] })) }
 }
 
 /** @throws {KafkaError} unless the change is valid, and the nodes would enforce it */

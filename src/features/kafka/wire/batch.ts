@@ -65,7 +65,8 @@ const APPEND_TIME_BIT = 0x08
 const TRANSACTIONAL_BIT = 0x10
 const CONTROL_BIT = 0x20
 /** the first versions of Produce that have record batches, and zstd */
-const [BATCHES_FROM, ZSTD_FROM] = [3, 7]
+const BATCHES_FROM = 3
+const ZSTD_FROM = 7
 
 /** most bytes that a block needs besides those of its record in the batch */
 const BLOCK_EXTRA_BYTES = 64
@@ -178,7 +179,10 @@ export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
   const records = decompressRecords(batch.codec, batch.records)
   const frames = toFramesNatively(records, batch, options) ?? toFramesEach(records, batch, options)
   const codec: Codec = batch.codec
-  for (const frame of codec === Codec.none ? [] : frames) {
+  if (codec === Codec.none) {
+    return frames
+  }
+  for (const frame of frames) {
     frame.codec = codec
     if (options.mayPack === true && codec === Codec.zstd && frames.length === 1) {
       frame.pack = packFrames(frame.bytes, { content: options.content, sent: { plain: records, zstd: batch.records } })
@@ -202,7 +206,8 @@ export function toFramesNatively (
   const frames: Frame[] = []
   const state = PROGRESS.fill(0)
   while (state[0]! < count) {
-    const [first, from] = [state[0]!, state[1]!]
+    const first = state[0]!
+    const from = state[1]!
     const builder = new FrameBuilder({
       producer,
       sequence: sequence === 0 ? 0 : sequence + first,
@@ -370,8 +375,11 @@ export function batchOfSurvivors (
   const timeOf = ({ data, timestamp }: Survivor): number =>
     (hasAppendTime ? undefined : timeOfRecord(data)) ?? Math.floor(timestamp / 1000)
   const output = new Scratch()
-  const [offset, base] = [survivors[from]!.height, timeOf(survivors[from]!)]
-  let [to, earliest, latest] = [from, base, base]
+  const offset = survivors[from]!.height
+  const base = timeOf(survivors[from]!)
+  let to = from
+  let earliest = base
+  let latest = base
   output.reserve(2 * SURVIVORS_BATCH_BYTES)
   for (output.at = BATCH_HEADER_BYTES; to < survivors.length && output.at < SURVIVORS_BATCH_BYTES; to++) {
     const survivor = survivors[to]!

@@ -10,7 +10,8 @@ export const ITEMS_MAX = 65_536
 const INITIAL_BYTES = 512
 const UUID_BYTES = 16
 /** a structure that may be null is preceded by one of these bytes */
-const [NULL_STRUCT, PRESENT_STRUCT] = [-1, 1]
+const NULL_STRUCT = -1
+const PRESENT_STRUCT = 1
 const TWO_TO_32 = 2 ** 32
 
 export interface RequestHeader {
@@ -301,7 +302,7 @@ class Writer {
     if (name === 'errorCode' && typeof value === 'number' && value !== 0) {
       this.errors.push(value)
     }
-    this.#value(name, wire, value ?? (wire.kind === 'records' ? [] : wire.kind === 'struct' ? {} : emptyValue(wire)))
+    this.#value(name, wire, value ?? omittedValue(wire))
   }
 
   #value (name: string, wire: Wire, value: unknown): void {
@@ -408,5 +409,17 @@ function emptyValue (wire: Wire): unknown {
       return []
     case 'struct':
       return Object.fromEntries(Object.entries(wire.fields).map(([name, field]) => [name, absentValue(field)]))
+  }
+}
+
+/** Returns the value that is written for a field that a response omits. */
+function omittedValue (wire: Wire): unknown {
+  switch (wire.kind) {
+    case 'records':
+      return []
+    case 'struct':
+      return {}
+    default:
+      return emptyValue(wire)
   }
 }

@@ -2,10 +2,10 @@
  * The streams with the state of groups. By its name, each is the stream of a group without a source: only nodes and
  * operators can create it and write to it.
  */
-import { fromText, groupStreamName, sha256 } from '../../../chain/index.js'
-import { StreamExistsError } from '../../../base/errors.js'
-import type { CoreClient } from '../../../client/core-client.js'
-import type { Partition } from '../../../client/partition.js'
+import { fromText, groupStreamName, sha256 } from '../../chain/index.js'
+import { StreamExistsError } from '../../base/errors.js'
+import type { CoreClient } from '../../client/core-client.js'
+import type { Partition } from '../../client/partition.js'
 
 /** number of streams: each group is in the one that the hash of its name selects */
 const STREAMS = 16

@@ -1,0 +1,28 @@
+import { RE2JS } from 're2js'
+import { KAFKA, KafkaError } from './errors.js'
+
+export const PATTERN_BYTES_MAX = 1024
+/** most instructions of a compiled expression, which limits the time for one name: a repetition multiplies them */
+const PROGRAM_SIZE_MAX = 4096
+
+/** Compiles a client's regular expression. @throws {KafkaError} if it is invalid or too large */
+export function compile (pattern: string): RE2JS {
+  // RE2JS can take long to compile these, before their size is known
+  if (/\(\?[a-zA-Z-]*i/.test(pattern) && /[^ -~]|\\[pP]|\\x\{/.test(pattern)) {
+    throw new KafkaError(KAFKA.invalidRegularExpression, 'A regular expression that ignores case may only match ASCII')
+  }
+  let expression: RE2JS | undefined
+  try {
+    expression = Buffer.byteLength(pattern) > PATTERN_BYTES_MAX ? undefined : RE2JS.compile(pattern)
+  } catch (err) {
+    throw new KafkaError(KAFKA.invalidRegularExpression, `The regular expression is invalid: ${(err as Error).message}`)
+  }
+  if (expression == null || expression.programSize() > PROGRAM_SIZE_MAX) {
+    throw new KafkaError(
+      KAFKA.invalidRegularExpression,
+      `The regular expression is too large: it may have ${PATTERN_BYTES_MAX} bytes, and ${PROGRAM_SIZE_MAX} instructions when its repetitions are written out`
+    )
+  }
+
+  return expression
+}

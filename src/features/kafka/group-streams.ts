@@ -1,16 +1,16 @@
 /**
- * The streams with the state of groups. By its name, each is the stream of a group without a source: only nodes and
- * operators can create it and write to it.
+ * The streams that store the state of Kafka's groups. They are named like the streams of native groups, but without a
+ * source stream. Only nodes and operators can create streams with such names, and write to them.
  */
 import { fromText, groupStreamName, sha256 } from '../../chain/index.js'
 import { StreamExistsError } from '../../base/errors.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { Partition } from '../../client/partition.js'
 
-/** number of streams: each group is in the one that the hash of its name selects */
+/** the number of streams. The hash of a group's name selects the stream that stores the group */
 const STREAMS = 16
 const SEGMENT_BYTES = 8 * 1024 * 1024
-/** more than a new coordinator has to read */
+/** the retention of each stream, which is more than a new coordinator has to read */
 const KEPT_BYTES = 64 * 1024 * 1024
 
 export const GROUP_STREAMS: readonly string[] = Array.from(

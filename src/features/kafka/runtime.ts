@@ -84,13 +84,14 @@ export interface GatewayRuntime {
       findCoordinator(number: number): Promise<StreamId>,
       /** @throws {NotMasterError} if another node has the coordinator; {@link BusyError} while it is loading */
       coordinator(stream: StreamId, peer: string): Promise<Coordinating>,
-      /** the gateway sets it */
+      /** commits the offsets of a transaction in one of Kafka's groups. The gateway sets this function */
       offsetsCommitter: ((request: CommitOffsetsRequest) => Promise<void>) | undefined
     },
     readonly append: {
       /**
-       * Appends a frame of `peer` like `append`, but returns the frame of blocks that were written before.
-       * The segment's owner has the frame before anything is awaited.
+       * Appends a frame on behalf of `peer`, like `append`. If its blocks were written before, this returns the frame
+       * that contains them. The frame reaches the segment's owner before anything is awaited, so calls keep their
+       * order.
        */
       place(request: AppendRequest, peer: string): Promise<StoredFrame>
     },
@@ -117,7 +118,7 @@ export interface GatewayRuntime {
     /** Checks a request like `addPartitions`, and changes nothing. */
     checkAddPartitions(request: AddPartitionsRequest, peer: string): Promise<void>
   }
-  /** the streams to the other nodes */
+  /** the connections to the other nodes */
   readonly hub: {
     isUp(peer: string): boolean,
     /** Returns the addresses at which a node that is up serves Kafka clients. */

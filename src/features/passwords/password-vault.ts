@@ -1,6 +1,7 @@
 /**
- * Encrypts what verifies the passwords of users, with a secret that the nodes share. Observers and backups read the
- * catalog, and could otherwise guess the passwords offline, or pose as a node.
+ * Encrypts the verifiers of users' passwords, with a secret that the nodes share. The verifiers are stored in the
+ * catalog, which observers and backups read. Without encryption, these readers could guess the passwords offline, or
+ * pose as a node.
  */
 import { createCipheriv, createDecipheriv, createHash, createHmac } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -15,7 +16,7 @@ import type { SaltedPassword } from '../../protocols/admin/service.js'
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
-/** a shorter secret could be guessed with a copy of the catalog */
+/** the fewest characters of the secret. Someone with a copy of the catalog could guess a shorter secret */
 const SECRET_LENGTH_MIN = 32
 const SALT_BYTES_MAX = 1024
 
@@ -60,7 +61,11 @@ export class PasswordVault {
     return this.#secret != null
   }
 
-  /** Returns a password as the catalog stores it. @throws {InvalidArgumentError} if it is invalid, or has no secret */
+  /**
+   * Returns a password as the catalog stores it.
+   *
+   * @throws {InvalidArgumentError} if the password is invalid, or the node has no secret
+   */
   encrypt ({ user, mechanism, iterations, salt, saltedPassword }: SaltedPassword): UserPassword {
     const nonce = Buffer.from(this.#clock.randomHex(NONCE_BYTES), 'hex')
     const invalid = whyNotPassword({ user, mechanism, iterations, encrypted: nonce })
@@ -98,7 +103,10 @@ export class PasswordVault {
     }
   }
 
-  /** Returns a verifier that no password matches. Its salt is the same on all nodes, like that of a real user. */
+  /**
+   * Returns a verifier for a user that doesn't exist, which no password matches. Its salt is the same on all nodes, as
+   * that of a real user is.
+   */
   invent (user: string, mechanism: ScramNumber): Verifier {
     const noKey = new Uint8Array(SCRAM[mechanism].bytes)
     const salt = saltOf(this.#derive(`salt ${mechanism} ${user}`).toString('hex'))

@@ -1,4 +1,4 @@
-/** Maps Kafka's configs for tiered storage to a stream's options for the archive, which the catalog has. */
+/** Maps Kafka's configs for tiered storage to a stream's archive options, which are stored in the catalog. */
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { cleanupOf, SOURCE } from '../topics/topic-configs.js'
 import type { Settings, StreamId } from '../../../chain/index.js'
@@ -8,10 +8,11 @@ import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
 
 const ENABLE = 'remote.storage.enable'
 const LOCAL_MS = 'local.retention.ms'
-/** the values of `local.retention.ms` for no limit, and for the default */
+/** the value of `local.retention.ms` for no limit */
 const UNLIMITED = -1
+/** the value of `local.retention.ms` for the default */
 const DEFAULT = -2
-/** a time to keep local copies that never ends, in ms: 100 years */
+/** the time that stands for keeping local copies forever, in ms: 100 years */
 const UNLIMITED_MS = 100 * 365 * 86_400_000
 
 export const ARCHIVE_CONFIGS: readonly string[] = [ENABLE, LOCAL_MS]
@@ -39,12 +40,15 @@ function obstacleToArchiving (hasArchive: boolean, hasKeyIndex: boolean): string
   return undefined
 }
 
-/** Returns the names of the configs that a new topic's stream needs a command for. */
+/** Returns the archive configs of a new topic that differ from the defaults, and so need a command in the catalog. */
 export function nonDefaultArchiveConfigs (configs: Configs): string[] {
   return ARCHIVE_CONFIGS.filter(name => !['true', `${DEFAULT}`].includes(configs.get(name)?.toLowerCase() ?? 'true'))
 }
 
-/** Sets the options of a topic's stream whose configs are among `names`. A config that isn't set means the default. */
+/**
+ * Applies those archive configs that are listed in `names` to a topic's stream. A listed config without a value is
+ * reset to its default.
+ */
 export async function setArchiveConfigs (
   { catalogStream }: Pick<GatewayRuntime, 'catalogStream'>,
   streamId: StreamId,
@@ -67,7 +71,10 @@ export async function setArchiveConfigs (
   })
 }
 
-/** Replaces the values of these configs by those in effect, which operators and native clients can change too. */
+/**
+ * Replaces the values of the archive configs with the values in effect, which operators and native clients can change
+ * too.
+ */
 export function withArchiveConfigs (
   described: readonly DescribedConfig[],
   { archive }: Pick<CatalogActor, 'archive'>,

@@ -12,9 +12,9 @@ import type { Metadata } from '../topics/metadata.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Handlers, Session } from '../session.js'
 
-/** stands for the node's data directory, whose path clients don't learn */
+/** the path that is reported for the node's data directory, because clients shouldn't learn the real path */
 const LOG_DIR = '/data'
-/** the kind of election that asks for the first replica */
+/** Kafka's election type that makes a partition's first replica its leader */
 const PREFERRED = 0
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'shards' | 'storage'>
@@ -71,7 +71,10 @@ export class ClusterAdmin {
     }
   }
 
-  /** Holds no election: any leader is the preferred one, or else returns an assigned partition to that on its own. */
+  /**
+   * Answers ElectLeaders without holding an election. Usually, any leader counts as the preferred leader. A partition
+   * that is assigned to nodes prefers the first of them, and returns to that node automatically.
+   */
   async #elect (
     { topicPartitions, electionType }: RequestOf<'ElectLeaders'>,
     session: Session
@@ -79,7 +82,7 @@ export class ClusterAdmin {
     const { access, catalog } = this.#runtime
     const { peer } = session
     const unseen = distinctPartitions<number>(index => index)
-    // for all topics, Kafka leaves out the partitions that need no election
+    // If a request is for all topics, Kafka leaves out the partitions that need no election.
     const asked = topicPartitions ?? allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream }))
       .map(({ name }) => ({ topic: name, partitions: [] }))
     const replicaElectionResults = await Promise.all(asked.map(async ({ topic, partitions }) => ({

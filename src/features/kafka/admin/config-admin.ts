@@ -35,14 +35,14 @@ import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
 import type { Configs, DescribedConfig } from '../topics/topic-configs.js'
 
-/** what IncrementalAlterConfigs does with a config */
+/** the operations that IncrementalAlterConfigs can apply to a config */
 const SET = 0
 const DELETE = 1
 const APPEND = 2
 const SUBTRACT = 3
 /** how many topics of a request are looked up or changed concurrently */
 const CONCURRENCY = 16
-/** how long a topic's current settings are looked for, in ms */
+/** the time limit for looking up a topic's current settings, in ms */
 const LOOKUP_TIMEOUT_MS = 2_000
 /** what a change of a topic costs a client's quota: about the size of its command */
 export const COMMAND_BYTES = 512
@@ -64,7 +64,7 @@ type DescribedResource = ItemOf<ResponseOf<'DescribeConfigs'>['results']>
 interface AlterRequest {
   readonly resources: ReadonlyArray<Resource & { readonly configs: readonly Change[] }>
   readonly validateOnly: boolean
-  /** configs that the request doesn't name are deleted */
+  /** true if the configs that the request doesn't name are deleted */
   readonly replacesAll: boolean
 }
 
@@ -130,7 +130,7 @@ export class ConfigAdmin {
     const asked = distinct(resources, keyOf)
     const others = asked.filter(resource => !isRecordResource(resource))
     if (others.length > 0 && access.may(peer, 'describe')) {
-      // the client may just have changed something through another node
+      // The client may just have changed a config through another node.
       await this.#withinLookupTime(catalogStream.catchUp())
     }
     const results = await inParallel(
@@ -188,16 +188,16 @@ export class ConfigAdmin {
     return resourceName === '' ? configs.filter(({ configSource }) => configSource === SOURCE.cluster) : configs
   }
 
-  /** Returns a topic's settings, and its configs as far as they still apply. */
+  /** Returns a topic's settings and its configs. Where the settings contradict a stored config, the settings win. */
   async #currentOf ({ stream, genesis, kafkaConfigs }: NamedStream): Promise<{ configs: Configs, settings: Settings }> {
     const { client, clock, shards } = this.#runtime
     const stored = configsFrom(kafkaConfigs)
     let settings = shards.tail(stream)?.descriptor.settings
-    // this node's shard may lag behind a change
+    // This node's shard may not have the latest settings yet, so the stream's master is asked.
     if (settings == null || overriddenBy(stored, settings).size > 0) {
       const signal = clock.timeout(LOOKUP_TIMEOUT_MS)
       const info = await client.openPartition(stream, { signal }).then(async opened => {
-        await opened.tail({ fresh: true, signal }) // waits for the segment that a change has begun
+        await opened.tail({ fresh: true, signal }) // This waits for the new segment that a change of settings begins.
         return await opened.info({ last: 1, signal })
       }).catch(() => undefined)
       settings = info?.settings ?? settings
@@ -208,7 +208,7 @@ export class ConfigAdmin {
       : { configs: new Map([...stored, ...overriddenBy(stored, settings)]), settings }
   }
 
-  /** Waits for work that only makes an answer more recent. */
+  /** Waits a limited time for work that only makes an answer more recent, and ignores its failure. */
   async #withinLookupTime (work: Promise<void>): Promise<void> {
     const late = (): Error => new DeadlineError('The catalog could not be read in time')
     await withDeadline(this.#runtime.clock, LOOKUP_TIMEOUT_MS, { late }, async () => {
@@ -251,7 +251,10 @@ export class ConfigAdmin {
     return { responses }
   }
 
-  /** Changes the settings of all partitions first, so that a repeated request finishes an interrupted one. */
+  /**
+   * Changes the configs of a topic. The settings of all partitions change before the catalog stores the configs, so
+   * that repeating an interrupted request finishes the change.
+   */
   async #alterTopic (
     whole: NamedStream,
     changes: readonly Change[],
@@ -275,13 +278,13 @@ export class ConfigAdmin {
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))
     const { retention, segmentBytes, compact, compression } = settingsFor(configs)
-    // a stream's limit never shrinks again, so only a value above it raises it
+    // A stream's block size can never be lowered again, so it is only raised for a value that exceeds it.
     const needsLargerBlocks = named.includes('max.message.bytes') &&
       Number(configs.get('max.message.bytes')) > blockBytesMaxOf((await partition()).settings)
     const settings = {
       ...isNamed(RETENTION_CONFIGS) ? { retention } : {},
       ...isNamed(COMPACT_CONFIGS) ? { compact } : {},
-      // so that the topic can get more partitions again
+      // Ending compaction also drops the key index, so that the topic can get more partitions again.
       ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
       ...isNamed(['segment.bytes']) ? { segmentBytes } : {},
       ...needsLargerBlocks ? { blockBytesMax: LARGE_BLOCK_BYTES_MAX } : {},

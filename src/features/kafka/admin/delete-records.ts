@@ -1,6 +1,6 @@
 /**
- * Moves the start of partitions for Kafka clients. The catalog keeps the exact offset, because a stream is only trimmed
- * by whole segments.
+ * Answers DeleteRecords, which moves the start of partitions for Kafka clients. A stream can only be trimmed by whole
+ * segments, so the catalog stores the exact offset at which the partition now starts.
  */
 import { inParallel } from '../../../base/in-parallel.js'
 import { SingleFlight } from '../../../base/single-flight.js'
@@ -15,9 +15,12 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
 
-/** as an offset: the end of the partition */
+/** the offset by which a client means the end of the partition */
 const HIGH_WATERMARK = -1
-/** least time between a node's commands, in ms: the catalog takes only a limited number, whatever clients ask for */
+/**
+ * The shortest time between two commands of this node, in ms. The catalog can only take a limited number of commands,
+ * however many requests clients send.
+ */
 const COMMAND_INTERVAL_MS = 250
 const TRIM_CONCURRENCY = 16
 
@@ -44,7 +47,7 @@ export class DeleteRecords {
   }
 
   readonly #runtime: Runtime
-  /** the starts that the next command moves */
+  /** the new start of each stream, which the next command stores in the catalog */
   readonly #pending = new Map<StreamId, Height>()
   readonly #storing = new SingleFlight(async () => {
     await this.#store()
@@ -91,7 +94,7 @@ export class DeleteRecords {
     const { access, catalog, catalogStream, client, self, shards } = this.#runtime
     const whole = catalog.byName(topic)!
     if (!isAdminOf(this.#runtime, peer, whole) || !access.may(self, 'trim', { stream })) {
-      await catalogStream.recheck() // the permission may just have been granted through another node
+      await catalogStream.recheck() // The permission may just have been granted through another node.
     }
     const owner = shards.tail(stream)
     if (!isAdminOf(this.#runtime, peer, whole)) {
@@ -119,7 +122,7 @@ export class DeleteRecords {
     }
     const lowWatermark = startOf(this.#runtime, stream)
 
-    // an earlier command may have included this start, and failed
+    // This start may have been part of an earlier command, which has failed.
     return lowWatermark < height ? { errorCode: KAFKA.requestTimedOut } : { lowWatermark }
   }
 
@@ -138,8 +141,9 @@ export class DeleteRecords {
   }
 
   /**
-   * Trims the whole segments before the start, once they hold half a segment of data. Trimming seals the open segment,
-   * so without that condition each call would find a small segment to trim, and leave another one.
+   * Trims the whole segments before the partition's start, once they hold half a segment of data. Trimming seals the
+   * open segment. Without that threshold, each call would therefore trim one small segment and create another small
+   * segment.
    */
   async #trim (stream: StreamId): Promise<void> {
     const { client, segments, sealHistory, shards } = this.#runtime

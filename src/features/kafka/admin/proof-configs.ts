@@ -1,4 +1,7 @@
-/** Describes the proof of a record as the configs of `topic-partition@offset`, which any Kafka client can ask for. */
+/**
+ * Returns the proof of a record as the configs of a resource named `topic-partition@offset`. Any Kafka client can thus
+ * ask for a proof with DescribeConfigs.
+ */
 import PQueue from 'p-queue'
 import { withDeadline } from '../../../base/deadline.js'
 import { BlockNotFoundError, CompactedError, DeadlineError, TrimmedError } from '../../../base/errors.js'
@@ -14,13 +17,13 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Session } from '../session.js'
 
-/** No topic has `@` in its name. */
+/** matches the name of a record's resource. No topic has `@` in its name, so the two can't be confused */
 const RECORD_NAME = /^([\w.-]+)-(\d{1,9})@(\d{1,15})$/
-/** Kafka's strings have at most 32,767 bytes. */
+/** the bytes of a proof in one config, because Kafka's strings have at most 32,767 bytes */
 const PIECE_BYTES = 32_000
 /** limit for a proof, in ms: less than the 30 s after which clients give up a request */
 export const PROOF_TIMEOUT_MS = 20_000
-/** what an attempt costs its client's budget, besides the blocks that it reads and its response */
+/** what each attempt at a proof costs the client's budget, in addition to the blocks that are read and the response */
 export const PROOF_COST_BYTES = 256 * 1024
 /** most proofs that a node makes at a time: each may hold several copies of a large record */
 const CONCURRENCY = 8
@@ -44,7 +47,10 @@ export class ProofConfigs {
     this.#budget = budget
   }
 
-  /** Describes the resources of one request that name records. Only the first one gets its proof. */
+  /**
+   * Describes the resources of one request that name records. Only the first record gets its proof, and the others get
+   * an error.
+   */
   async describe (resources: readonly Resource[], session: Session): Promise<Described[]> {
     return await Promise.all(resources.map(async ({ resourceType, resourceName }, index): Promise<Described> => {
       try {

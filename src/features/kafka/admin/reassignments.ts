@@ -1,6 +1,7 @@
 /**
- * Assigns partitions to nodes. The catalog records an assignment, the partition's master continues it on those nodes,
- * and they copy its earlier segments. A move is listed until they have them all.
+ * Moves partitions to the nodes that a client assigns. The catalog records the assignment, the partition's master
+ * continues the stream on those nodes, and they copy its earlier segments. A move is listed as in progress until the
+ * nodes have all segments.
  */
 import { groupBy } from '../../../base/group-by.js'
 import { inParallel } from '../../../base/in-parallel.js'
@@ -24,8 +25,9 @@ import type { Handlers, Session } from '../session.js'
 
 /** how many partitions of a request are changed concurrently */
 const CONCURRENCY = 16
-/** how long a request waits for its moves, and how often it looks, in ms. Later ones are listed as in progress */
+/** how long a request waits for its moves, in ms. Moves that take longer are listed as in progress */
 const MOVES_WAIT_MS = 5_000
+/** how often a waiting request checks its moves, in ms */
 const MOVES_EVERY_MS = 50
 /** how many segments a cancellation looks back for the nodes that a partition had before its move */
 const LOOK_BACK_SEGMENTS = 1_024
@@ -37,14 +39,18 @@ type Runtime = Pick<
 type Request = RequestOf<'AlterPartitionReassignments'>
 type Asked = ItemOf<ItemOf<Request['topics']>['partitions']> & { readonly topic: string }
 
-/** Where a partition continues. */
+/** The nodes and the number of replicas with which a partition continues. */
 interface Layout {
-  /** its nodes, the preferred leader first; none if the cluster chooses them */
+  /** the partition's nodes, the preferred leader first; empty if the cluster chooses them */
   readonly peers: readonly string[]
   readonly replication: number
 }
 
-/** Returns the peer ids of a partition's replicas. @throws {KafkaError} unless they are so many available nodes */
+/**
+ * Returns the peer ids for the node ids of a partition's replicas.
+ *
+ * @throws {KafkaError} unless `ids` names exactly `count` different nodes that are available
+ */
 export function peersOf (
   { catalog, hub, members, self }: Pick<Runtime, 'catalog' | 'hub' | 'members' | 'self'>,
   ids: readonly number[],
@@ -137,7 +143,7 @@ export class Reassignments {
     const { all, move } = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
     const isSame = this.#metadata.idsOf(all).join() === replicas?.join() && move == null
     if (isSame && isAdminOf(this.#runtime, peer, whole) && !access.may(self, 'alter', { stream: whole.stream })) {
-      return named // tools repeat the present assignment, which needs no permission of the nodes
+      return named // Tools repeat the present assignment. That changes nothing, so the nodes need no permission for it.
     }
     demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
     const peers = replicas == null ? undefined : peersOf(this.#runtime, replicas)
@@ -158,8 +164,9 @@ export class Reassignments {
   }
 
   /**
-   * Records the nodes first, so that one seal gives the partition both its nodes and their number. If the partition
-   * refuses that number, as over its quota, it gets its previous assignment back.
+   * Gives a partition a layout. The nodes are recorded before the replication is changed, so that a single seal applies
+   * both. If the change of the replication is refused, for example because of a quota, the partition gets its previous
+   * assignment back.
    */
   async #continueOn (
     { peers, replication }: Layout,
@@ -213,7 +220,7 @@ export class Reassignments {
     const newest = await partition.provenDescriptor(signal)
     const inSync = this.#metadata.counts.get(named.stream)?.nodes.filter(node => node.hasNewest && node.hasHistory)
     if (!areOnSameNodes(newest.shards, target) && areOnSameNodes(newest.shards, inSync ?? [])) {
-      return newest // it has not left its nodes yet
+      return newest // The partition has not left its nodes yet.
     }
 
     const from = Math.max(0, newest.number - LOOK_BACK_SEGMENTS)
@@ -246,7 +253,7 @@ export class Reassignments {
       )
       .filter(({ named }) => (named.assigned?.peers.length ?? 0) > 0)
       .filter(({ name, partitionIndex }) => asked == null || asked.get(name)?.has(partitionIndex) === true)
-    // the lookup of a leader finds the partition's newest segment
+    // Looking up a leader also makes this node learn the partition's newest segment.
     await Promise.all(assigned.map(async ({ named }) => await this.#metadata.leaderOf(named.stream, session)))
     await this.#metadata.counts.recount(assigned.map(({ named }) => named.stream))
 

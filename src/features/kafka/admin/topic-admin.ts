@@ -28,7 +28,7 @@ import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
 import type { Configs } from '../topics/topic-configs.js'
 
-/** how long a client that has only named a topic waits for it, in ms */
+/** how long a client waits for a topic that is created automatically by its Metadata request, in ms */
 const NAMED_TIMEOUT_MS = 2_000
 /** how long a change is repeated, in ms; less than the clients' usual timeouts */
 const RETRY_MS = 10_000
@@ -109,7 +109,7 @@ export class TopicAdmin {
     }
     await access.check(peer, 'create', { name })
     if (partitionsOf(catalog, name).length > 0) {
-      await catalogStream.catchUp() // another node may just have removed it
+      await catalogStream.catchUp() // Another node may just have removed the topic.
     }
     if (partitionsOf(catalog, name).length > 0) {
       throw new KafkaError(KAFKA.topicAlreadyExists, `Topic ${name} exists`)
@@ -185,7 +185,10 @@ export class TopicAdmin {
     return { count, replication: replicationFactor === -1 ? REPLICATION_DEFAULT : replicationFactor, assigned }
   }
 
-  /** Runs a change within a request's timeout. As in Kafka, it isn't begun without any time, and may end later. */
+  /**
+   * Runs a change within a request's timeout. As in Kafka, the change doesn't begin if the timeout is 0, and it may
+   * still complete after the timeout.
+   */
   async #within<T> (timeoutMs: number, change: () => Promise<T>): Promise<T> {
     const late = (): Error => new KafkaError(KAFKA.requestTimedOut, `The request's timeout of ${timeoutMs} ms is over`)
     if (timeoutMs <= 0) {
@@ -247,7 +250,8 @@ export class TopicAdmin {
     { peer }: Session
   ): Promise<void> {
     const { catalog, client, creator, members } = this.#runtime
-    const { stream } = await awaitTopic(this.#runtime, peer, name) // the catalog decides who may add
+    // The catalog decides later whether this client may add partitions.
+    const { stream } = await awaitTopic(this.#runtime, peer, name)
     const added = count - catalog.partitionCount(stream)
     if (added === 0) {
       throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
@@ -309,7 +313,11 @@ export class TopicAdmin {
     }
   }
 
-  /** Removes a topic, and returns its id. @param id - the id that it must have, unless that is zero */
+  /**
+   * Removes a topic, and returns its id.
+   *
+   * @param id - the id that the topic must have; Kafka's zero id accepts any topic
+   */
   async #delete (topic: string, id: string, peer: string): Promise<string> {
     const { catalogStream, client } = this.#runtime
     const whole = await awaitTopic(this.#runtime, peer, topic)
@@ -318,7 +326,8 @@ export class TopicAdmin {
     }
     demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
     await (await client.openPartition(whole.stream)).remove()
-    await catalogStream.catchUp() // another node may have taken the command
+    // Another node may have written the command, so this node may not know of the removal yet.
+    await catalogStream.catchUp()
 
     return topicId([whole])
   }
@@ -328,7 +337,8 @@ export class TopicAdmin {
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),
-    blockBytesMax: LARGE_BLOCK_BYTES_MAX, // a batch below any `max.message.bytes` may unpack to such a record
+    // A compressed batch within any `max.message.bytes` may unpack to a record of this size.
+    blockBytesMax: LARGE_BLOCK_BYTES_MAX,
     placedKeys: false, // Kafka Streams chooses the partitions of its changelogs itself
     replication,
     content: 'records',

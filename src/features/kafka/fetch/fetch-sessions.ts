@@ -1,7 +1,7 @@
 /**
- * Fetch sessions (KIP-227). The node remembers a consumer's partitions, so that requests and responses only name those
- * that have changed. A session belongs to its connection and ends with it: clients begin a new one whenever a broker
- * doesn't know theirs.
+ * Fetch sessions (KIP-227). The node remembers a consumer's partitions, so that requests and responses only name the
+ * partitions that have changed. A session belongs to its connection and ends with it. That is safe, because a client
+ * begins a new session whenever a broker doesn't know the old session.
  */
 import { onAbort } from '../../../base/abort.js'
 import { distinctPartitions } from '../wire/distinct.js'
@@ -15,8 +15,9 @@ import type { ItemOf } from '../wire/schema.js'
 export const SESSION_PARTITIONS_MAX = 131_072
 /** the id that stands for no session */
 const NO_SESSION = 0
-/** the epochs of a request that begins a session, and of one that wants none */
+/** the epoch of a request that begins a session */
 const INITIAL_EPOCH = 0
+/** the epoch of a request that uses no session */
 const FINAL_EPOCH = -1
 const INT32_MAX = 2 ** 31 - 1
 
@@ -25,14 +26,14 @@ type FetchPartition = ItemOf<ItemOf<FetchRequest['topics']>['partitions']>
 
 /** A partition that a consumer fetches. */
 export interface Wanted<Memo> {
-  /** its name, or its id if the request has ids */
+  /** the topic's name, or its id if the request has ids */
   readonly topic: string
   readonly partition: number
   offset: number
   maxBytes: number
   /** whatever the caller wants to remember for as long as the session has the partition */
   memo: Memo | undefined
-  /** the offsets that the consumer was last told; undefined if the next response has to name the partition */
+  /** the offsets that were last sent to the consumer; undefined if the next response has to name the partition */
   told: Pick<Outcome, 'start' | 'end'> | undefined
 }
 
@@ -50,25 +51,25 @@ export interface Fetching<Memo> {
   readonly sessionId: number
   /** in the order in which they are served */
   readonly topics: ReadonlyArray<{ readonly topic: string, readonly partitions: ReadonlyArray<Wanted<Memo>> }>
-  /** true if the response leaves out partitions without news, and topics without such partitions */
+  /** true if the response leaves out unchanged partitions, and topics whose partitions are all unchanged */
   readonly isIncremental: boolean
-  /** Records what the response has for a partition. Returns false if the consumer knows all of that. */
+  /** Records what the response has for a partition. Returns false if none of it is new to the consumer. */
   readonly tell: (wanted: Wanted<Memo>, outcome: Outcome) => boolean
 }
 
 interface FetchSession<Memo> {
   readonly id: number
   readonly hasIds: boolean
-  /** of the next request */
+  /** the epoch that the next request must have */
   epoch: number
-  /** by partition and topic, in the order in which they are served */
+  /** the session's partitions by number and topic, in the order in which they are served */
   readonly partitions: Map<string, Wanted<Memo>>
   readonly stopWatching: () => void
 }
 
 export class FetchSessions<Memo> {
   readonly #clock: Pick<Clock, 'random'>
-  /** by the signal of their connection */
+  /** the session of each connection, by the connection's signal */
   readonly #sessions = new Map<AbortSignal, FetchSession<Memo>>()
   #partitions = 0
 
@@ -76,7 +77,10 @@ export class FetchSessions<Memo> {
     this.#clock = clock
   }
 
-  /** Applies a request to its connection's session. Returns Kafka's error code if it doesn't continue that session. */
+  /**
+   * Applies a request to its connection's session. Returns Kafka's error code if the request doesn't continue that
+   * session.
+   */
   begin (given: FetchRequest, connection: AbortSignal, hasIds = false): Fetching<Memo> | number {
     const request = hasIds
       ? {
@@ -140,7 +144,7 @@ export class FetchSessions<Memo> {
     return { sessionId: session.id, topics, isIncremental: false, tell }
   }
 
-  /** Returns false if the session has become too large to keep. */
+  /** Applies the changes of an incremental request to a session. Returns false if the session can no longer be kept. */
   #update ({ partitions: kept }: FetchSession<Memo>, request: FetchRequest): boolean {
     this.#partitions -= kept.size
     for (const { topic, partitions } of request.topics) {
@@ -168,7 +172,10 @@ export class FetchSessions<Memo> {
     return this.#hasRoom(0, request)
   }
 
-  /** Invalid names aren't kept, because they can be of any length. */
+  /**
+   * Returns true if the sessions have room for `more` partitions. A request with an invalid topic name gets no session,
+   * because such a name can be of any length.
+   */
   #hasRoom (more: number, { topics }: FetchRequest): boolean {
     return this.#partitions + more <= SESSION_PARTITIONS_MAX && topics.every(({ topic }) => isTopicName(topic))
   }
@@ -198,7 +205,8 @@ function incremental<Memo> ({ id, partitions }: FetchSession<Memo>): Fetching<Me
     isIncremental: true,
     tell: (wanted, outcome) => {
       if (outcome.bytes > 0) {
-        // it goes last, so that a partition with many records can't fill every response
+        // A partition that has returned records moves to the end, so that it can't fill every response and starve the
+        // others.
         const key = keyOf(wanted.topic, wanted.partition)
         partitions.delete(key)
         partitions.set(key, wanted)

@@ -23,14 +23,17 @@ import type { TopicPartition } from '../topics/topic-access.js'
 import type { Found } from './response-filler.js'
 import type { Served, ServedPartitions } from './served-partitions.js'
 
-/** most bytes of records in a response, besides a first batch that is larger */
+/** the most bytes of records in a response. Only the first batch may exceed this limit */
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
 const READ_COMMITTED = 1
 /** what a partition that doesn't exist costs a client's budget, besides its error */
 const MISSING_COST_BYTES = 2048
 /** longest wait that a client can ask for, in ms */
 const WAIT_MS_MAX = 600_000
-/** how long an empty batch waits for records, in ms: kafkajs doesn't move past one, and would ask without a pause */
+/**
+ * How long a response with only an empty batch waits for records, in ms. kafkajs doesn't move past an empty batch, and
+ * would otherwise fetch it again without a pause.
+ */
 const EMPTY_WAIT_MS = 500
 
 type Runtime =
@@ -41,17 +44,18 @@ type Runtime =
 
 type FetchedPartition = ItemOf<ItemOf<ResponseOf<'Fetch'>['responses']>['partitions']>
 
-/** One look at a partition. */
+/** One attempt to read a partition. A waiting request makes a new attempt whenever something has changed. */
 interface Look {
   /** what the client has asked for */
   readonly wanted: Wanted<Look>
   /** the partition, or the error code for the client */
   readonly served: Served | number
   readonly offset: Height
-  /** the number of its owner's changes, and the signal of the permissions, from before anything was read */
+  /** the change counter of the partition's segment owner before anything was read */
   readonly changes: number
+  /** a signal from before anything was read, which aborts when a permission changes */
   readonly unchanged: AbortSignal
-  /** undefined until it is read */
+  /** the result; undefined until the partition has been read */
   found: Found | undefined
 }
 
@@ -75,7 +79,7 @@ export class Fetch {
   readonly #reader: PartitionReader
   readonly #sessions: FetchSessions<Look>
   readonly #nodes: Pick<NodeWatch, 'lost'>
-  /** by connection: aborts when a node is lost, which the client doesn't know yet */
+  /** for each connection, a signal that aborts when a node is lost whose loss the client hasn't been told of yet */
   readonly #lost = new WeakMap<AbortSignal, AbortSignal>()
 
   constructor (runtime: Runtime, { partitions, sent, nodes, budget }: FetchOptions) {
@@ -121,7 +125,7 @@ export class Fetch {
         }
       }
       if (lost.aborted) {
-        // makes the client ask for the cluster's nodes, and for its coordinator
+        // This error makes the client ask again for the cluster's nodes, and for its coordinator.
         this.#lost.delete(session.signal)
         looks.forEach(look => {
           look.found = nothing({ end: -1, error: KAFKA.notLeader })
@@ -150,7 +154,7 @@ export class Fetch {
 
   /** Charges for the partitions that don't exist, and then works like `awaitPartitions`. */
   async #noteRefused (refused: readonly TopicPartition[], session: Session): Promise<boolean> {
-    // before anything is awaited, so that the client's other connections already have to wait
+    // The charge comes before any await, so that the client's other connections immediately have to wait too.
     const missing = refused.filter(({ topic, partition }) =>
       partitionOf(this.#runtime.catalog, topic, partition) == null
     )
@@ -167,7 +171,10 @@ export class Fetch {
       : { topic: nameOfId(this.#runtime.catalog, wanted.topic), partition: wanted.partition }
   }
 
-  /** Begins a look at a partition, or returns the last one if that found nothing, and nothing has changed since. */
+  /**
+   * Begins a look at a partition. Returns the previous look instead if that look found no records, and nothing has
+   * changed since.
+   */
   #look (wanted: Wanted<Look>, session: Session): Look {
     const { access: { unchanged }, shards } = this.#runtime
     const { offset, memo: last } = wanted
@@ -191,8 +198,9 @@ export class Fetch {
   }
 
   /**
-   * Completes the look at each partition. Returns the bytes of their records, and how many are available: a partition
-   * with more records than fit counts with its limit, and an empty batch doesn't count.
+   * Reads each partition that hasn't been read yet. Returns the bytes of all batches, and the bytes that count towards
+   * the client's minimum (`available`). A partition with more records than fit counts with its whole limit there, and
+   * an empty batch doesn't count.
    */
   async #readAll (
     looks: readonly Look[],
@@ -219,8 +227,9 @@ export class Fetch {
   }
 
   /**
-   * Resolves with true when one of the streams may have more, a load has ended, a permission has changed, a node is
-   * lost or the request is interrupted, and with false when the time is over.
+   * Waits for a reason to read again, and resolves with true: a stream may have more records, a load from the archive
+   * has ended, a permission has changed, a node is lost, or the request is interrupted. Resolves with false when the
+   * time is over.
    */
   async #change (
     looks: readonly Look[],
@@ -285,7 +294,7 @@ function responsesOf (
       wanted.memo = found.bytes === 0 ? wanted.memo : undefined
     }
     if (partitions.length > 0 || !isIncremental) {
-      responses.push({ topic, topicId: topic, partitions }) // each version has one of the two
+      responses.push({ topic, topicId: topic, partitions }) // Each version encodes only one of `topic` and `topicId`.
     }
   }
 

@@ -26,7 +26,7 @@ const GREATEST_TIME = -3
 const EARLIEST_LOCAL = -4
 const LATEST_TIERED = -5
 const EARLIEST_PENDING_UPLOAD = -6
-/** the first version of ListOffsets that may ask for each */
+/** the first version of ListOffsets that supports each of these special timestamps */
 const FIRST_VERSIONS = new Map([
   [GREATEST_TIME, 7],
   [EARLIEST_LOCAL, 8],
@@ -82,7 +82,7 @@ export class ListOffsets {
     }))
     const untilMs = this.#runtime.clock.nowMs() + SEARCH_MS
     const listed = []
-    // one after the other, because a search by time reads megabytes
+    // The partitions are searched one after the other, because a search by time reads megabytes.
     for (const { topic, partitions } of asked) {
       const offsets: ListedPartition[] = []
       for (const { partitionIndex, timestamp, served } of await Promise.all(partitions)) {
@@ -111,7 +111,8 @@ export class ListOffsets {
     }
     const start = startOf(this.#runtime, stream)
     const end = await this.#partitions.endOf(stream, owner)
-    // the node searches for a client that may not read, which gets only an offset and a time
+    // For a client that may not read the stream, the node searches with its own permissions. The client only gets an
+    // offset and a time.
     const peer = this.#runtime.access.may(session.peer, 'read', { stream }) ? session.peer : this.#runtime.self
     const partition: Searched = {
       stream,
@@ -121,7 +122,8 @@ export class ListOffsets {
       frames: from => this.#frames(stream, from, end, { ...session, peer }),
       timesOf: frame => {
         this.#budget.charge(session, frame.length / SEARCHED_BYTES_PER_BYTE)
-        return timesOf(frame, format.hasAppendTime ? 'bytes' : format.content) // plain bytes have their block's time
+        // Blocks of plain bytes have no time of their own, so this returns the times of the blocks.
+        return timesOf(frame, format.hasAppendTime ? 'bytes' : format.content)
       }
     }
     switch (timestamp) {
@@ -164,7 +166,7 @@ export class ListOffsets {
     return number === 0 ? 0 : (await this.#runtime.sealHistory.find(stream, { number }))?.baseHeight ?? 0
   }
 
-  /** Returns the height from which on this node doesn't need the archive. */
+  /** Returns the first height from which this node has all blocks on its own disk, without the archive. */
   async #firstLocal (stream: StreamId): Promise<Height> {
     const { catalog, segments, sealedSegments } = this.#runtime
     let first = { number: catalog.archivedBelow(stream), baseHeight: await this.#archivedEnd(stream) }

@@ -20,7 +20,7 @@ export class NodeWatch {
     this.#serving = serving
   }
 
-  /** aborts as soon as one of the nodes that serve clients now no longer does */
+  /** a signal that aborts as soon as one of the currently serving nodes stops serving Kafka clients */
   get lost (): AbortSignal {
     return this.#lost.signal
   }

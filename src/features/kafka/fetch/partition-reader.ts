@@ -20,7 +20,10 @@ import type { Served, ServedPartitions } from './served-partitions.js'
 
 /** a consumer that is at most this many bytes behind gets its records without waiting for anything */
 const NEAR_BYTES_MAX = 64 * 1024
-/** a consumer that is further behind reads history: no other one is likely to need the same batches soon */
+/**
+ * A consumer that is more than this many bytes behind reads history. Its batches aren't cached, because no other
+ * consumer is likely to need them soon.
+ */
 const HISTORY_BYTES_MIN = 4 * 1024 * 1024
 /** what the search for records between an offset and its partition's start costs a client's budget */
 const BELOW_START_COST_BYTES = 64 * 1024
@@ -42,7 +45,7 @@ export class PartitionReader {
   readonly #partitions: ServedPartitions
   readonly #filler: ResponseFiller
   readonly #budget: PartitionReaderOptions['budget']
-  /** by a stream, an offset below its start, and that start */
+  /** the results of `#hasMissedNothing`, by stream, offset and start */
   readonly #missedNothing = lruCache<string, boolean>(SEARCHES_MAX)
 
   constructor (runtime: Runtime, { partitions, filler, budget }: PartitionReaderOptions) {
@@ -52,7 +55,10 @@ export class PartitionReader {
     this.#budget = budget
   }
 
-  /** Serves a consumer at or near the end, as most are, without any promise. Returns undefined for all others. */
+  /**
+   * Serves a consumer at or near the end of a partition synchronously, which is the usual case. Returns undefined if
+   * the consumer needs `read`.
+   */
   readNearEnd (served: Served, offset: Height, limits: Limits): Found | undefined {
     const { stream, owner } = served
     if (owner == null) {
@@ -77,7 +83,7 @@ export class PartitionReader {
       pieces.every(piece => this.#filler.takeAll(served, owner.packs.partsOf(piece) ?? headersOf(piece), taken))
       return completed(served, taken)
     } catch {
-      return undefined // `read` can ask other nodes, or else finds the error code
+      return undefined // The caller falls back to `read`, which can ask other nodes or determine the error code.
     }
   }
 
@@ -85,7 +91,8 @@ export class PartitionReader {
   async read (served: Served, asked: Height, limits: Limits): Promise<Found> {
     const { stream, owner } = served
     try {
-      // OFFSET_OUT_OF_RANGE makes a consumer skip to the end, or start again
+      // OFFSET_OUT_OF_RANGE makes a consumer skip to the end or start again. A replaced leader may just lack the newest
+      // records, so only a confirmed leader may return that error.
       if (owner != null && asked > owner.commitEnd && !await isConfirmedLeader(owner)) {
         return nothing({ end: -1, error: KAFKA.notLeader })
       }
@@ -122,7 +129,8 @@ export class PartitionReader {
         }
       }
     } catch (err) {
-      // a client over its quota gets the rest later, and no other partition has to wait for the archive
+      // Some errors only end the partition's part of the response early. A client over its quota gets the rest later,
+      // and other partitions shouldn't wait for a slow archive.
       if (err instanceof ArchiveSlowError) {
         taken.found.loading = err.loading
       } else if (!(err instanceof QuotaError) && !(isOfArchive(err) && taken.found.bytes > 0)) {
@@ -133,7 +141,10 @@ export class PartitionReader {
     return completed(served, taken)
   }
 
-  /** Adds the records below the horizon of a compacted partition. Returns the offset at which frames continue. */
+  /**
+   * Adds the survivors of a compacted partition: the records that the compaction has kept. Returns the offset at which
+   * the partition's ordinary frames continue.
+   */
   async #takeSurvivors ({ stream, format }: Served, taken: Taken, { peer, signal }: Session): Promise<Height> {
     const { segments, client, access } = this.#runtime
     const { found, from, bytesMax } = taken
@@ -178,7 +189,10 @@ export class PartitionReader {
     return until
   }
 
-  /** Returns true if an offset is below a partition's start, and no record was between them: only control blocks. */
+  /**
+   * Returns true if an offset is below a partition's start, but only control blocks were between the two. A consumer at
+   * such an offset has missed no record, and can continue at the start.
+   */
   async #hasMissedNothing (stream: StreamId, offset: Height, start: Height, session: Session): Promise<boolean> {
     if (offset < 0 || offset >= start) {
       return false

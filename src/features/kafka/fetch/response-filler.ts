@@ -22,25 +22,25 @@ import type { Session } from '../session.js'
 import type { Served } from './served-partitions.js'
 import type { Clock } from '../../../base/clock.js'
 
-/** converted batches that are kept for other consumers at the same position */
+/** the most bytes of converted batches that are cached for other consumers at the same position */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024
-/** smaller frames are converted again, which costs less than keeping them */
+/** the size from which a frame's batches are cached. Converting a smaller frame again costs less than caching it */
 const CACHED_BYTES_MIN = 4 * 1024
-/** what batches may take besides the bytes of their frames, as a fraction: see `toBatches` */
+/** the most bytes that batches take for each byte of their frames; see `toBatches` */
 const BATCHES_GROWTH = 1.02
 /** the first version of Fetch whose clients know zstd */
 const ZSTD_VERSION = 10
 
-/** what the addon has converted last: the bytes of the frames, and their records */
+/** receives two numbers from each native conversion: how many bytes of frames, and how many records, were converted */
 const CONVERTED = new Uint32Array(2)
 
 /** A partition's part of a response. */
 export interface Found extends Outcome {
   readonly batches: Uint8Array[]
   bytes: number
-  /** more records are there than fit */
+  /** true if the partition has more records than fit */
   isFull: boolean
-  /** set if its next records are being loaded from the archive; settles when that has ended */
+  /** set while the partition's next records are being loaded from the archive; settles when the load has ended */
   loading?: Promise<unknown>
 }
 
@@ -49,7 +49,7 @@ export interface Limits {
   readonly bytesMax: number
   /** the client's limit for the partition, however full the response is */
   readonly partitionBytesMax: number
-  /** the response has no records so far */
+  /** true if the response has no records so far */
   readonly isFirst: boolean
   readonly session: Session
 }
@@ -59,9 +59,12 @@ export interface Taken extends Omit<Limits, 'isFirst'> {
   readonly found: Found
   readonly from: Height
   readonly isHistory: boolean
-  /** whatever the limits, a response has a record if there is one */
+  /** true if the next batch is added even if it exceeds the limits, because the response has no record yet */
   needsRecord: boolean
-  /** the last batch that was left out because its records are gone, unless another one follows it */
+  /**
+   * The last batch that was left out because its records were erased or compacted; undefined once another batch
+   * follows.
+   */
   emptied?: Emptied
 }
 
@@ -87,7 +90,10 @@ export class ResponseFiller {
     this.#memory.clear()
   }
 
-  /** Like `takeAll`, for the bytes of frames. The addon converts history in one call, as far as it can. */
+  /**
+   * Works like `takeAll`, but takes the stored bytes of frames. If they are history, the native addon converts as many
+   * as possible in one call.
+   */
   takePiece (served: Served, piece: Uint8Array, taken: Taken): boolean {
     const { content, hasAppendTime } = served.format
     const { found, from, bytesMax, session } = taken
@@ -111,7 +117,9 @@ export class ResponseFiller {
     return this.takeAll(served, headersOf(piece.subarray(bytes)), taken)
   }
 
-  /** Adds the records of packs and frames to those of a partition. Returns false if not all of them fit. */
+  /**
+   * Adds the records of packs and frames to a partition's part of the response. Returns false if not all of them fit.
+   */
   takeAll (served: Served, parts: Iterable<Pack | Frame>, taken: Taken): boolean {
     for (const part of parts) {
       const fits = part instanceof Pack
@@ -125,7 +133,7 @@ export class ResponseFiller {
     return true
   }
 
-  /** Adds finished batches to those of a partition, and counts their records as sent. */
+  /** Adds finished batches to a partition's part of the response, and counts their records as sent. */
   add (batches: Uint8Array, records: number, taken: Taken): void {
     taken.found.batches.push(batches)
     taken.found.bytes += batches.length
@@ -134,7 +142,10 @@ export class ResponseFiller {
     this.#sent.add(records)
   }
 
-  /** Adds a pack's batch. One that has none, or whose records get the times of their frames, is converted. */
+  /**
+   * Adds the Kafka batch that a pack contains. The pack's frames are converted instead if the pack has no such batch,
+   * or if the topic gives records their append time. Returns false if not all records fit.
+   */
   #takePack (served: Served, pack: Pack, taken: Taken): boolean {
     const { stream, format: { content, hasAppendTime } } = served
     const { found, from, bytesMax, partitionBytesMax, needsRecord, session } = taken
@@ -149,7 +160,8 @@ export class ResponseFiller {
       () => recodeBatch(packed, codec)
     )
     if (found.bytes + batch.length > bytesMax) {
-      // only a batch of the producer may exceed the client's limit, or starve a partition that is never the first
+      // A pack may combine several batches of its producer. It is split into its frames if it would otherwise exceed
+      // the client's limit as the first batch, or if it is too large to ever fit into the partition's limit.
       const isSplit = needsRecord || (found.bytes === 0 && batch.length > partitionBytesMax)
       const frames = isSplit ? receivedFrames(pack.bytes, Infinity) : []
       if (frames.length > 1) {
@@ -165,7 +177,7 @@ export class ResponseFiller {
     return true
   }
 
-  /** Adds a frame's records to those of a partition. Returns false if they don't fit. */
+  /** Adds a frame's records to a partition's part of the response. Returns false if they don't fit. */
   #take (served: Served, frame: Frame, taken: Taken): boolean {
     const { found, from, bytesMax, needsRecord } = taken
     const erasedEnd = frame.hasErased ? erasedRanges(frame).find(({ to }) => to === frame.end) : undefined
@@ -191,7 +203,7 @@ export class ResponseFiller {
     return true
   }
 
-  /** Converts the frame that a consumer will ask for next, while the consumer receives the response before it. */
+  /** Converts and caches the frame that a consumer will ask for next, while the current response is on its way. */
   #convertAhead (served: Served, frame: Frame, taken: Taken): void {
     this.#clock.defer(() => {
       try {
@@ -204,7 +216,7 @@ export class ResponseFiller {
 
   #converted ({ stream, format: { content, hasAppendTime } }: Served, frame: Frame, taken: Taken): Uint8Array {
     const codec = codecFor(frame, taken.session)
-    // data may have been erased since the frame was converted
+    // The key includes the number of erased blocks, because data may have been erased since the frame was cached.
     const key = taken.isHistory || frame.length < CACHED_BYTES_MIN
       ? undefined
       : `${stream} ${frame.height} ${frame.count} ${countOf(erasedRanges(frame))} ${hasAppendTime} ${codec}`
@@ -218,7 +230,7 @@ export class ResponseFiller {
     })
   }
 
-  /** Returns converted batches, which are kept if they have a key. */
+  /** Returns the cached batches for a key, or converts and caches them. Without a key, nothing is cached. */
   #cached (key: string | undefined, convert: () => Uint8Array): Uint8Array {
     const known = key == null ? undefined : this.#cache.get(key)
     const batches = known ?? convert()
@@ -240,7 +252,10 @@ export function nothing ({ error, start, end, isFull = false }: Partial<Found> &
   return { error, start, end, batches: [], bytes: 0, isFull }
 }
 
-/** Returns a partition's result. As after Kafka's cleaner, only the last batch may be empty. */
+/**
+ * Returns a partition's result. If its last records are gone, the result ends with an empty batch that lets the
+ * consumer move past them. As after Kafka's log cleaner, only the last batch may be empty.
+ */
 export function completed ({ format }: Served, { found, emptied, bytesMax, needsRecord }: Taken): Found {
   if (emptied != null && !found.isFull && (needsRecord || found.bytes + BATCH_HEADER_BYTES <= bytesMax)) {
     const batch = emptyBatch(emptied, format.hasAppendTime)

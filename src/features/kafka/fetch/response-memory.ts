@@ -1,11 +1,12 @@
 /**
- * Memory for the batches of history, which is used again once their response is written. New memory for each would
- * cost more than converting them: the system has to map it, and the garbage collector to free it.
+ * Lends memory for the converted batches of old records, and reuses it once their response is written. Allocating
+ * memory for each response would cost more than the conversion: the system has to map it, and the garbage collector has
+ * to free it.
  */
 import { allocate } from '../../../chain/native.js'
 import type { Session } from '../session.js'
 
-/** enough for the batch of the largest frame */
+/** the size of one piece of memory, which is enough for the batch of the largest frame */
 const SLAB_BYTES = 1280 * 1024
 /** limits the slabs that a node keeps, and those that one response borrows */
 const SLABS_MAX = 16
@@ -21,14 +22,14 @@ export class ResponseMemory {
   readonly #borrowed = new WeakMap<Session, Borrowed>()
 
   /**
-   * Calls `write` with `bytesMax` bytes, or with a slab if that is less, and returns as many as `write` has returned.
-   * They are valid until the response to the session's request is written.
+   * Lends memory to `write`, which returns how many bytes it has filled, and returns those bytes. `write` gets
+   * `bytesMax` bytes, but at most one slab. The result is valid until the response to the session's request is written.
    */
   write (session: Session, bytesMax: number, write: (memory: Uint8Array) => number): Uint8Array {
     const borrowed = this.#borrowed.get(session) ?? this.#borrow(session)
     if (borrowed.rest.length < bytesMax) {
       borrowed.rest = this.#free.pop() ?? allocate(SLAB_BYTES)
-      // a request that waits reads its partitions again and again
+      // A waiting request reads its partitions repeatedly, so the number of slabs that it holds needs a limit.
       if (borrowed.slabs.length < SLABS_MAX) {
         borrowed.slabs.push(borrowed.rest)
       }

@@ -20,7 +20,10 @@ type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments'
   readonly services: Pick<GatewayRuntime['services'], 'read'>
 }
 
-/** A partition that this node serves to the client: it is the master, or the stream is locked and has none. */
+/**
+ * A partition that this node serves to a client, either as its master, or because the stream is locked and has no
+ * master.
+ */
 export interface Served {
   readonly peer: string
   readonly stream: StreamId
@@ -43,7 +46,10 @@ export class ServedPartitions {
     this.#runtime = runtime
   }
 
-  /** Returns the partition, or the error code for the client. It throws nothing, which would cost much more. */
+  /**
+   * Returns the partition, or the error code for the client. Errors are returned, because throwing costs much more
+   * time.
+   */
   find (partition: TopicPartition, { peer }: Session, right: 'read' | 'find' = 'read'): Served | number {
     const { catalog, shards } = this.#runtime
     const named = allowedPartition(this.#runtime, peer, right, partition)
@@ -72,7 +78,8 @@ export class ServedPartitions {
     if (end != null) {
       return end
     }
-    // a stream's first segment has its id, and may have been empty when it was asked for
+    // A locked stream needs a key of its own. The stream's id won't do, because it is also the id of the first segment,
+    // whose end may have been cached while the stream was empty.
     const key = owner?.segment ?? `${stream} locked at ${this.#runtime.segments.newest(stream)?.baseHeight}`
     const known = this.#ends.get(key)
     if (known != null) {
@@ -88,7 +95,10 @@ export class ServedPartitions {
     return owner?.dataEnd ?? found
   }
 
-  /** Yields frames from this node's disk or the archive, and those that aren't there from other nodes. */
+  /**
+   * Yields frames from this node's disk or from the archive. Frames that are in neither place are read from other
+   * nodes.
+   */
   parts (
     stream: StreamId,
     range: Pick<LocalFramesOptions, 'from' | 'until' | 'asStored' | 'archiveWaitMs'>,

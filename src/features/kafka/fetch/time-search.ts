@@ -1,7 +1,10 @@
 /**
- * Finds records by their own times, which no index has and which need not ascend. So a search reads the records one
- * after the other, and remembers the greatest time of what it has read. In a large partition, it leaves out the blocks
- * that were written more than {@link AHEAD_MS_MAX} before the wanted time.
+ * Finds records by the timestamps that their producers gave them. These timestamps aren't indexed and need not ascend.
+ * A search therefore reads the records one after the other, and remembers the greatest timestamp of each stretch that
+ * it has read, so that later searches can skip the stretch.
+ *
+ * In a large partition, a search leaves out the blocks that were written more than {@link AHEAD_MS_MAX} before the
+ * wanted time.
  */
 import { LRUCache } from 'lru-cache'
 import { firstIndex } from '../../../base/first-index.js'
@@ -9,13 +12,16 @@ import { KAFKA, KafkaError } from '../wire/errors.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
 
-/** what a search reads at a time */
+/** the bytes that a search reads at a time, which form one stretch */
 export const SEARCHED_BYTES = 4 * 1024 * 1024
 /** The oldest 64 MiB of a partition are always searched. */
 export const OLDEST_STRETCHES = 16
-/** how far a record's own time may be ahead of its writing, in ms: as far as the clocks of nodes may differ */
+/**
+ * How far a record's timestamp is assumed to be ahead of the time of its append at most, in ms. The clocks of nodes may
+ * differ as much.
+ */
 export const AHEAD_MS_MAX = 60_000
-/** stretches that a node remembers, which describe 1 TiB */
+/** the most stretches that a node remembers. Together they describe 1 TiB of records */
 const STRETCHES_MAX = 262_144
 
 /** A partition's records from `start` up to `end`. */
@@ -25,9 +31,9 @@ export interface Searched {
   readonly hasOwnTimes: boolean
   readonly start: Height
   readonly end: Height
-  /** Yields the frames of data from the one that contains a height. */
+  /** Yields the frames of data, starting with the frame that contains a height. */
   frames(from: Height): AsyncIterable<Frame>
-  /** Returns the time of each block in ms; -1 for an erased one. */
+  /** Returns the time of each block in ms; -1 for an erased block. */
   timesOf(frame: Frame): readonly number[]
 }
 
@@ -48,7 +54,7 @@ interface Stretch {
 
 export class TimeSearch {
   readonly #clock: Clock
-  /** by stream, in the order of their first heights */
+  /** the known stretches of each stream, in the order of their first heights */
   readonly #stretches = new LRUCache<StreamId, readonly Stretch[]>({
     maxSize: STRETCHES_MAX,
     sizeCalculation: ({ length }) => length
@@ -59,10 +65,11 @@ export class TimeSearch {
   }
 
   /**
-   * Returns the first record whose time isn't before the given one, in ms.
+   * Returns the first record whose timestamp is at least `timestamp`, in ms.
    *
-   * @param untilMs - when the search gives up, by the monotonic clock. The next one continues where it has stopped
-   * @throws {KafkaError} at which clients repeat their request, if the search has given up
+   * @param untilMs - when the search gives up, by the monotonic clock. A repeated search continues where this search
+   * has stopped
+   * @throws {KafkaError} if the search has given up. Its code makes clients repeat their request
    */
   async firstSince (partition: Searched, timestamp: number, untilMs: number): Promise<TimedOffset> {
     const { start, end, hasOwnTimes } = partition
@@ -80,7 +87,9 @@ export class TimeSearch {
     return (await this.#search(partition, from, timestamp, untilMs)).found
   }
 
-  /** Looks at each record from a height on, except in the stretches that are known to have only earlier ones. */
+  /**
+   * Checks each record from a height on. Skips the stretches whose records are known to be earlier than `timestamp`.
+   */
   async #search (
     partition: Searched,
     from: Height,
@@ -159,7 +168,10 @@ async function firstFrameFrom (partition: Searched, from: Height): Promise<Frame
   return undefined
 }
 
-/** Returns the first record with the greatest time, among the oldest and the newest ones. */
+/**
+ * Returns the first record with the greatest timestamp. Only the oldest and the newest records of a large partition are
+ * compared.
+ */
 export async function withGreatestTime (partition: Searched): Promise<TimedOffset> {
   let found = NONE
   const compare = (record: TimedOffset): boolean => {

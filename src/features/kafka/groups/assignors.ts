@@ -12,11 +12,14 @@ export interface Topic {
 export interface Subscriber {
   readonly id: string
   readonly instance?: string | undefined
-  /** members with the same subscription should share this list: the work grows with the number of different ones */
+  /**
+   * The topics that the member subscribes to. Members with the same subscription should share one array, because the
+   * work grows with the number of different arrays.
+   */
   readonly topics: readonly Topic[]
-  /** the partitions that it owns */
+  /** the partitions that the member owns */
   readonly assigned: Iterable<Partition>
-  /** the partitions that it was to own so far */
+  /** the partitions that the previous assignment gave the member, which it may not own yet */
   readonly target: Iterable<Partition>
 }
 
@@ -90,8 +93,9 @@ function range (subscribers: readonly Subscriber[]): Partition[][] {
 }
 
 /**
- * Leaves partitions with their owners, gives each free one to the subscriber with the fewest, and then moves one while
- * its owner has at least two more than another subscriber.
+ * Spreads the partitions evenly, and moves as few as possible. Partitions first stay with their owners, and each free
+ * partition goes to the subscriber with the fewest. Partitions then move for as long as an owner has at least two more
+ * than another subscriber.
  */
 function uniform (subscribers: readonly Subscriber[]): Partition[][] {
   const counts = subscribers.map(() => 0)
@@ -106,7 +110,8 @@ function uniform (subscribers: readonly Subscriber[]): Partition[][] {
     return shares
   })
 
-  // a member gives up the partitions that it got last, so those that it doesn't own yet come last
+  // A member first gives up the partitions that were added last, so the partitions that it doesn't own yet are added
+  // last.
   for (const kept of ['assigned', 'target'] as const) {
     subscribers.forEach((subscriber, member) => {
       for (const partition of subscriber[kept]) {
@@ -120,7 +125,7 @@ function uniform (subscribers: readonly Subscriber[]): Partition[][] {
     shares.give(shares.poorest(), partition)
   }
   while (pools.filter(shares => shares.balance()).length > 0) {
-    // a move in one pool can allow one in another
+    // A move in one pool can make a move in another pool possible, so this repeats until nothing moves.
   }
 
   const result = subscribers.map((): Partition[] => [])
@@ -133,14 +138,15 @@ function uniform (subscribers: readonly Subscriber[]): Partition[][] {
 
 /** The division of one pool among its subscribers. */
 class Shares {
-  /** by member, in the order in which it got them */
+  /** the partitions of each member, in the order in which the member got them */
   readonly held = new Map<number, Partition[]>()
   readonly #members: readonly number[]
   readonly #isMember: ReadonlySet<number>
   /** the number of partitions of each member in all pools */
   readonly #counts: number[]
-  /** the members that had the fewest when that was last determined, and how many they had */
+  /** the members that had the fewest partitions at the last count */
   #poorest: number[] = []
+  /** how many partitions those members had */
   #fewest = 0
 
   constructor (members: readonly number[], counts: number[]) {
@@ -149,7 +155,7 @@ class Shares {
     this.#counts = counts
   }
 
-  /** Returns false if the member doesn't subscribe to the pool. */
+  /** Gives a partition to a member. Returns false if the member doesn't subscribe to the pool. */
   give (member: number, partition: Partition): boolean {
     if (!this.#isMember.has(member)) {
       return false
@@ -160,7 +166,10 @@ class Shares {
     return true
   }
 
-  /** Returns a subscriber with the fewest partitions, provided that none has fallen below them since the last call. */
+  /**
+   * Returns a subscriber with the fewest partitions. The result is only right if no member's count has fallen below
+   * that minimum since the last call.
+   */
   poorest (): number {
     while (this.#poorest.length > 0 && this.#counts[this.#poorest.at(-1)!] !== this.#fewest) {
       this.#poorest.pop()

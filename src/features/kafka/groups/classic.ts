@@ -1,7 +1,10 @@
 /**
- * The rules of Kafka's classic consumer groups, without I/O. Members join; the leader, which is one of them, assigns
- * the partitions; the others get their part by SyncGroup. `step` changes the state, and returns the answers for the
- * requests that it settles, which may include earlier ones.
+ * The rules of Kafka's classic consumer groups, without I/O. A rebalance has two phases. First, all members join, and
+ * one of them becomes the leader. Then the leader assigns the partitions, and each member fetches its assignment with
+ * SyncGroup.
+ *
+ * `step` changes the state, and returns the answers for all requests that the event settles. These may include earlier
+ * requests that were waiting.
  */
 import { equals } from 'uint8arrays/equals'
 import { KAFKA } from '../wire/errors.js'
@@ -15,18 +18,21 @@ export const PROTOCOLS_MAX = 32
 const INVITED_MS_MAX = 60_000
 export const SESSION_MS_MIN = 1_000
 export const SESSION_MS_MAX = 30 * 60_000
-/** how long an empty group waits for further members after the first one, so that a start needs one round */
+/**
+ * How long an empty group waits for further members after the first member, in ms, so that members that start together
+ * cause only one rebalance.
+ */
 const FIRST_JOIN_MS = 300
 /** least time in which members can ask for their assignments, in ms: some clients send a rebalance timeout of 0 */
 const SYNC_MS_MIN = 1_000
-/** first version of JoinGroup in which a new member has to ask twice */
+/** the first version of JoinGroup in which a new member first gets an id, and then joins again with that id */
 const INVITED_FROM = 4
 /** first version of JoinGroup that can tell a leader to keep the assignment */
 const SKIPPED_FROM = 9
 
 export interface Protocol {
   readonly name: string
-  /** what the assignment is computed from; opaque */
+  /** the member's input for the assignment, which only the leader interprets */
   readonly metadata: Uint8Array
 }
 
@@ -40,13 +46,13 @@ export interface Member {
   rebalanceMs: number
   protocols: readonly Protocol[]
   assignment: Uint8Array
-  /** request that waits for the end of the join phase */
+  /** the number of the member's JoinGroup request that waits for the end of the join phase */
   joining?: number
-  /** version of that request */
+  /** the version of that JoinGroup request */
   joinVersion: number
-  /** request that waits for the leader's assignment */
+  /** the number of the member's SyncGroup request that waits for the leader's assignment */
   syncing?: number
-  /** it has yet to ask for its assignment in this generation */
+  /** true if the member has yet to ask for its assignment in this generation */
   isSyncDue?: boolean
   /** when the member last sent a request */
   heardMs: number
@@ -58,18 +64,21 @@ export type Phase = 'empty' | 'joining' | 'syncing' | 'stable'
 export interface ClassicGroup {
   phase: Phase
   generation: number
-  /** kind of the members, which is `consumer` or `connect` */
+  /** the kind of the members, such as `consumer` or `connect` */
   type: string
-  /** by which the partitions are assigned */
+  /** the name of the protocol by which the leader assigns the partitions */
   protocol: string
-  /** id of a member */
+  /** the id of the member that computes the assignment */
   leader: string
   readonly members: Map<string, Member>
-  /** ids that new members must use until a time, in ms */
+  /** the ids that were given to new members, each with the time until which its member must join, in ms */
   readonly invited: Map<string, number>
-  /** end of the present phase; in a stable group, of the time in which all members must ask for their assignments */
+  /**
+   * When the present phase ends. In a stable group, this is the time by which all members must have asked for their
+   * assignments.
+   */
   deadlineMs: number
-  /** the group was empty: the join phase lasts until its deadline */
+  /** true if the group was empty before this join phase, which then always lasts until its deadline */
   isFirst: boolean
 }
 
@@ -125,7 +134,7 @@ export interface Answer extends Omit<ResponseOf<'JoinGroup'>, 'members'>, Respon
 
 export interface GroupStep {
   readonly answers: readonly Answer[]
-  /** save the group before the answers are sent */
+  /** true if the group must be saved before the answers are sent */
   readonly isChanged: boolean
 }
 
@@ -249,8 +258,11 @@ class Run {
     member.heardMs = this.#nowMs
     const { phase, leader, protocol } = this.#group
     const isReturn = before != null && member !== before
-    // A restarted member may subscribe differently, and keeps its assignment as long as the protocol stays. A leader
-    // that joins again wants another assignment, and one that is being computed has the id of the member's last run.
+    // Some joins can be answered without a rebalance. A restarted member of a stable group keeps its assignment as long
+    // as the group's protocol stays, even if it subscribes differently. While an assignment is being computed, a
+    // restart does need a rebalance, because that assignment has the member's old id. Any other member needs none if
+    // its protocols are unchanged. The exception is the leader of a stable group, which joins again to get a new
+    // assignment.
     const isSettled = isReturn
       ? phase === 'stable' && electProtocol([...members.values()]) === protocol
       : isSame && (phase === 'syncing' || (phase === 'stable' && leader !== member.id))
@@ -333,13 +345,13 @@ class Run {
       return { memberId: member, groupInstanceId: instance, errorCode: KAFKA.none }
     })
     this.#answer(request, { members: results })
-    this.#endJoinIfComplete() // it may have waited for an invited member
+    this.#endJoinIfComplete() // The join phase may have waited for an invited member that has now left.
   }
 
   abandoned ({ request }: GroupEvent & { type: 'abandoned' }): void {
     for (const member of this.#group.members.values()) {
       if (member.joining === request || member.syncing === request) {
-        // it counts as silent from now on
+        // The member no longer waits for an answer, so its session timeout starts now.
         member.heardMs = this.#nowMs
         member.syncing = undefined
         member.joining = undefined
@@ -399,7 +411,7 @@ class Run {
     return before == null && places >= MEMBERS_MAX ? KAFKA.groupMaxSizeReached : KAFKA.none
   }
 
-  /** Adds a member, or the new run of one that keeps its instance: the previous run is fenced. */
+  /** Adds a member. If it is the restart of a static member, it replaces and fences the member's previous run. */
   #admit (event: Join, before: Member | undefined): Member {
     const group = this.#group
     const member: Member = {
@@ -488,7 +500,7 @@ class Run {
     group.phase = 'syncing'
     group.deadlineMs = this.#nowMs + Math.max(SYNC_MS_MIN, this.#longestRebalanceMs())
     group.protocol = electProtocol(members)
-    // a member that keeps its place while it restarts can't assign anything
+    // A static member keeps its place while it restarts, but it can't be the leader unless it has joined.
     const joined = members.filter(({ joining }) => joining != null)
     group.leader = joined.some(({ id }) => id === group.leader) ? group.leader : (joined[0] ?? members[0]!).id
     for (const member of members) {
@@ -502,7 +514,7 @@ class Run {
     }
   }
 
-  /** The group has no members left. */
+  /** Makes the group empty, after its last member has gone. */
   #end (): void {
     Object.assign(this.#group, {
       phase: 'empty',
@@ -514,7 +526,11 @@ class Run {
     this.isChanged = true
   }
 
-  /** @param formerId - is set if the member has restarted, and the assignment stays as it is */
+  /**
+   * Returns the successful answer to a member's JoinGroup request.
+   *
+   * @param formerId - the member's old id, if the member has restarted and the assignment stays as it is
+   */
   #joined ({ id }: Member, version: number, formerId?: string): Omit<Answer, 'request'> {
     const isReturn = formerId != null
     const { generation, type, protocol, leader, members } = this.#group
@@ -524,7 +540,7 @@ class Run {
       generationId: generation,
       protocolType: type,
       protocolName: protocol,
-      // an older client that is named as the leader would compute a new assignment
+      // An older client would compute a new assignment if it were named as the leader, so the answer names its old id.
       leader: leader === id && !isLeader ? formerId : leader,
       skipAssignment: isLeader && isReturn,
       memberId: id,
@@ -578,7 +594,7 @@ function sameProtocols (some: readonly Protocol[], others: readonly Protocol[]):
     some.every(({ name, metadata }, index) => name === others[index]!.name && equals(metadata, others[index]!.metadata))
 }
 
-/** Older clients have a single timeout. */
+/** Returns a member's rebalance timeout. Older clients send none, and use their session timeout instead. */
 function rebalanceMsOf ({ rebalanceMs, sessionMs }: Join): number {
   return Math.min(rebalanceMs < 0 ? sessionMs : rebalanceMs, SESSION_MS_MAX)
 }

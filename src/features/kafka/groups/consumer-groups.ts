@@ -17,11 +17,12 @@ import type { Matches, SubscribedTopics } from './subscribed-topics.js'
 export const PATTERNS_MAX = 16
 /** most bytes of a stored member, which must fit into a block */
 const MEMBER_BYTES_MAX = 896 * 1024
-/** what a member is charged besides its stored bytes, and each of its partitions, which take little space in runs */
+/** what each member is charged in addition to its stored bytes */
 const MEMBER_COST_BYTES = 256
+/** what each partition of a member is charged. Partitions take memory, although they are stored compactly as runs */
 const PARTITION_COST_BYTES = 16
 
-/** What these groups share with the classic ones of their coordinator. */
+/** What the groups of the consumer protocol need from their coordinator, and share with its classic groups. */
 export interface ConsumerHost {
   readonly clock: Clock
   readonly topics: SubscribedTopics
@@ -30,15 +31,19 @@ export interface ConsumerHost {
   admit(group: string, payer: string): void
   /** Returns true if a transaction is about to commit the group's offset in a stream. */
   isPending(group: string, stream: StreamId): boolean
-  /** Writes a group's own key and then the changes; without any, it waits for earlier ones. @throws {KafkaError} */
+  /**
+   * Writes a group's own key, and then the changes. Without changes, it waits for the earlier writes.
+   *
+   * @throws {KafkaError}
+   */
   save(group: string, payer: string, changes: readonly Change[]): Promise<void>
 }
 
 interface Entry {
   readonly state: ConsumerGroup
-  /** by regular expression */
+  /** the matching topics for each regular expression of the members */
   readonly matches: Map<string, Matches>
-  /** settles when the group's heartbeats so far have their matches */
+  /** settles when the regular expressions of the group's heartbeats so far have been matched */
   matching: Promise<unknown>
   stopTimer: () => void
 }
@@ -95,11 +100,16 @@ export class ConsumerGroups {
     ])
   }
 
-  /** Resolves once what the answer reports is committed. @throws {KafkaError} */
+  /**
+   * Processes a member's heartbeat. Resolves once the state that the answer reports is committed.
+   *
+   * @throws {KafkaError}
+   */
   async heartbeat (group: string, request: Heartbeat): Promise<HeartbeatAnswer> {
     const { topics } = this.#host
     const fresh = entryOf(new ConsumerGroup())
-    // matches of this snapshot, or that are computed from now on, are new enough even if the catalog keeps changing
+    // Matches are recent enough if they belong to this snapshot of the catalog, or are computed from now on. Otherwise,
+    // a catalog that keeps changing could make this loop run forever.
     const { snapshot } = topics
     const computed = new WeakSet<Matches>()
     const isOutdated = (found: Matches | undefined): boolean =>
@@ -114,14 +124,14 @@ export class ConsumerGroups {
         matches.forEach((_, pattern) => patterns.has(pattern) || matches.delete(pattern))
         return await this.#step(group, entry, request)
       }
-      // one at a time, so that concurrent heartbeats share the work
+      // Only one expression is matched at a time, so that concurrent heartbeats can reuse each other's results.
       const matching = entry.matching.then(async () => {
         const before = matches.get(outdated)
         const found = isOutdated(before) ? await topics.match(outdated, before) : before!
         matches.set(outdated, found)
         computed.add(found)
       })
-      entry.matching = matching.catch(() => {/* thrown below */})
+      entry.matching = matching.catch(() => {/* the caller gets the error from the await below */})
       await matching
     }
   }
@@ -149,7 +159,10 @@ export class ConsumerGroups {
     }))
   }
 
-  /** Returns the error for a commit of offsets in streams, in a group with members; 0 if the sender may. */
+  /**
+   * Returns the error code for a commit of offsets in a group that has members; 0 if the sender may commit for these
+   * streams.
+   */
   commitError (group: string, { member, generation }: Sender, streams: Iterable<StreamId>): number {
     const { topics } = this.#host
 
@@ -244,7 +257,11 @@ function patternsOf ({ members }: ConsumerGroup, except?: string): Set<string> {
   return patterns
 }
 
-/** Returns the expressions that a heartbeat needs. @throws {KafkaError} if it adds one too many */
+/**
+ * Returns the group's regular expressions, including that of a heartbeat.
+ *
+ * @throws {KafkaError} if the heartbeat's expression exceeds the group's limit
+ */
 function patternsWith (state: ConsumerGroup, { member, pattern = '' }: Heartbeat): Set<string> {
   if (pattern !== '' && patternsOf(state, member).add(pattern).size > PATTERNS_MAX) {
     throw new KafkaError(KAFKA.invalidRegularExpression, `A group has at most ${PATTERNS_MAX} regular expressions`)

@@ -15,10 +15,10 @@ import type { Partition } from './assignors.js'
 import type { ConsumerGroup, Heartbeat, HeartbeatAnswer } from './consumer.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
 
-/** of a member's id and instance; a client's id is cut to it */
+/** the most characters of a member's id and of its instance id. A client's id is truncated to this length */
 const ID_LENGTH_MAX = 255
 const NEW_ID_BYTES = 16
-/** a member's type in a description */
+/** Kafka's number for the type of a member that uses the consumer protocol */
 const OF_CONSUMER_PROTOCOL = 1
 
 const MESSAGES: Readonly<Record<number, string>> = {
@@ -34,7 +34,11 @@ type Request = RequestOf<'ConsumerGroupHeartbeat'>
 export type DescribedConsumerGroup = ItemOf<ResponseOf<'ConsumerGroupDescribe'>['groups']>
 type DescribedMember = ItemOf<DescribedConsumerGroup['members']>
 
-/** Checks a request, and the permission to read the topics that it names. @throws {KafkaError} */
+/**
+ * Converts a request to a heartbeat.
+ *
+ * @throws {KafkaError} if it is invalid, or names a topic that the client may not read
+ */
 export async function heartbeatOf (runtime: Runtime, request: Request, session: Session): Promise<Heartbeat> {
   const { memberEpoch: epoch, rebalanceTimeoutMs, serverAssignor, subscribedTopicNames, topicPartitions } = request
   const { peer, version, clientId, host } = session
@@ -49,7 +53,7 @@ export async function heartbeatOf (runtime: Runtime, request: Request, session: 
     throw new KafkaError(KAFKA.unsupportedAssignor, `The assignors are ${Object.keys(ASSIGNORS).join(' and ')}`)
   }
 
-  // no topic can have any other name
+  // Invalid names are dropped, because no topic can ever have them.
   const topics = subscribedTopicNames == null
     ? undefined
     : [...new Set(subscribedTopicNames)].filter(isTopicName).sort()

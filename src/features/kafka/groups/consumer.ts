@@ -1,7 +1,11 @@
 /**
  * The rules of groups of Kafka's consumer protocol (KIP-848), without I/O. Members send heartbeats, and the coordinator
- * assigns the partitions. A partition is `assigned` to, or `revoking` at, at most one member. Safety depends only on
- * this, so the target, which tells who should own each partition, isn't stored.
+ * assigns the partitions.
+ *
+ * The coordinator computes a target, which says who should own each partition. A partition moves in two steps: its
+ * owner is told to give it up (`revoking`), and only after the owner has confirmed that is it `assigned` to the next
+ * member. So each partition is assigned or revoking at one member at most. Safety depends on this rule alone, which is
+ * why the target isn't stored.
  */
 import { KAFKA } from '../wire/errors.js'
 import { ASSIGNORS } from './assignors.js'
@@ -9,7 +13,7 @@ import { MEMBERS_MAX, SESSION_MS_MAX } from './classic.js'
 import { SESSION_MS } from '../topics/config-definitions.js'
 import type { AssignorName, Partition, Topic } from './assignors.js'
 
-/** the epochs with which a member joins, leaves, and leaves to come back with its instance id */
+/** the special epochs that a member sends to join, to leave, and to leave temporarily as a static member */
 export const JOIN = 0
 export const LEAVE = -1
 export const AWAY = -2
@@ -33,22 +37,25 @@ export interface ConsumerMember {
   rebalanceMs: number
   epoch: number
   previousEpoch: number
-  /** it has left, and keeps its partitions for its successor */
+  /** true if this static member has left, and its partitions are kept for the next member with its instance id */
   isAway: boolean
-  /** each with the epoch in which the member got it */
+  /** the member's partitions, each with the epoch in which the member got it */
   readonly assigned: Map<Partition, number>
-  /** partitions that it was told to give up, and may still use */
+  /** the partitions that the member was told to give up, and may still be using */
   readonly revoking: Map<Partition, number>
 }
 
-/** A member, with what isn't stored. */
+/** A member, with the state that is only kept in memory. */
 export interface LiveMember extends ConsumerMember {
   heardMs: number
   revokingSinceMs: number
   target: ReadonlySet<Partition>
   /** the topics for which the target was computed */
   topics: readonly Topic[]
-  /** false from a load to its next heartbeat: until then, this node may not know its credential */
+  /**
+   * False between the coordinator's load and the member's next heartbeat. Until then, this node may not know the
+   * member's credential, so it can't check the member's permissions.
+   */
   isLoggedIn: boolean
 }
 
@@ -59,12 +66,12 @@ export interface Heartbeat {
   readonly client: string
   readonly host: string
   readonly peer: string
-  /** this and the following are undefined if they haven't changed */
+  /** This field and the following fields are undefined if they haven't changed since the last heartbeat. */
   readonly rebalanceMs: number | undefined
   readonly topics: readonly string[] | undefined
   readonly pattern: string | undefined
   readonly assignor: AssignorName | undefined
-  /** the partitions that it uses */
+  /** the partitions that the member is using */
   readonly owned: ReadonlySet<Partition> | undefined
 }
 
@@ -76,7 +83,7 @@ export interface HeartbeatAnswer {
 
 /** What a group needs to know of the cluster. */
 export interface Surroundings {
-  /** is another value whenever `topicsOf` may return something else */
+  /** a value that changes whenever `topicsOf` may return a different result */
   readonly version: unknown
   /** Returns the existing topics that a member subscribes to and may read. */
   topicsOf(member: Pick<LiveMember, 'subscription' | 'isLoggedIn'>): readonly Topic[]
@@ -85,17 +92,17 @@ export interface Surroundings {
 }
 
 export class ConsumerGroup {
-  /** the last epoch that a member has got */
+  /** the highest epoch that was given to any member */
   epoch: number
   readonly members = new Map<string, LiveMember>()
   /** the partitions that are assigned or revoking */
   readonly #taken = new Set<Partition>()
-  /** ids of the members to save or delete, in that order */
+  /** the ids of the members to save or delete, in the order of their changes */
   readonly #changed = new Set<string>()
   #isTargetStale = true
   #version: unknown
 
-  /** After a load, no member has to join again, and its timeouts start again. */
+  /** Creates a group, or restores a stored group. Restored members needn't join again, and their timeouts restart. */
   constructor (epoch = 0, members: Iterable<ConsumerMember> = [], nowMs = 0) {
     this.epoch = epoch
     for (const member of members) {
@@ -114,7 +121,7 @@ export class ConsumerGroup {
     return count('range') > count('uniform') ? 'range' : 'uniform'
   }
 
-  /** as Kafka names it */
+  /** the group's state, by Kafka's name for it */
   get state (): 'Empty' | 'Reconciling' | 'Stable' {
     const isSettled = ({ assigned, revoking, target }: LiveMember): boolean =>
       revoking.size === 0 && assigned.size === target.size && [...target].every(partition => assigned.has(partition))
@@ -155,7 +162,8 @@ export class ConsumerGroup {
 
     member.heardMs = nowMs
     this.#subscribe(member, request)
-    // with the previous epoch, a response was lost or the request is late: it can't confirm the newest revocation
+    // A heartbeat with the previous epoch is late, or its sender has missed a response. It therefore can't confirm the
+    // newest revocation.
     if (epoch === JOIN || epoch === member.epoch) {
       const { owned } = request
       this.#release(member, [...member.revoking.keys()].filter(partition => owned?.has(partition) === false))
@@ -198,8 +206,8 @@ export class ConsumerGroup {
   }
 
   /**
-   * Returns the error for a member's commit; 0 if it may. With an earlier epoch than its current one, it may commit the
-   * partitions that it has had since then.
+   * Returns the error code for a member's commit of offsets; 0 if the commit is allowed. A member that sends an earlier
+   * epoch may still commit for the partitions that it has owned since that epoch.
    */
   commitError (id: string, epoch: number, partitions: readonly Partition[]): number {
     const member = this.members.get(id)
@@ -223,7 +231,10 @@ export class ConsumerGroup {
     return this.withInstance(instance) == null ? KAFKA.unknownMemberId : KAFKA.fencedInstanceId
   }
 
-  /** Adds a member. It inherits the target of the one with its id, or of the one with its instance id that is away. */
+  /**
+   * Adds a member. If it replaces a member with the same id, or an absent member with the same instance id, it inherits
+   * that member's partitions as its target.
+   */
   #join ({ member: id, instance, client, host, peer }: Heartbeat, nowMs: number): LiveMember | number {
     const twin = this.withInstance(instance)
     if (twin != null && twin.id !== id && !twin.isAway) {

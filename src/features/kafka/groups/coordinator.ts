@@ -24,7 +24,7 @@ import type { Offset } from './offset-codec.js'
 import type { Inquire } from './pending-offsets.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
 
-/** what a group is charged besides its members, so that one stream has at most 15,360 of them */
+/** what each group is charged in addition to its members. This limits one stream to 15,360 groups */
 const GROUP_COST_BYTES = 1024
 /** what a member or an offset is charged besides its texts */
 const ENTRY_COST_BYTES = 64
@@ -46,15 +46,15 @@ export interface TransactionalSender extends Sender, ProducerRequest {
 interface Entry {
   readonly state: ClassicGroup
   readonly offsets: Map<StreamId, Offset>
-  /** when its last member left, in ms since 1970; 0 if it has members or had none */
+  /** when the group's last member left, in ms since 1970; 0 if the group has members or never had any */
   emptySinceMs: number
-  /** see `payerOf` */
+  /** the login that the group is charged to; see `payerOf` */
   payer: string
   stopTimer: () => void
 }
 
 export class Coordinator {
-  /** the members of the groups that use the consumer protocol; the others' are in their entries */
+  /** the members of the groups that use the consumer protocol. The members of classic groups are in `#groups` */
   readonly consumers: ConsumerGroups
   readonly pending: PendingOffsets
   readonly #connections: ConnectionRule
@@ -70,7 +70,10 @@ export class Coordinator {
   #requests = 0
   #isStopped = false
 
-  /** @param topicOf - returns undefined for a stream that no longer exists: its offsets are deleted */
+  /**
+   * @param topicOf - returns the topic of a stream, or undefined if the stream no longer exists. Offsets in such a
+   * stream are deleted
+   */
   constructor (
     log: KeyedLog,
     clock: Clock,
@@ -118,7 +121,7 @@ export class Coordinator {
     })
   }
 
-  /** true if its state is outdated, or it was stopped */
+  /** true if this coordinator was stopped, or its state is outdated */
   get isOver (): boolean {
     return this.#isStopped || this.#log.failure != null
   }
@@ -162,7 +165,7 @@ export class Coordinator {
     }
     const entry = this.#groups.get(group)
     if (entry == null) {
-      // a request that an empty group refuses doesn't create one
+      // The request is tried on an empty group first, so that a refused request doesn't create a group.
       const state = emptyGroup()
       const { answers } = step(state, { ...event, request: 0 }, this.#clock.nowMs())
       if (state.members.size + state.invited.size === 0) {
@@ -219,7 +222,8 @@ export class Coordinator {
   }
 
   /**
-   * Stores offsets as pending until their transaction ends. The connection and the member are checked in the same step.
+   * Stores offsets as pending until their transaction ends. The connection and the membership are checked without an
+   * await in between.
    *
    * @throws {KafkaError} if the request is late, or the sender isn't a member or has used up its space
    */
@@ -235,7 +239,7 @@ export class Coordinator {
       ? KAFKA.none
       : this.#commitError(group, sender, offsets.keys())
     if (error !== KAFKA.none && error !== KAFKA.rebalanceInProgress) {
-      // producers don't know the code of the consumer protocol
+      // Producers don't know the consumer protocol's error code, so they get the classic code.
       const code = error === KAFKA.staleMemberEpoch ? KAFKA.illegalGeneration : error
       throw new KafkaError(code, `The sender is no member of group ${group} in its current generation`)
     }
@@ -257,9 +261,12 @@ export class Coordinator {
   }
 
   /**
-   * Resolves when a member of a classic group may have its assignment: when the pending offsets of former members are
-   * gone, and those of other members for its partitions. It mustn't wait for more, because franz-go ends a transaction
-   * only after the rebalance.
+   * Resolves when a member of a classic group may receive its assignment. The member has to wait for pending offsets
+   * that could still move its position: all offsets of former members, and the offsets of other members for its
+   * partitions.
+   *
+   * It must not wait for any other pending offsets. franz-go ends its transaction only after the rebalance, so the two
+   * would wait for each other.
    */
   async untilAssignable (
     group: string,
@@ -282,7 +289,10 @@ export class Coordinator {
     )
   }
 
-  /** Makes the pending offsets of a transaction the group's position. Returns false if it has none. */
+  /**
+   * Makes the pending offsets of a transaction the group's position. Returns false if the transaction has no pending
+   * offsets.
+   */
   async commitPending ({ group, id, transaction }: CommitOffsetsRequest): Promise<boolean> {
     const taken = this.pending.take(group, id, transaction)
     if (taken != null) {
@@ -308,8 +318,8 @@ export class Coordinator {
   }
 
   /**
-   * Deletes a group's offsets in streams, unless its members subscribe to their topics. Returns the streams for which
-   * they do.
+   * Deletes a group's offsets in some streams. An offset is kept if a member subscribes to its topic. Returns the
+   * streams whose offsets were kept.
    *
    * @throws {KafkaError} if the group doesn't exist, or has members that aren't consumers
    */
@@ -436,11 +446,11 @@ export class Coordinator {
     return [group, undefined]
   }
 
-  /** Returns the time in ms since 1970. */
+  /** Applies an event to a classic group, and sends the answers once any change is stored. */
   #step (group: string, event: GroupEvent): void {
     const entry = this.#groups.get(group)
     if (entry == null) {
-      return // it was deleted, and no request waits in it
+      return // The group was deleted, so none of its requests is waiting.
     }
     const { state } = entry
     const { answers, isChanged } = step(state, event, this.#clock.nowMs())
@@ -511,7 +521,7 @@ export class Coordinator {
       }
     }
     if (changes.length > 0) {
-      this.#write(changes).catch(() => {/* it is stopped */})
+      this.#write(changes).catch(() => {/* the failure has stopped this coordinator */})
     }
   }
 }
@@ -535,7 +545,10 @@ function groupBytes (
     assignments.reduce((sum, { assignment }) => sum + assignment.length, 0)
 }
 
-/** Returns the size of a group's members and assignments if a request succeeds; undefined if it adds nothing. */
+/**
+ * Returns the size that a group's members and assignments would have after a request; undefined if the request can't
+ * add anything.
+ */
 function bytesAfter ({ members, invited }: ClassicGroup, event: Request): number | undefined {
   const all = event.type === 'heartbeat' ? [] : [...members.values()]
   if (event.type === 'join') {

@@ -18,7 +18,9 @@ import type { Coordinator } from './coordinator.js'
 export const LOAD_TIMEOUT_MS = 30_000
 /** how long a request waits for its coordinator to load the state, in ms */
 const LOAD_PATIENCE_MS = 2_000
-/** of a group's name, a member's instance and a group's type; a client's id is cut to it */
+/**
+ * The most characters of a group's name, an instance id and a group's type. A client's id is truncated to this length.
+ */
 export const NAME_LENGTH_MAX = 255
 /** how often a request looks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
@@ -60,14 +62,20 @@ export class GroupLookup {
     }
   }
 
-  /** Returns the stream with a group's state, and creates it if necessary, but not for a monitor. */
+  /**
+   * Returns the stream with a group's state, and creates the stream if necessary. A client that may only monitor the
+   * group creates nothing, and gets undefined if there is no stream.
+   */
   async allowedStream (group: string, session: Session): Promise<StreamId | undefined> {
     return await this.#isMissingForMonitor(group, session)
       ? undefined
       : this.#streamOf(group)?.stream ?? (await openStreamOfGroup(this.#runtime.client, group)).id
   }
 
-  /** Like `coordinator`, for requests that only report. Without a stream, any node reports that the group is empty. */
+  /**
+   * Works like `coordinator`, for requests that only report. Returns undefined if the group has no stream yet and the
+   * client may only monitor it. Any node then reports the group as empty.
+   */
   async monitored (group: string, session: Session): Promise<Coordinator | undefined> {
     return await this.#isMissingForMonitor(group, session)
       ? undefined
@@ -87,11 +95,15 @@ export class GroupLookup {
     return isMissing()
   }
 
-  /** Returns the coordinator of a group. @throws {KafkaError} if it is another node, or the state isn't loaded yet */
+  /**
+   * Returns the coordinator of a group.
+   *
+   * @throws {KafkaError} if another node coordinates the group, or its state isn't loaded yet
+   */
   async coordinator (group: string, session: Session, right: GroupRight = 'join'): Promise<Coordinator> {
     await this.check(group, session, right)
     const { clock } = this.#runtime
-    // another node may have named this one before it knows that itself
+    // Another node may have sent the client here before this node has learned that it is the coordinator.
     const untilMs = clock.nowMs() + LOAD_PATIENCE_MS
     while (this.#mayBeStarting(group) && clock.nowMs() < untilMs && !session.signal.aborted) {
       await clock.delay(STARTING_EVERY_MS, session.signal)
@@ -105,7 +117,10 @@ export class GroupLookup {
     return await withDeadline(clock, LOAD_PATIENCE_MS, { late }, async () => await this.load(named))
   }
 
-  /** Asks a group's coordinator, and confirms its refusals: one that was replaced lacks newer groups and members. */
+  /**
+   * Runs `ask` with a group's coordinator. Before a refusal or an error is returned, this confirms that the node is
+   * still the coordinator: a replaced coordinator doesn't know newer groups and members, and would refuse them wrongly.
+   */
   async ask<T> (
     group: string,
     session: Session,
@@ -125,7 +140,7 @@ export class GroupLookup {
     }
   }
 
-  /** Returns true if this node's catalog has neither a stream nor its purge. */
+  /** Returns true if this node's catalog knows nothing of a stream, not even that it was purged. */
   isUnknown (stream: StreamId): boolean {
     return this.#runtime.catalog.byStream(stream) == null && this.#runtime.catalog.whyGone(stream) == null
   }
@@ -148,7 +163,10 @@ export class GroupLookup {
     return await this.#coordinators.get(stream)
   }
 
-  /** Resolves once what a coordinator has answered is committed, and no other node can have changed it before. */
+  /**
+   * Resolves once the coordinator's state is committed, and it is certain that no other node had taken over before the
+   * call.
+   */
   async confirm (group: string, coordinator: Coordinator | undefined): Promise<void> {
     if (coordinator != null) {
       await this.#coordinators.confirm(this.#streamOf(group)!.stream, coordinator.log)

@@ -74,7 +74,8 @@ export class Groups {
     this.#metadata = metadata
     this.#topics = new SubscribedTopics(runtime)
     const { client, clock, catalog, shards } = runtime
-    // a removed stream has no topic, but may be restored. An unknown one may be newer than this node's catalog
+    // The coordinator deletes the offsets of a stream without a name. So a removed stream keeps its name, because it
+    // may be restored. An unknown stream gets an empty name, because it may be newer than this node's catalog.
     const topicName = (stream: StreamId): string | undefined =>
       topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name ??
         (this.#lookup.isUnknown(stream) ? '' : undefined)
@@ -115,13 +116,14 @@ export class Groups {
   }
 
   /**
-   * Loads groups as soon as this node coordinates them, before any member asks: the session timeouts of their members
-   * start then. A client that comes back late, as a new member, would otherwise have to wait for its own old session.
+   * Loads groups as soon as this node becomes their coordinator, before any member asks, because loading starts the
+   * members' session timeouts. Otherwise, a client that comes back late as a new member would have to wait for its own
+   * old session to expire.
    */
   start (): void {
     this.#stopTakingOver = this.#runtime.clock.every(TAKE_OVER_EVERY_MS, () => {
       for (const named of this.#lookup.streams()) {
-        this.#lookup.load(named).catch(() => {/* another node coordinates them, or this one tries again */})
+        this.#lookup.load(named).catch(() => {/* another node is the coordinator, or the next round tries again */})
       }
     })
   }
@@ -243,10 +245,14 @@ export class Groups {
     return session.version >= 3 ? answer : { errorCode: answer.errorCode ?? answer.members?.[0]?.errorCode }
   }
 
-  /** Passes a member's request on. @param loading - error code while the coordinator loads the group */
+  /**
+   * Passes a member's request to its group's coordinator.
+   *
+   * @param loading - the error code to return while the coordinator loads the group
+   */
   async #settle (group: string, event: Request, session: Session, loading: number): Promise<Omit<Answer, 'request'>> {
     if (group === '') {
-      return { errorCode: KAFKA.invalidGroupId } // it can only have offsets
+      return { errorCode: KAFKA.invalidGroupId } // The group with the empty name can have offsets, but no members.
     }
     try {
       const coordinator = await this.#lookup.coordinator(group, session)
@@ -275,7 +281,7 @@ export class Groups {
   ): Promise<ResponseOf<'ListGroups'>> {
     const here = await Promise.all(
       this.#lookup.streams().map(async named =>
-        // other nodes list the others
+        // Loading fails for the streams of other coordinators, whose nodes list those groups.
         await this.#lookup.load(named).then(listedBy, () => [])
       )
     )

@@ -1,11 +1,14 @@
 /**
- * Charges each key of one coordinator to a login, which gets a fair share of the space. What doesn't grow is always
- * admitted, so existing groups can always commit.
+ * Charges each stored key of one coordinator to a login, so that each login gets a fair share of the space. A change
+ * that adds no bytes is always admitted, so existing groups can always commit.
  */
 import { FairShares } from '../../../base/fair-shares.js'
 import { fromText, sha256, toHex } from '../../../chain/index.js'
 
-/** bytes of all groups in one stream: `KeyedLog` needs less than four times their sum of the stream */
+/**
+ * The limits for the bytes of all groups in one stream. `KeyedLog` needs the stream to retain less than four times
+ * their sum.
+ */
 export const STATE_BYTES = { shared: 10 * 1024 * 1024, reserve: 5 * 1024 * 1024, reservePerUser: 128 * 1024 }
 const PAYER_BYTES = 8
 
@@ -18,7 +21,7 @@ export class KeyCharges {
   readonly #charges = new Map<string, { readonly payer: string, readonly bytes: number }>()
   readonly #shares = new FairShares(STATE_BYTES)
 
-  /** Returns true if the payer may give keys these sizes. */
+  /** Returns true if the payer has enough space to give these keys these sizes. */
   admits (payer: string, sizes: Iterable<readonly [key: string, bytes: number]>): boolean {
     let all = 0
     let held = 0

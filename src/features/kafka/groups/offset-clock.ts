@@ -26,7 +26,10 @@ export class OffsetClock {
     return Math.max(this.#wallMs(), this.#steadyMs())
   }
 
-  /** Returns the time before which a stamp has expired. Both the wall clock and the monotonic clock must agree. */
+  /**
+   * Returns the time before which a stored commit time counts as expired. An offset only expires if both the wall clock
+   * and the monotonic clock say so.
+   */
   expiredBeforeMs (): number {
     if (this.#clock.nowMs() - this.#startedMs < GRACE_MS) {
       return -Infinity

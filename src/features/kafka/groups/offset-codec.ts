@@ -5,11 +5,11 @@ import { KafkaOffset } from './pb/kafka-group.pb.js'
 export const SEPARATOR = '\0'
 
 export interface Offset {
-  /** the next height to read. Some clients commit a negative one to reset their position */
+  /** the next height to read. Some clients commit a negative offset to reset their position */
   readonly offset: number
   readonly metadata?: string
   readonly committedMs: number
-  /** see `payerOf` */
+  /** the login that the offset is charged to; see `payerOf` */
   readonly payer: string
 }
 

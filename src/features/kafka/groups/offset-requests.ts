@@ -21,7 +21,7 @@ import type { GroupLookup, GroupsRuntime } from './group-lookup.js'
 /** limit for asking the coordinator of a transaction, in ms */
 const INQUIRE_TIMEOUT_MS = 10_000
 const METADATA_LENGTH_MAX = 4_096
-/** as Kafka reports a partition without a committed offset */
+/** what Kafka reports for a partition without a committed offset */
 const NO_OFFSET = { committedOffset: -1, metadata: '' }
 
 type OffsetsTopic = ItemOf<RequestOf<'OffsetFetch'>['topics']>
@@ -100,7 +100,11 @@ export class OffsetRequests {
     })
   }
 
-  /** Checks the offsets of a request. @param store - stores the valid ones, and returns their error code */
+  /**
+   * Checks the offsets of a request, and builds the response.
+   *
+   * @param store - stores the valid offsets, and returns their error code
+   */
   async #store (
     topics: RequestOf<'TxnOffsetCommit'>['topics'],
     { peer }: Session,
@@ -218,7 +222,7 @@ export class OffsetRequests {
         return { groupId, topics: found }
       } catch (err) {
         const errorCode = this.#lookup.codeOf(err)
-        // version 1 has an error for each partition only
+        // Version 1 has no error code for the group, so each partition gets the error.
         return {
           groupId,
           errorCode,
@@ -261,7 +265,7 @@ export class OffsetRequests {
     }))
   }
 
-  /** Returns the partitions with these streams that the client may find. */
+  /** Returns the topics and partitions of these streams, as far as the client may see them. */
   #topicsWith (streams: Iterable<StreamId>, { peer }: Session): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
     for (const stream of streams) {

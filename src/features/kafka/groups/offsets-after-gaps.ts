@@ -1,6 +1,7 @@
 /**
- * Monitors subtract a group's offset from the end of its partition, so the gap of a recovery would count as a lag of
- * billions. OffsetFetch therefore reports an offset after the gap, wherever no consumer can miss a record by that.
+ * Hides the gaps of recoveries from the lag of groups. A recovery makes a partition's offsets jump by billions.
+ * Monitors subtract a group's offset from the end of its partition, so they would report that gap as lag. OffsetFetch
+ * therefore reports an offset after the gap, provided that no consumer can miss a record as a result.
  */
 import { withTimeout } from '../../../base/deadline.js'
 import { inParallel } from '../../../base/in-parallel.js'
@@ -9,13 +10,14 @@ import type { Height, Recovery, StreamId } from '../../../chain/index.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 
-/** how many partitions are looked at concurrently, and how long all of them may take, in ms */
+/** how many partitions are looked up concurrently */
 const CONCURRENCY = 16
+/** the time limit for all lookups together, in ms */
 const LOOKUP_MS = 2_000
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock'>
 
-/** Returns a function that turns each of these committed offsets into the one to report. */
+/** Returns a function that maps each of these committed offsets to the offset that OffsetFetch reports. */
 export async function offsetsAfterGaps (
   { access, catalog, client, clock }: Runtime,
   committed: ReadonlyMap<StreamId, { readonly offset: number }>,
@@ -40,7 +42,7 @@ export async function offsetsAfterGaps (
             moved.set(`${stream} ${offset}`, reportedOffset(recoveries, { offset, next: height, last }))
           }
         } catch {
-          // the committed offset is correct for consumers
+          // The committed offset is then reported unchanged, which is correct for consumers.
         }
       })
   )
@@ -49,10 +51,11 @@ export async function offsetsAfterGaps (
 }
 
 /**
- * Returns the offset of the next record if a gap lies before it.
+ * Returns the offset to report: that of the next record if a gap lies between `offset` and that record, and otherwise
+ * `offset`.
  *
- * @param last - the partition's last record, for a client that can't consume. Its offset also skips the gaps between
- * the unread records
+ * @param last - the partition's last record. It is only given for a client that can't consume, whose result also skips
+ * the gaps between the unread records
  */
 export function reportedOffset (
   recoveries: ReadonlyArray<Pick<Recovery, 'cut' | 'resumeAt'>>,

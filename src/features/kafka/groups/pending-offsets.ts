@@ -1,6 +1,7 @@
 /**
  * The offsets that transactions have sent to the groups of one coordinator. They become a group's position when the
- * transaction's coordinator commits them, after its records. An abort is not reported, so this class asks.
+ * transaction's coordinator commits them, after it has written the records. The transaction's coordinator doesn't
+ * report an abort, so this class regularly asks whether each transaction is still unfinished.
  */
 import { unlessAborted } from '../../../base/abort.js'
 import { decodeOffset, encodeOffset, SEPARATOR } from './offset-codec.js'
@@ -13,16 +14,20 @@ import type { Offset } from './offset-codec.js'
 import type { KeyCharges } from './key-charges.js'
 
 const ASK_EVERY_MS = 1_000
-/** the same while a member waits */
+/** how often a transaction's coordinator is asked while a member waits for the transaction, in ms */
 const ASK_WAITING_EVERY_MS = 200
-/** how long a member waits for an open transaction before that is aborted, in ms */
+/** how long a member waits for an open transaction before the transaction is aborted, in ms */
 const ABORT_AFTER_MS = 5_000
 /** most bytes of one transaction's offsets for a group, which must fit into a block */
 const PENDING_BYTES_MAX = 896 * 1024
-/** what each offset is charged besides its texts, as a committed one is */
+/** what each offset is charged in addition to its texts. A committed offset costs the same */
 const OFFSET_COST_BYTES = 64
 
-/** Asks the coordinator of a transactional id for its transaction. @param abort - is aborted first if it is open */
+/**
+ * Asks the coordinator of a transactional id for the id's current transaction.
+ *
+ * @param abort - a transaction to abort first, if it is still open
+ */
 export type Inquire = (id: string, abort?: TransactionNumber) => Promise<Inquiry>
 
 interface Pending {
@@ -30,12 +35,15 @@ interface Pending {
   readonly id: string
   readonly transaction: TransactionNumber
   offsets: ReadonlyMap<StreamId, Offset>
-  /** the member that has sent them; empty if it has named none, or if they were loaded */
+  /**
+   * The member that has sent the offsets; empty if the request named no member, or if the offsets were loaded from
+   * storage.
+   */
   member: string
   readonly sinceMs: number
   readonly gone: PromiseWithResolvers<void>
   asking?: Promise<void> | undefined
-  /** set once a member has waited for them */
+  /** set once a member has begun to wait for these offsets */
   waiting?: Promise<void>
 }
 
@@ -81,8 +89,8 @@ export class PendingOffsets {
   }
 
   /**
-   * Adds offsets to those of an id's open transaction. Returns the change to write; `late` if the id has a later
-   * transaction, and `full` if there is no space for them.
+   * Adds offsets to the pending offsets of an id's open transaction, and returns the change to write. Returns `late` if
+   * the id already has a later transaction, and `full` if there is no space for the offsets.
    *
    * @param offsets - at least one, all with the same payer
    */
@@ -122,7 +130,7 @@ export class PendingOffsets {
       : undefined
   }
 
-  /** Removes all of a group, and returns the changes to write. */
+  /** Removes all pending offsets of a group, and returns the changes to write. */
   dropGroup (group: string): Change[] {
     return this.#of(group).map(pending => this.#remove(pending))
   }
@@ -140,8 +148,9 @@ export class PendingOffsets {
   }
 
   /**
-   * Resolves when the offsets that a group has pending now are committed or dropped. Their records can then be read, so
-   * a partition's new owner restores its state with them. A transaction that stays open for five seconds is aborted.
+   * Resolves when a group's currently pending offsets are committed or dropped. The records of their transactions can
+   * then be read, so a partition's new owner sees those records when it restores its state. A transaction that stays
+   * open for five seconds is aborted.
    *
    * @param matters - selects the transactions, by their members and the streams of their offsets
    * @throws the reason of the signal, or of `stop`
@@ -159,7 +168,10 @@ export class PendingOffsets {
     await unlessAborted(gone, signal)
   }
 
-  /** Returns true if a partition's new owner has to wait for offsets, which then counts as waiting in `settled`. */
+  /**
+   * Returns true if a partition's new owner has to wait for pending offsets. As with `settled`, their transactions are
+   * then aborted if they stay open too long.
+   */
   delays (group: string, stream: StreamId): boolean {
     const all = this.#of(group).filter(({ offsets }) => offsets.has(stream))
     for (const pending of all) {
@@ -237,7 +249,7 @@ export class PendingOffsets {
       if (!isSame(transaction, unfinished) && this.#groups.get(group)?.get(id) === pending) {
         await write([this.#remove(pending)])
       }
-    }).catch(() => {/* it is asked again, or this coordinator has stopped */}).finally(() => {
+    }).catch(() => {/* the next round asks again, unless this coordinator has stopped */}).finally(() => {
       pending.asking = undefined
     })
     await pending.asking

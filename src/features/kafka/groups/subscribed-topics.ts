@@ -10,7 +10,7 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Partition, Topic } from './assignors.js'
 import type { Surroundings } from './consumer.js'
 
-/** matching lets other work run after this time, in ms */
+/** how long the matching of names may run before other work gets a turn, in ms */
 const SLICE_MS = 5
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'clock'>
@@ -35,7 +35,7 @@ export class SubscribedTopics {
     this.#runtime = runtime
   }
 
-  /** another object after each change of the catalog or of a permission */
+  /** the current topics. This is a new object after each change of the catalog or of a permission */
   get snapshot (): Snapshot {
     const { catalog, access: { unchanged } } = this.#runtime
     if (this.#snapshot?.end !== catalog.end || this.#snapshot.unchanged !== unchanged) {
@@ -98,7 +98,10 @@ export class SubscribedTopics {
     }
   }
 
-  /** Returns the partition that a stream is; an empty text, which no member has, if it isn't one of a topic. */
+  /**
+   * Returns the partition id of a stream. If the stream belongs to no topic, returns an empty string, which no member
+   * owns.
+   */
   partitionOf (stream: StreamId): Partition {
     const { catalog } = this.#runtime
     const found = topicOf(catalog, stream)

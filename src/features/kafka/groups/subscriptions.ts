@@ -27,7 +27,10 @@ export function subscribedTopics ({ type, members }: ClassicGroup): ReadonlySet<
   }
 }
 
-/** Returns the partitions in a member's assignment; undefined if that is unknown, as above. */
+/**
+ * Returns the partitions in a member's assignment; undefined if the member is no consumer, or the assignment is
+ * invalid.
+ */
 export function assignedPartitions ({ type }: ClassicGroup, assignment: Uint8Array): TopicPartitions[] | undefined {
   try {
     return type === 'consumer' ? topicsIn(assignment, 'assignment') : undefined
@@ -37,10 +40,10 @@ export function assignedPartitions ({ type }: ClassicGroup, assignment: Uint8Arr
 }
 
 /**
- * Every version of both structures begins with its number and a list of topics. In an assignment, each topic has a list
- * of partitions.
+ * Parses a consumer's subscription or assignment. In every version, both begin with the version's number and a list of
+ * topics. In an assignment, each topic has a list of partitions.
  *
- * @throws {RangeError}
+ * @throws {RangeError} if the bytes end too early
  */
 function topicsIn (structure: Uint8Array, kind: 'subscription' | 'assignment'): TopicPartitions[] {
   const bytes = Buffer.from(structure.buffer, structure.byteOffset, structure.length)

@@ -1,6 +1,7 @@
 /**
- * Processes the batches of one connection in their order, and lets the node do other work between those that take long
- * to decompress. Rejecting them instead would make some clients send the whole request again, without end.
+ * Processes the batches of one connection in their order. After batches that took long to decompress, the node's other
+ * work gets a turn before the next batch. Rejecting such batches instead would make some clients repeat the whole
+ * request forever.
  */
 import PQueue from 'p-queue'
 import { nextTurn } from '../../../base/clock.js'
@@ -39,7 +40,7 @@ export class BatchTurns {
       return await write()
     }
 
-    // the next batch waits only until this one has begun
+    // The result is wrapped, so that the next batch only waits until this write has begun, not until it has ended.
     const { result } = await this.#waiting.add(async () => {
       await this.#untilTurn(session)
       for (let ms = quotaMs(); ms > 0; ms = quotaMs()) {

@@ -45,21 +45,30 @@ import type { Staging } from '../transactions/staging.js'
 import type { TransactionalProducers } from '../transactions/transactional-producers.js'
 
 const PRODUCER_ID_BYTES = 6
-/** least time for a write that waits for no other replica, in ms: a request's timeout only covers that wait */
+/**
+ * The shortest timeout for a write that waits for no other replica, in ms. In Kafka, a request's own timeout only
+ * limits the wait for other replicas.
+ */
 const OWN_WRITE_MS = 30_000
-/** how long the refusal of a batch waits while the node looks for its producer's earlier batches, in ms */
+/** how long the refusal of a batch is delayed while the node searches for the producer's earlier batches, in ms */
 const SEARCH_WAIT_MS = 2_000
-/** how often a batch with `acks=0` that waits for its quota looks at it again, in ms */
+/** how often a waiting batch with `acks=0` checks its quota again, in ms */
 const QUOTA_LOOK_EVERY_MS = 100
-/** limit for requests without one, in ms */
+/** the longest time that a write may take, whatever the request's timeout is, in ms */
 const TIMEOUT_MS_MAX = 600_000
-/** work for zstd's window that is free: that of two blocks with the largest window, which any batch may need */
+/**
+ * The work for zstd's window that isn't charged to the client's budget. It covers two blocks with the largest window,
+ * which any batch may need.
+ */
 const FREE_WINDOW_WORK = 256 * 1024
-/** after its request has waited this long for an overloaded node, in ms, a client is told to pause */
+/** how long a request may wait for an overloaded node before its client is told to pause, in ms */
 const THROTTLED_AFTER_MS = 1_000
-/** The pause is short, so that the node doesn't run out of work. */
+/** how long that client is told to pause, in ms. The pause is short, so that the node doesn't run out of work */
 const THROTTLE_MS = 100
-/** what a batch counts as, in requests: a client can't merge those that wait, so more of them have to share a sync */
+/**
+ * The share of a request that a batch counts as for admission. A Kafka client can't merge batches that already wait at
+ * the node, so more of them have to begin together to share a sync.
+ */
 const BATCH_WEIGHT = 1 / 4
 
 const ACKS: ReadonlyMap<number, Ack> = new Map([[-1, 'quorum'], [0, 'none'], [1, 'master']])
@@ -102,8 +111,9 @@ interface Writing {
   /** waits for recent grants and topics, once for all batches */
   readonly awaitCatalog: () => Promise<boolean>
   /**
-   * returns true if the client was within its quotas when the first batch was written. A request waits for them as a
-   * whole, so that batch must not use them up for the others
+   * Returns true if the client was within its quotas when the request's first batch was written. All batches of the
+   * request may then exceed the quotas. A request waits for its quotas as a whole, so its first batch must not use them
+   * up for the others.
    */
   readonly mayOverdraw: () => boolean
 }
@@ -129,7 +139,7 @@ export class Produce {
   readonly #runtime: Runtime
   readonly #options: ProduceOptions
   readonly #producers: Producers
-  /** by the signal of a connection */
+  /** the queues that keep each connection's batches in order, by the connection's signal */
   readonly #turns = new WeakMap<AbortSignal, { readonly turns: BatchTurns, readonly lane: Lane }>()
 
   constructor (runtime: Runtime, options: ProduceOptions) {
@@ -151,7 +161,10 @@ export class Produce {
     return quotaWaitMs(access.rates, peer, 'append', streams)
   }
 
-  /** Without a transactional id, a client always gets a new id, and its former one stays valid. */
+  /**
+   * Answers InitProducerId. Without a transactional id, a client always gets a new producer id, and its former id stays
+   * valid.
+   */
   async #init (request: RequestOf<'InitProducerId'>, session: Session): Promise<ResponseOf<'InitProducerId'>> {
     if (request.transactionalId == null && (request.producerId === -1) !== (request.producerEpoch === -1)) {
       return { errorCode: KAFKA.invalidRequest, producerEpoch: -1 }
@@ -203,8 +216,8 @@ export class Produce {
     }
   }
 
-  // no await before all batches have taken their place in the connection's turns, so that records are written in the
-  // order of the requests
+  // Nothing may be awaited before all batches have their place in the connection's queues. Otherwise, records could be
+  // written in another order than that of the requests.
   async #produce (request: RequestOf<'Produce'>, session: Session): Promise<ResponseOf<'Produce'> | undefined> {
     const { acks, timeoutMs, topicData } = request
     const ack = ACKS.get(acks)
@@ -212,7 +225,7 @@ export class Produce {
     const { turns, lane } = this.#turns.get(session.signal) ??
       { turns: new BatchTurns(clock, this.#options.budget), lane: new Lane() }
     this.#turns.set(session.signal, { turns, lane })
-    // a client that gets no response wouldn't learn that its records were dropped
+    // A batch with `acks=0` waits without a limit, because its client wouldn't learn that the records were dropped.
     const patience = ack === 'none'
       ? {}
       : { timeoutMs: Math.max(timeoutMs, OWN_WRITE_MS), isAbandoned: () => session.signal.aborted }
@@ -261,7 +274,7 @@ export class Produce {
       return waitedMs < THROTTLED_AFTER_MS ? { responses } : { responses, throttleTimeMs: THROTTLE_MS }
     }
     if (responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => errorCode != null))) {
-      // without an answer, this is the only way to make a client look for the new leader
+      // This closes the connection, which is the only way to make a client without responses look for the new leader.
       throw new KafkaError(KAFKA.unknownServerError, 'A request with acks 0 failed')
     }
 
@@ -285,7 +298,8 @@ export class Produce {
     }
     let isWithinQuota: boolean | undefined
     const mayOverdraw = (): boolean => {
-      // the connection has waited for the quota, and a client without responses would never repeat a refused batch
+      // The connection has already waited for the quota. A batch with `acks=0` is never refused, because its client
+      // would not repeat it.
       isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
       return isWithinQuota
     }
@@ -293,7 +307,10 @@ export class Produce {
     return { transactionalId, ack, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
   }
 
-  /** Returns how long a batch has to wait because earlier ones have exceeded the quota as far as they may, in ms. */
+  /**
+   * Returns how long a batch has to wait, in ms, because earlier batches have already exceeded the quota by as much as
+   * is allowed.
+   */
   #overdrawnMs ({ peer, topic, partition }: Place): number {
     const { catalog, access: { rates } } = this.#runtime
     const stream = rates.isBounded ? partitionOf(catalog, topic, partition)?.stream : undefined
@@ -315,7 +332,9 @@ export class Produce {
     return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message, recordErrors }
   }
 
-  /** Records that a batch will be sent again, so that later ones don't overtake it. */
+  /**
+   * Records that the client will send a refused batch again, so that the producer's later batches don't overtake it.
+   */
   #refused (place: Place, records: Uint8Array, errorCode: number | undefined): void {
     const producer = RETRIED.includes(errorCode!) ? producerOf(records) : undefined
     if (producer != null) {
@@ -327,7 +346,8 @@ export class Produce {
     const named = allowedPartition(this.#runtime, place.peer, 'append', place)
     if (typeof named === 'number') {
       if (!await request.awaitCatalog() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
-        this.#refused(place, records, KAFKA.notEnoughReplicas) // later batches may have overtaken it meanwhile
+        // Later batches may have overtaken this batch during the wait.
+        this.#refused(place, records, KAFKA.notEnoughReplicas)
         throw new BusyError(`Topic ${place.topic}, or the permission of ${place.peer} for it, is still propagating`)
       }
       this.#refused(place, records, named)
@@ -340,7 +360,7 @@ export class Produce {
     } catch (err) {
       this.#refused(place, records, produceCode(err))
       if (err instanceof SearchingError) {
-        // the client's next attempt then gets a definite answer
+        // Waiting for the search lets the client's next attempt get a definite answer.
         await request.deadline.within(SEARCH_WAIT_MS, err.ended).catch(() => {})
       }
       throw err
@@ -348,8 +368,9 @@ export class Produce {
   }
 
   /**
-   * Appends a batch. Its offset is -1 if it was written before and is trimmed, or if its records aren't consecutive,
-   * because a former leader has written only the first of them.
+   * Appends a batch, and returns its offset. The offset is -1 if the batch is a repeat whose records were trimmed
+   * since. It is also -1 if the records aren't consecutive, which happens if a former leader has written only a part of
+   * the batch.
    */
   async #append (
     owner: SegmentOwner,
@@ -435,7 +456,7 @@ export class Produce {
           stream,
           frame,
           batchBytes: index === 0 ? batchBytes : undefined,
-          // counted with the last frame, so that a quota refuses all of them or none
+          // The whole batch is counted with its last frame, so that a quota refuses either all frames or none.
           used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
           mayOverdraw: request.mayOverdraw(),
           ack,
@@ -479,10 +500,10 @@ export class Produce {
     }
   }
 
-  /** Converts a batch, and counts the work of its decompression, or of copying a large one. */
+  /** Converts a batch to frames. Counts the work of decompressing the batch, or of copying it if it is large. */
   #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
     if (batch.codec === 0) {
-      // admission lets several large records begin in one turn
+      // Admission lets several large records begin in one turn, so their copying is counted here.
       turns.count(batch.records.length > FRAME_BYTES_MAX ? batch.records.length : 0)
       return toFrames(batch, options)
     }
@@ -492,7 +513,7 @@ export class Produce {
       const bytes = frames.reduce((sum, { length }) => sum + length, 0)
       const work = Math.max(bytes, windowWork(batch.codec, batch.records))
       turns.count(work)
-      // quotas count only the bytes that are written
+      // Quotas only count the bytes that are written, so the decoder's additional work is charged to the budget.
       if (work > bytes + FREE_WINDOW_WORK) {
         this.#options.budget.charge(session, work - bytes)
       }
@@ -519,9 +540,11 @@ export class Produce {
   }
 
   /**
-   * Appends a frame of a batch. As in Kafka, a batch is a repeat only if it begins and ends like one that was written.
-   * A large batch may have been written in part, or cut into other frames. Returns the height of its first record, or
-   * -1 as `#append` does.
+   * Appends one frame of a batch. Returns the height of the frame's first record, or -1 as `#append` does.
+   *
+   * As in Kafka, a batch only counts as a repeat if it begins and ends like a batch that was written. But a large batch
+   * may have been written only in part, or split into different frames. The records that are still missing are then
+   * appended.
    */
   async #place (
     request: AppendRequest,

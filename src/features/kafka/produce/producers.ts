@@ -1,13 +1,16 @@
 /**
- * Kafka's rules for the epochs and first sequences of idempotent producers, per partition. The stream's chain has the
- * sequences, with one producer of Catenary for each id and epoch. What is kept here only saves lookups, and describes
- * the producers that have written since this node became the leader.
+ * Applies Kafka's rules for the epochs and first sequences of idempotent producers, per partition. The stream itself
+ * stores the sequences: each Kafka producer id and epoch is one producer of Catenary. This class only saves lookups,
+ * and describes the producers that have written since this node became the leader.
  *
- * A partition knows a producer for a day after its last batch, as in Kafka, even if the master's table has evicted it.
+ * As in Kafka, a partition knows a producer for a day after its last batch, even if the master has evicted the producer
+ * from its table.
+ *
  * A producer that a partition doesn't know may begin with a sequence above 0, for example because its topic was created
- * again. But the batch may also have overtaken others, which wait at a former leader. Clients repeat their batches in
- * order, so such a batch is refused once, and its repeat *resumes* the producer. That gets another name in Catenary,
- * which shows for as long as the producer is known that the sequences below its last one may never have been written.
+ * again. But such a batch may also have overtaken earlier batches that still wait at a former leader. The batch is
+ * therefore refused once. Clients repeat their batches in order, so if the same batch comes again first, nothing is
+ * missing before it, and it *resumes* the producer. A resumed producer has a different name in Catenary. That name
+ * records that its earlier sequences may never have been written.
  */
 import { lruCache } from '../../../base/lru-cache.js'
 import { BusyError } from '../../../base/errors.js'
@@ -20,7 +23,7 @@ import type { EvictedProducers } from '../../../node/services/evicted-producers.
 import type { LastBlock } from '../../../chain/log/producers-table.js'
 import type { BatchProducer } from '../wire/batch.js'
 
-/** of all partitions together */
+/** the most producers that are remembered, in all partitions together */
 export const PRODUCERS_NOTED_MAX = 65_536
 /** Kafka's sequences start at 0 again after 2³¹ - 1 */
 const SEQUENCES = 2 ** 31
@@ -28,9 +31,12 @@ const SEQUENCES = 2 ** 31
 const RETRY_MS_MAX = 30_000
 /** how long a partition knows a producer after its last batch, in ms: Kafka's `producer.id.expiration.ms` */
 const PRODUCER_KNOWN_MS = 24 * 3_600_000
-/** how long a producer that can't be found waits before it may continue, in ms: clients give up a batch by then */
+/**
+ * How long a producer has to wait before it may continue, if its earlier batches may be in a part of the partition that
+ * can't be searched, in ms. Clients give up a batch within this time.
+ */
 export const UNCERTAIN_MS = 5 * 60_000
-/** a record's time that is further ahead of this node's clock isn't the time at which it was made, in ms */
+/** how far a record's timestamp may be ahead of this node's clock and still count as its creation time, in ms */
 const CLOCK_SKEW_MS_MAX = 60_000
 
 /** A producer's last batch in a partition. */
@@ -38,7 +44,7 @@ export interface LastBatch {
   readonly stream: StreamId
   readonly id: number
   readonly epoch: number
-  /** of its last record, in Kafka's numbers */
+  /** the sequence of the batch's last record, in Kafka's numbers */
   readonly sequence: number
   /** when it was written, in ms since 1970 */
   readonly atMs: number
@@ -52,11 +58,11 @@ export interface Numbers {
   readonly sequence: Sequence
   /** the producer's last block in the partition */
   readonly recalled?: LastBlock | undefined
-  /** if the partition doesn't know the producer, it may continue with this sequence */
+  /** true if the producer may begin with this sequence although the partition doesn't know it */
   readonly mayIntroduce?: boolean
-  /** the producer's first batch in this partition had a sequence above 0 */
+  /** true if the producer's first batch in this partition had a sequence above 0 */
   readonly isResumed?: boolean
-  /** the partition has an earlier epoch of the producer, so this one must begin with 0 */
+  /** true if the partition has an earlier epoch of the producer, so that this epoch must begin with sequence 0 */
   readonly isNewEpoch?: boolean
 }
 
@@ -91,9 +97,9 @@ export class Producers {
   readonly #clock: Clock
   readonly #evicted: Pick<EvictedProducers, 'recall'>
   readonly #last = lruCache<string, LastBatch>(PRODUCERS_NOTED_MAX)
-  /** the lowest sequence that was refused, and that the client will send again */
+  /** for each producer and partition, the lowest sequence that was refused and that the client will send again */
   readonly #refused = lruCache<string, { readonly sequence: number, readonly atMs: number }>(PRODUCERS_NOTED_MAX)
-  /** the producer of the last batch: all batches of a request have the same one */
+  /** caches the producer of the last batch, because all batches of a request have the same producer */
   #latest: Producer | undefined
 
   constructor (clock: Clock, evicted: Pick<EvictedProducers, 'recall'>) {
@@ -102,6 +108,8 @@ export class Producers {
   }
 
   /**
+   * Translates a batch's producer and sequence to Catenary's numbers.
+   *
    * @param timeMs - the time of the batch's first record
    * @throws {KafkaError} if the partition has a later epoch of the producer, or the batch has no sequence
    * @throws {BusyError} while it is unknown whether the batch is a repeat
@@ -112,7 +120,7 @@ export class Producers {
       throw new KafkaError(KAFKA.invalidRecord, `A batch of producer ${id} has no sequence or no epoch`)
     }
     if (!Number.isSafeInteger(id)) {
-      // two such ids can be the same number here, and one producer's batch would count as a repeat of the other's
+      // Two such ids could round to the same number, and one producer's batch would count as a repeat of the other's.
       throw new KafkaError(KAFKA.invalidRecord, `The producer id ${id} is too large. Get one with InitProducerId`)
     }
     const isKnown = ({ producer }: Identity): boolean => owner.lastSequenceOf(producer) > 0
@@ -120,7 +128,8 @@ export class Producers {
       const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
       return isKnown(whole) || isKnown(resumed)
     }
-    // after a change of the leader, the chain shows the neighboring epochs
+    // A new leader doesn't remember the producer's epoch, so it looks in the stream for the next and the previous
+    // epoch.
     const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??
       [epoch + 1, epoch - 1].find(other => other >= 0 && hasEpoch(other)) ?? epoch
     if (epoch < known) {
@@ -138,7 +147,7 @@ export class Producers {
     const mayIntroduce = this.#isRepeatOfOldest(batch, place) && sequence > 0 && !isNewEpoch && found == null
     const isResumed = mayIntroduce || found?.identity === resumed
     const { name, producer } = isResumed ? resumed : whole
-    // the sequences that have passed since Kafka's last started at 0 again
+    // Kafka's sequences wrap around and Catenary's don't, so this counts how often they have wrapped.
     const rounds = Math.max(0, Math.round(((recalled?.sequence ?? 0) - sequence) / SEQUENCES))
     const first = sequence + 1 + rounds * SEQUENCES
 
@@ -184,7 +193,7 @@ export class Producers {
     }
   }
 
-  /** Notes a batch that the client will send again: those behind it must not be written first. */
+  /** Notes a batch that the client will send again, so that the producer's later batches aren't written before it. */
   refused (batch: BatchProducer, place: Place): void {
     if (!this.#overtakes(batch, place)) {
       this.#refused.set(refusedKey(batch, place), { sequence: batch.sequence, atMs: this.#clock.nowMs() })
@@ -213,7 +222,10 @@ export class Producers {
     return this.#latest
   }
 
-  /** Returns true if this is the oldest batch that was refused. From this batch on, that refusal no longer counts. */
+  /**
+   * Returns true if this batch repeats the producer's oldest refused batch. That refusal is forgotten once this batch
+   * or an earlier batch arrives.
+   */
   #isRepeatOfOldest (batch: BatchProducer, place: Place): boolean {
     const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
     if (refused != null && refused.sequence >= batch.sequence) {
@@ -231,8 +243,9 @@ export class Producers {
 }
 
 /**
- * Returns true if a batch was made after a time, so that it can't have been written before. Its record's time is the
- * only evidence. A producer that has written before also has to wait until its earlier batches have expired.
+ * Returns true if a batch was created after the time `than`, so that it can't have been written until then. The
+ * timestamp of its first record is the only evidence. A batch with a sequence above 0 also has to wait until the
+ * producer's earlier batches have expired.
  */
 function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: Timestamp): boolean {
   if (1000 * timeMs <= than || 1000 * (timeMs - CLOCK_SKEW_MS_MAX) > nowMicros) {
@@ -242,7 +255,7 @@ function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: 
   return sequence === 0 || nowMicros - than > 1000 * UNCERTAIN_MS
 }
 
-/** The partition may not exist here yet, so it has no stream. */
+/** The key has the topic's name instead of a stream id, because this node may not know the partition yet. */
 function refusedKey ({ id, epoch }: BatchProducer, { peer, topic, partition }: Place): string {
   return `${peer} ${id} ${epoch} ${partition} ${topic}`
 }

@@ -6,10 +6,15 @@ interface Timer {
   readonly rejects: Array<(err: Error) => void>
 }
 
-/** Limits the time of all writes of one request with one timer. A timer for each would cost more than a small write. */
+/**
+ * Limits the time of all writes of one request with a shared timer. A timer for each write would cost more than a small
+ * write itself.
+ */
 export class RequestDeadline {
   readonly #clock: Clock
-  /** by their duration, which depends on the partition's replicas */
+  /**
+   * One timer for each duration. The partitions of a request can have different timeouts, depending on their replicas.
+   */
   readonly #timers = new Map<number, Timer>()
 
   constructor (clock: Clock) {

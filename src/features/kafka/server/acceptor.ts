@@ -1,4 +1,6 @@
-/** Accepts connections on one address, with TLS or without: the first byte tells which. */
+/**
+ * Accepts connections on one address, both with and without TLS. A connection's first byte shows whether it uses TLS.
+ */
 import { createServer } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { InvalidArgumentError } from '../../../base/errors.js'
@@ -12,12 +14,12 @@ import type { Logger } from '../../../base/log.js'
 import type { Listener } from '../../../node/start/listener.js'
 import type { CertificateFiles } from '../../../node/start/options.js'
 
-/** until a client has sent its first byte and, with TLS, completed its handshake */
+/** how long a client may take to send its first byte and, with TLS, to complete its handshake, in ms */
 const OPENING_MS = 10_000
-/** most connections that haven't done so yet */
+/** the most connections that are still waiting for their first byte or their handshake */
 export const UNOPENED_MAX = 512
 const RELOAD_MS = 60_000
-/** of a TLS handshake; a Kafka request begins with its length, whose first byte is 0 */
+/** the first byte of a TLS handshake. A Kafka request begins with its length, whose first byte is smaller */
 const HANDSHAKE = 22
 
 export interface AcceptorOptions {
@@ -25,7 +27,7 @@ export interface AcceptorOptions {
   readonly certificate: CertificateFiles | undefined
   /** file of the CAs whose certificates are requested from clients @default none are requested */
   readonly clientCa?: string | undefined
-  /** @param isPrivate - no third party can read what is sent */
+  /** @param isPrivate - true if no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void
   /** is called for each TCP connection */
   readonly onAccepted?: () => void
@@ -58,7 +60,8 @@ export class Acceptor {
       timeoutMs: OPENING_MS,
       clock: options.clock
     })
-    // a client may also come without a certificate, so the gateway checks those that it gets
+    // A client may connect without a certificate, so TLS rejects none. The gateway checks the certificates that it
+    // gets.
     this.#tls = createTlsServer({ requestCert: options.clientCa != null, rejectUnauthorized: false }, socket => {
       socket.on('error', () => {
         socket.destroy() // after an invalid record, Node.js leaves the socket open
@@ -137,7 +140,7 @@ export class Acceptor {
     socket.once('readable', () => {
       const first = socket.read(1) as Buffer | null
       if (first == null) {
-        return // it has ended
+        return // The connection has ended without a byte.
       }
       socket.unshift(first)
       if (first[0] !== HANDSHAKE) {

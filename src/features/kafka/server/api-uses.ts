@@ -11,7 +11,7 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   Fetch: { right: 'read', does: 'read', charge: 'rate' },
   ListOffsets: reports('find'),
   DescribeProducers: reports('read'),
-  // `find` is enough unless it creates a topic
+  // The right `find` is enough, unless the request creates a topic.
   Metadata: stores('create', 'room'),
   CreateTopics: stores('create', 'room'),
   CreatePartitions: stores('manage', 'room'),
@@ -20,7 +20,7 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   AlterPartitionReassignments: changes('manage', 'changes'),
   DeleteRecords: changes('manage', 'budget'),
   DeleteTopics: changes('manage', 'budget'),
-  // it needs `transact` for a transactional id. With `monitor`, it answers, but creates no coordinator
+  // For a transactional id, the request needs `transact`. With `monitor`, it is answered, but creates no coordinator.
   FindCoordinator: changes('join', 'budget'),
   JoinGroup: stores('join', 'share'),
   SyncGroup: stores('join', 'share'),
@@ -52,7 +52,7 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   DescribeAcls: reports('observe'),
   DescribeClientQuotas: reports('observe'),
   DescribeUserScramCredentials: reports('observe'),
-  // these need `admin` by name
+  // The next four requests need a grant of `admin` that names the client.
   CreateAcls: stores('trim', 'changes'),
   DeleteAcls: changes('trim', 'changes'),
   AlterClientQuotas: stores('trim', 'changes'),

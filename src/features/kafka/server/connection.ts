@@ -26,22 +26,37 @@ import type { RequestBudget } from './request-budget.js'
 import type { RequestMemory } from './request-memory.js'
 import type { Handlers, Session } from '../session.js'
 
-/** a port scan's first bytes look like the length of a gigabyte */
+/**
+ * The most bytes of a request other than Produce. Without a limit, the first bytes of a port scan could announce a
+ * request of a gigabyte.
+ */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
-/** Clients put the batches for all partitions of a node into one request, and repeat it unchanged if it is refused. */
+/**
+ * The most bytes of a Produce request. It is high because clients put the batches for all partitions of a node into one
+ * request, and repeat a refused request unchanged.
+ */
 export const PRODUCE_BYTES_MAX = 64 * 1024 * 1024
-/** limit for clients without any permission */
+/** the most bytes of a request from a client without any permission */
 export const STRANGER_BYTES_MAX = 64 * 1024
 /**
- * requests of a connection that are processed or wait for their responses; beyond that, nothing more is read. A client
- * without any permission has one
+ * The most requests of a connection that are being processed or wait for their responses. At this limit, the connection
+ * stops reading. A client without any permission may only have one request.
  */
 const REQUESTS_MAX = 32
-/** bytes of those requests, like a native writer's window: more only wait in memory, which makes the node slower */
+/**
+ * The most bytes of a connection's requests in flight, which equals a native writer's window. Further requests would
+ * only wait in memory, which slows the node down.
+ */
 export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
-/** requests that are begun before everything else on the node gets its turn: thousands of small ones can be buffered */
+/**
+ * How many requests a connection begins before the node's other work gets a turn. A socket's buffer can hold thousands
+ * of small requests.
+ */
 const REQUESTS_A_TURN = 8
-/** requests that never wait for memory: all connections together have 16 MiB of them at most */
+/**
+ * The size up to which one request of each connection needn't wait for memory. For all connections together, that is at
+ * most 16 MiB.
+ */
 const SMALL_BYTES_MAX = 4 * 1024
 const FIRST_REQUEST_MS = 10_000
 const IDLE_MS = 10 * 60_000
@@ -55,10 +70,13 @@ const LAST_RESPONSES_MS = 500
 
 /** each request begins with its length */
 const LENGTH_BYTES = 4
-/** and continues with the key of its API */
+/** the position after the key of the request's API, which follows the length */
 const KEY_END = 6
 const HEADER_BYTES_MIN = 10
-/** these wait for their turn on an overloaded node. The others are cheap, or keep groups and transactions alive */
+/**
+ * The requests, besides Produce, that wait for their turn on an overloaded node. The others are cheap, or keep groups
+ * and transactions alive.
+ */
 const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
 
 export interface ConnectionOptions {
@@ -98,9 +116,9 @@ export class Connection {
   readonly #leaving = new AbortController()
   /** aborts when no further response can be sent */
   readonly #closed = new AbortController()
-  /** the node is about to stop, so requests no longer wait for quotas and budgets */
+  /** true once the node is about to stop. Requests then no longer wait for quotas and budgets */
   #isStopping = false
-  /** is called whenever the connection has begun all complete requests, and reads on */
+  /** is called whenever the connection has begun all complete requests, and continues to read */
   #onReading = (): void => {}
   /** ends the current wait for a quota or a budget */
   #endWait = (): void => {}
@@ -117,10 +135,13 @@ export class Connection {
   #inFlightBytes = 0
   /** how long the next request has waited for its client's quota, in ms */
   #throttleMs = 0
-  /** releases the memory of the first request in `#received`, once it is counted */
+  /** releases the memory that is reserved for the first request in `#received`; undefined until it is reserved */
   #releaseFirst: (() => void) | undefined
   #stopIncomplete: (() => void) | undefined
-  /** a quota or a full node stops the reading until a timer or another request ends */
+  /**
+   * True while the next request waits for a quota, a budget, memory or its turn. The connection reads nothing
+   * meanwhile.
+   */
   #isWaiting = false
   #stopTimer: () => void
   /** settled when all responses so far were sent */
@@ -179,7 +200,7 @@ export class Connection {
     socket.resume()
   }
 
-  /** true unless the client, or the anonymous peer, has a permission */
+  /** true if the client has no permission at all. A client that hasn't logged in has those of the anonymous peer */
   get isStranger (): boolean {
     return !this.#options.hasAnyRight(this.#peer)
   }
@@ -205,7 +226,7 @@ export class Connection {
         this.#onReading = () => resolve(this.#received.total)
         this.#receive()
       })
-      // the socket is read between two turns
+      // Node.js reads the socket between two turns of the event loop, so this lets more bytes arrive.
       await nextTurn(clock)
       await nextTurn(clock)
     }
@@ -229,7 +250,10 @@ export class Connection {
     this.#closesAfterResponse = true
   }
 
-  /** Only for requests that are processed one at a time, after the earlier responses. */
+  /**
+   * Calls `call` once the next response is written. This only works for requests that are processed one at a time,
+   * after the earlier responses.
+   */
   afterResponse (call: () => void): void {
     this.#afterResponse = call
   }
@@ -262,12 +286,12 @@ export class Connection {
       this.#endIfDone()
       return
     }
-    // nothing is read for a request whose memory isn't counted
+    // Beyond its length, a request is only read once its memory is reserved.
     const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + PRODUCE_BYTES_MAX
     if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
       socket.pause()
     } else if (!socket.destroyed) {
-      socket.resume() // a destroyed socket would discard the bytes that it has read ahead
+      socket.resume() // A destroyed socket isn't resumed, because it would discard the bytes that it has read ahead.
       this.#onReading()
     }
   }
@@ -297,7 +321,7 @@ export class Connection {
       : undefined
   }
 
-  /** Returns the limit for the next request: the highest one until the key of its API has arrived. */
+  /** Returns the size limit for the next request. Until the key of its API has arrived, that is the highest limit. */
   #bytesMax (): number {
     const key = this.#received.length < KEY_END
       ? ProduceApi.key
@@ -306,7 +330,10 @@ export class Connection {
     return key === ProduceApi.key && this.exchange == null ? PRODUCE_BYTES_MAX : REQUEST_BYTES_MAX
   }
 
-  /** Counts the memory of the next request, once. Returns false if the request has to wait for it. */
+  /**
+   * Reserves the memory of the next request, unless it is reserved already. Returns false if the request has to wait
+   * for memory.
+   */
   #reserve (size: number): boolean {
     const { memory } = this.#options
     const isSmall = size <= SMALL_BYTES_MAX
@@ -315,7 +342,7 @@ export class Connection {
       this.#releaseFirst ??= memory.take(this.#peer, size)
       return true
     }
-    // a small request continues when this connection's other requests are answered
+    // A small request needs no callback: it continues when this connection's other requests are answered.
     if (!isSmall) {
       this.#isWaiting = true
       memory.onAdmitted(this.#peer, size, () => {
@@ -326,7 +353,7 @@ export class Connection {
     return false
   }
 
-  /** Returns true if the next request is complete. Otherwise, limits the time for its rest. */
+  /** Returns true if the next request is complete. Otherwise, starts the timeout for its remaining bytes. */
   #hasArrived (size: number): boolean {
     const { clock, socket } = this.#options
     if (this.#received.length >= size) {
@@ -363,7 +390,7 @@ export class Connection {
     return false
   }
 
-  /** Stops reading for this time, in ms. Returns false if it is 0. */
+  /** Stops reading for `ms`. Returns false, and doesn't wait, if `ms` is 0 or the node is stopping. */
   #waits (ms: number): boolean {
     if (ms <= 0 || this.#isStopping) {
       return false
@@ -407,7 +434,10 @@ export class Connection {
     }
   }
 
-  /** Processes a request, unless its client has to wait for its quota: then it stays where it is. */
+  /**
+   * Processes a request. If its client has to wait for its quota, the request stays in the buffer until the wait is
+   * over.
+   */
   #process<Name extends ApiName> (api: ApiOf<Name>, header: RequestHeader, bytes: Uint8Array): void {
     const { socket, listener, isPrivate, handlers, delaysMs, admission } = this.#options
     const handler = handlers[api.name]
@@ -453,7 +483,7 @@ export class Connection {
     const run = async (): Promise<ResponseOf<Name> | undefined> => {
       const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
       if (api.name === 'Fetch') {
-        await admission.pass(lane, {}) // it may wait for records
+        await admission.pass(lane, {}) // A Fetch may wait long for records, so it must not hold its turn while it runs.
       }
       const response = await admission.run(
         api.name === 'Fetch' ? undefined : lane,
@@ -468,7 +498,8 @@ export class Connection {
     } else if (api.name === 'Heartbeat') {
       this.#send(api, header, run(), size)
     } else {
-      // the response is made only when the ones before were taken, so that a slow client costs no memory
+      // The request only begins once the client has taken the earlier responses, so that responses don't pile up in
+      // memory for a slow client.
       this.#send(api, header, this.#sent.then(run), size)
     }
   }
@@ -484,7 +515,8 @@ export class Connection {
     this.#releaseFirst = undefined
     this.#inFlight++
     this.#inFlightBytes += size
-    response.catch(() => {}) // it is awaited after those before it
+    // This avoids an unhandled rejection: the response is only awaited after the earlier responses.
+    response.catch(() => {})
     this.#sent = this.#sent.then(async () => {
       const message = await response
       if (message != null) {
@@ -519,7 +551,7 @@ export class Connection {
     })
   }
 
-  /** Resolves when the client has taken most of it. */
+  /** Sends a response. Resolves when the socket's buffer has room again. */
   async #write (parts: readonly Uint8Array[]): Promise<void> {
     const { socket, clock } = this.#options
     if (!socket.writable) {

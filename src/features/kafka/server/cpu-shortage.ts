@@ -17,13 +17,19 @@ export class CpuShortage {
   #sampledMs = -Infinity
   #isShort = false
 
-  /** @param usages - @default those of the main thread, and on Linux of the machine and the container's limit */
+  /**
+   * @param usages - measures each resource
+   * @default the main thread, and on Linux also the machine and the container's CPU limit
+   */
   constructor (clock: Clock, usages = systemUsages) {
     this.#clock = clock
     this.#usages = usages
   }
 
-  /** true if any of these was mostly busy since the last sample, which is taken at most four times a second */
+  /**
+   * True if any measured resource was mostly busy between the last two samples. A sample is taken at most four times a
+   * second.
+   */
   get isShort (): boolean {
     const nowMs = this.#clock.nowMs()
     if (nowMs - this.#sampledMs >= SAMPLE_MS) {
@@ -42,11 +48,14 @@ function isBusy (before: Usage | undefined, [used, available]: Usage): boolean {
   return before != null && used - before[0] > BUSY_SHARE * (available - before[1])
 }
 
-/** A figure that this system doesn't have is NaN, which is never busy. */
+/**
+ * Measures the main thread, the machine and the container. A figure that this system lacks is NaN, which never counts
+ * as busy.
+ */
 function systemUsages (nowMs: number): readonly Usage[] {
   const { active, idle } = performance.eventLoopUtilization()
   const { user, system } = process.cpuUsage()
-  // not `os.cpus()`, which also asks each core for its frequency
+  // `os.cpus()` would be slower, because it also asks each core for its frequency.
   const [, ...ticks] = numbersIn('/proc/stat')
   const [idleTicks = NaN, diskWaitTicks = NaN] = ticks.slice(3)
   const allTicks = ticks.slice(0, 8).reduce((sum, each) => sum + each, 0)

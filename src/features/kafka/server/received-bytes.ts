@@ -1,7 +1,7 @@
 /** The bytes that have arrived on a connection and weren't processed yet. They are copied only to join chunks. */
 export class ReceivedBytes {
   length = 0
-  /** all bytes that have arrived, including the processed ones */
+  /** the number of all bytes that have arrived, including the processed bytes */
   total = 0
   #chunks: Buffer[] = []
 

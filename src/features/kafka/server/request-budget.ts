@@ -1,7 +1,7 @@
 /**
  * Limits the work that one client can cause with requests that no quota counts, like Kafka's request quotas. A client
- * is a peer at an address, with all its connections; a login has four times as much at all its addresses together.
- * Costs are in bytes, so that they don't depend on the machine.
+ * is a peer at one address, with all its connections. A login has a second budget for all its addresses together, which
+ * is four times as large. Costs are measured in bytes, so that they don't depend on the machine.
  */
 import { RateLimiter } from '../../../base/rate-limiter.js'
 import { ANONYMOUS } from '../anonymous.js'
@@ -14,12 +14,15 @@ export const BUDGET_BYTES = 32 * 1024 * 1024
 const BYTES_PER_SECOND = 8 * 1024 * 1024
 /** least cost of a request: a client can send a thousand per second */
 export const REQUEST_COST_BYTES = 8 * 1024
-/** cost of each error in a response, of which a request can cause one for every few of its bytes */
+/** the cost of each error in a response. A request can cause an error with just a few bytes */
 const ERROR_COST_BYTES = 512
 const ADDRESSES_PER_LOGIN = 4
-/** shortest pause, in ms: all connections of a client wake up after each */
+/** the shortest pause, in ms. All connections of a client wake up after each pause, so short pauses are costly */
 const PAUSE_MS_MIN = 50
-/** requests that need a permission, and that busy clients send all the time: they have no least cost if they succeed */
+/**
+ * The requests that busy clients send all the time, and that need a permission. If they succeed, the least cost of a
+ * request doesn't apply to them.
+ */
 const FREQUENT = ['Produce', 'Fetch', 'Heartbeat', 'OffsetCommit']
 
 type Client = Pick<Session, 'peer' | 'host'>
@@ -47,7 +50,7 @@ export class RequestBudget {
   /** Counts work that the size of the request doesn't show. */
   charge (client: Client, bytes: number): void {
     this.#limiter.use(keyOf(client), bytes)
-    // every client is anonymous until it has logged in
+    // All clients share the anonymous peer until they log in, so that peer has no budget across addresses.
     if (client.peer !== ANONYMOUS) {
       this.#logins.use(client.peer, bytes)
     }

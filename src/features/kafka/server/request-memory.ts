@@ -1,4 +1,7 @@
-/** Limits the bytes of all requests that are being received or processed. Half of the memory is a reserve. */
+/**
+ * Limits the bytes of all requests that are being received or processed. Any peer can use half of the memory. The other
+ * half is a reserve, of which each peer gets only a small part, so that no peer can block the others.
+ */
 import { FairShares } from '../../../base/fair-shares.js'
 
 /** bytes that a peer can have from the reserve: with their default settings, clients send requests of up to 1 MiB */
@@ -36,7 +39,7 @@ export class RequestMemory {
     }
   }
 
-  /** Calls once when a request of this size is admitted, after the peer's earlier requests. */
+  /** Calls `call` once, when a request of this size can be admitted and the peer's earlier requests have been. */
   onAdmitted (peer: string, bytes: number, call: () => void): void {
     const waiting = this.#waitingByPeer.get(peer) ?? []
     waiting.push({ bytes, call })

@@ -1,23 +1,31 @@
 /**
- * Lets the Produce requests of one connection begin together while the node is short of CPU time. A Java producer has
- * five in flight, and otherwise each travels nearly alone. In a round they share their messages to the followers, their
- * syncs and their wake-ups (docs/decisions/0071-writes-travel-in-rounds.md).
+ * Lets the Produce requests of one connection begin together, in rounds, while the node is short of CPU time. A Java
+ * producer has five requests in flight, and without rounds each is replicated nearly alone. The requests of a round
+ * share their messages to the followers, their syncs and their wake-ups
+ * (docs/decisions/0071-writes-travel-in-rounds.md).
  */
 import type { Clock } from '../../../base/clock.js'
 
-/** smaller requests come from clients that keep up, and only wait behind larger ones */
+/**
+ * Smaller requests come from clients that keep up. They begin immediately, unless a larger request is already waiting.
+ */
 export const ROUND_BYTES_MIN = 12 * 1024
-/** how long a round waits for the requests with which the client reacts to the last one, in ms */
+/**
+ * How long a round waits for the requests that the client sends in reaction to the previous round's responses, in ms.
+ */
 const REFILL_MS = 2
-/** A round that takes longer than this, in ms, waits for something else than CPU time, and holds back nothing. */
+/**
+ * How long a round holds back the next round at most, in ms. A slower round is waiting for something other than CPU
+ * time.
+ */
 const ROUND_MS_MAX = 250
 
 export class Rounds {
   readonly #clock: Clock
   readonly #isNeeded: () => boolean
-  /** each begins a request, and resolves when that has ended */
+  /** the requests of the next round. Each function begins a request, and resolves when the request has ended */
   readonly #waiting: Array<() => Promise<unknown>> = []
-  /** the requests that the client had in flight when the last round ended */
+  /** the number of requests that the client had in flight when the last round ended */
   #expected = 0
   #state: 'idle' | 'filling' | 'running' = 'idle'
   #disarm = (): void => {}
@@ -45,7 +53,8 @@ export class Rounds {
     }
     if (this.#waiting.length >= this.#expected) {
       this.#disarm()
-      this.#disarm = this.#clock.defer(this.#begin) // after the other requests that have arrived
+      // Deferring lets the other requests that have already arrived join the round.
+      this.#disarm = this.#clock.defer(this.#begin)
     } else if (this.#state === 'idle') {
       this.#disarm = this.#clock.after(REFILL_MS, this.#begin)
     }

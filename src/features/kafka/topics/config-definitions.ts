@@ -24,9 +24,12 @@ interface Values {
 }
 
 export interface ConfigDefinition extends Values {
-  /** undefined for a config that only some releases of Kafka have, which is only described if it is set */
+  /**
+   * The default value; undefined for a config that only some releases of Kafka have. Such a config is only described if
+   * it is set.
+   */
   readonly default?: string
-  /** name of the broker's config that has its default */
+  /** the name of the broker's config that provides this config's default */
   readonly ofBroker?: string
 }
 

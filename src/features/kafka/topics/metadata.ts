@@ -22,14 +22,14 @@ import type { NamedStream } from '../../../cluster/catalog.js'
 
 /** how many leaders are looked up with other nodes concurrently, for all clients together */
 const LOOKUPS_MAX = 16
-/** how long a request waits for the lookup of a leader, in ms; then it gets the last known one */
+/** how long a request waits for the lookup of a leader, in ms. After that, it gets the last known leader */
 const LOOKUP_WAIT_MS = 2_000
 /** most partitions in a response to DescribeTopicPartitions, as in Kafka */
 const PAGE_PARTITIONS_MAX = 2_000
 /** the kinds of nodes that DescribeCluster asks for */
 const BROKERS = 1
 const CONTROLLERS = 2
-/** so long after its creation, a stream's first master may not have reported yet, in microseconds */
+/** how long after a stream's creation its first master may still be unannounced, in microseconds */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
 /** most problems that are remembered, so that each is logged once */
@@ -53,7 +53,7 @@ type Runtime = Pick<
 >
 
 export interface MetadataOptions {
-  /** addresses at which a node that is up serves Kafka clients, including this one */
+  /** returns the addresses at which a node serves Kafka clients, if the node is up. It also works for this node */
   readonly listenersOf: (peer: string) => readonly string[]
   /** Creates a topic that a client has named. Resolves once it can be used; rejects if the client may not create it. */
   readonly create: (topic: string, session: Session) => Promise<unknown>
@@ -67,7 +67,7 @@ type DescribedTopic = ItemOf<ResponseOf<'DescribeTopicPartitions'>['topics']>
 interface FoundTopic {
   readonly name: string
   readonly all: readonly NamedStream[]
-  /** the index of the first described partition, and the described ones */
+  /** the index of the first described partition */
   readonly from: number
   readonly page: readonly NamedStream[]
 }
@@ -108,11 +108,14 @@ export class Metadata {
     )
   }
 
-  /** Returns the peer id of a partition's leader, if this node knows it or, with a session, finds it out. */
+  /**
+   * Returns the peer id of a partition's leader, if this node knows it. With a session, an unknown leader is looked up
+   * on other nodes.
+   */
   async leaderOf (stream: string, session?: Session): Promise<string | undefined> {
     const { self, shards, catalog, clock, directory } = this.#runtime
     if (shards.isLocked(stream)) {
-      return self // it has no master, and any node can read it
+      return self // A locked stream has no master, and any node can read it.
     }
     const known = shards.tail(stream)?.master ?? directory.masterOf(stream)?.peerId
     const { descriptor, createdAt = 0 } = catalog.byStream(stream)?.genesis ?? {}
@@ -128,7 +131,10 @@ export class Metadata {
     return this.#newestOf(named).shards
   }
 
-  /** Returns a partition's newest segment. A count may know it before its announcement has reached this node. */
+  /**
+   * Returns a partition's newest segment. A count of copies may reveal that segment before its announcement reaches
+   * this node.
+   */
   #newestOf ({ stream, genesis: { descriptor } }: NamedStream): Pick<NewestListed, 'shards' | 'replication'> {
     const announced = this.#runtime.census.newestOf(stream)
     const counted = this.counts.get(stream)?.newest
@@ -158,7 +164,7 @@ export class Metadata {
     return await withDeadline(clock, LOOKUP_WAIT_MS, { late }, async () => await lookup).catch(() => {
       const first = catalog.byStream(stream)?.genesis.descriptor
       const last = directory.cache.tailOf(stream)?.master ?? first?.shards[first.master]?.peerId
-      // a replica without a leader knows better
+      // If this node has a replica and knows no leader, an election is going on, and the last known leader is outdated.
       return shards.tail(stream) == null ? last : undefined
     })
   }
@@ -169,11 +175,11 @@ export class Metadata {
     const { self, cluster, catalog, access } = this.#runtime
     const { peer } = session
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
-    // a peer without permissions sees no topics, unless it has just got one
+    // A peer without permissions sees no topics. It may just have been granted some, so the catalog is checked first.
     const asked = partitionsIn(isAll && !access.may(peer, 'describe') ? [{}] : topics)
     const isCurrent = await awaitPartitions(this.#runtime, peer, 'find', asked)
     if (!access.isFollowed) {
-      // closes the connection: this node knows neither the topics nor the other nodes
+      // This closes the connection, because this node knows neither the topics nor the other nodes.
       throw new BusyError('This node has not read the catalog of its cluster yet')
     }
     const denial = (code: number): number => isCurrent || code === KAFKA.invalidTopic ? code : KAFKA.leaderNotAvailable
@@ -337,7 +343,8 @@ export class Metadata {
     }
     const isAllowed = isStreamName(topic) && access.may(session.peer, 'create', { name: topic })
     if (mayCreate && isAllowed && !isReserved(topic)) {
-      await this.#options.create(topic, session).catch(() => {}) // clients ask again while the topic is unknown
+      // A failure can be ignored, because clients ask again while the topic is unknown.
+      await this.#options.create(topic, session).catch(() => {})
       return existing()
     }
 
@@ -355,7 +362,7 @@ export class Metadata {
   ): Promise<ItemOf<TopicResponse['partitions']>> {
     const master = await this.leaderOf(named.stream, session)
     const leader = master == null ? undefined : nodes.get(master)?.nodeId
-    // `nodes` is older than the lookup, during which the master may have connected
+    // This doesn't use `nodes`, which was listed before the lookup. The master may have connected since.
     if (master != null && this.#isUp(master) && this.#options.listenersOf(master).length <= session.listener) {
       this.#logOnce(
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`

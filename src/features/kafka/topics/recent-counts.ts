@@ -1,4 +1,6 @@
-/** Remembers the counts of copies, so that many requests for metadata cause few requests between nodes. */
+/**
+ * Caches how many copies each partition has, so that many Metadata requests cause only a few requests between nodes.
+ */
 import { withDeadline } from '../../../base/deadline.js'
 import { DeadlineError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
@@ -9,13 +11,16 @@ import type { GatewayRuntime } from '../runtime.js'
 
 /** number of partitions whose last counts are remembered: as many as a cluster can have */
 const REMEMBERED_MAX = 65_536
-/** how long a count serves further requests if the partition's replicas had everything, in ms */
+/** how long a count is reused if it found all replicas complete, in ms */
 const COMPLETE_FOR_MS = 1_000
-/** how long any other count serves further requests, in ms */
+/** how long any other count is reused, in ms */
 const SHORT_FOR_MS = 50
 /** how long a request waits for the first count of a partition, in ms */
 const FIRST_WAIT_MS = 1_000
-/** how long it waits for a later count, in ms. A frozen node must not keep clients from finding the next leader */
+/**
+ * How long a request waits for a partition that was counted before, in ms. The wait is short, so that a frozen node
+ * doesn't keep clients from finding the next leader.
+ */
 const RECOUNT_WAIT_MS = 100
 
 interface Counted {
@@ -37,7 +42,10 @@ export class RecentCounts {
     return this.#counted.get(stream)?.count
   }
 
-  /** Counts those of these partitions that have no recent count. If that takes long, it continues in the background. */
+  /**
+   * Counts the copies of those partitions that have no recent count. A slow count continues in the background after
+   * this resolves.
+   */
   async refresh (streams: readonly StreamId[]): Promise<void> {
     const outdated = streams.filter(stream => !this.#isRecent(stream))
     if (outdated.length === 0) {
@@ -61,7 +69,7 @@ export class RecentCounts {
     const { census, clock } = this.#runtime
     const askedMs = clock.nowMs()
     for (const count of await census.count(streams)) {
-      // a count that had to wait for a silent node must not replace a later one
+      // A count that was delayed by a silent node must not replace a count that began later.
       if (askedMs >= (this.#counted.get(count.stream)?.askedMs ?? -Infinity)) {
         this.#counted.set(count.stream, { count, askedMs })
       }

@@ -18,7 +18,10 @@ type Needs<Name extends ApiName> = (request: RequestOf<Name>) => readonly [Right
 
 const onCluster = () => ['describe', null] as const
 
-/** The other handlers wait themselves, and have an error code at which clients retry. */
+/**
+ * The APIs that need this wrapper. The other handlers wait for the catalog themselves, and have an error code that
+ * makes clients retry.
+ */
 const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
   DescribeTopicPartitions: ({ topics }) => ['find', topics],
   DescribeConfigs: ({ resources }) => [

@@ -1,4 +1,7 @@
-/** Describes the copies of a partition in Kafka's terms: its replicas, those in sync, and those that move. Pure. */
+/**
+ * Describes the copies of a partition in Kafka's terms: its replicas, its in-sync replicas, and the replicas that a
+ * move adds or removes. It does no I/O.
+ */
 import { activeMembers, isPlacedOn } from '../../../placement/holders.js'
 import type { Shard } from '../../../chain/index.js'
 import type { PlacementMember } from '../../../placement/holders.js'
@@ -8,7 +11,7 @@ import type { CopyCount, NodeCopies } from '../../redundancy/protocol/redundancy
 export interface PartitionFacts {
   /** the shards of its newest segment */
   readonly shards: readonly Shard[]
-  /** its setting, as far as this node knows it */
+  /** the partition's setting for the number of copies, as far as this node knows it */
   readonly replication: number
   /** the nodes that an admin has chosen for it */
   readonly assigned: readonly string[] | undefined
@@ -21,9 +24,15 @@ export interface PartitionFacts {
 
 /** All lists have peer ids. */
 export interface Replicas {
-  /** as they were assigned, or else the leader first. During a move, they include the nodes that are being removed */
+  /**
+   * The replicas in the order of their assignment, or with the leader first if there is no assignment. During a move,
+   * they include the nodes that are being removed.
+   */
   readonly all: readonly string[]
-  /** If there are three, any two nodes can be lost without losing a record that is older than two seconds. */
+  /**
+   * The in-sync replicas. If there are three, any two nodes can be lost without losing a record that is older than two
+   * seconds.
+   */
   readonly inSync: readonly string[]
   /** undefined unless the partition is being moved to its assigned nodes */
   readonly move?: Move
@@ -45,8 +54,8 @@ export function replicasOf (facts: PartitionFacts): Replicas {
 }
 
 /**
- * Describes a partition whose nodes the cluster chooses. Its earlier segments may be on other nodes than the replicas,
- * so at most as many replicas are in sync as the segment with the fewest copies has.
+ * Describes a partition whose nodes the cluster chooses. Its earlier segments may be on other nodes than its current
+ * replicas. So the number of in-sync replicas is limited to the number of copies of its least replicated segment.
  */
 function placedReplicas (facts: PartitionFacts): Replicas {
   const { shards, replication, leader, count, members, isUp } = facts

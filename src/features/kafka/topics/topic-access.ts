@@ -12,7 +12,10 @@ import type { NamedStream } from '../../../cluster/catalog.js'
 import type { GatewayRuntime } from '../runtime.js'
 
 const CONFIRM_TIMEOUT_MS = 5_000
-/** how long a request waits for the catalog, in ms: its other partitions wait too */
+/**
+ * How long a request waits for the catalog, in ms. The wait is short, because it also delays the request's other
+ * partitions.
+ */
 const CATALOG_WAIT_MS = 2_000
 
 export interface TopicPartition {
@@ -66,9 +69,9 @@ export function allowedPartition (
 }
 
 /**
- * Catches up with the catalog if this node has never read it, or one of a request's partitions is unknown here or
- * forbidden to the peer. Returns false if that fails. The client must then get neither answer, because it would give up
- * its records or its position.
+ * Catches up with the catalog if one of a request's partitions is unknown here or forbidden to the peer, or if this
+ * node has never read the catalog. Returns false if catching up fails. The caller must then report neither "unknown"
+ * nor "forbidden", because the client would give up its records or its position.
  */
 export async function awaitPartitions (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>,
@@ -80,7 +83,7 @@ export async function awaitPartitions (
   if (refused == null && runtime.access.isFollowed) {
     return true
   }
-  // `knowsGrants` is rate-limited
+  // A peer without the right goes through `knowsGrants`, which limits how often it can make the node catch up.
   const knowing = refused == null || runtime.access.may(peer, right, { name: refused.topic })
     ? runtime.catalogStream.catchUp().then(() => true)
     : knowsGrants(runtime, peer, right, refused.topic)
@@ -89,7 +92,7 @@ export async function awaitPartitions (
   return await withDeadline(runtime.clock, CATALOG_WAIT_MS, { late }, async () => await knowing).catch(() => false)
 }
 
-/** Returns the partitions that a request names; partition 0 for a topic without any, or with only an id. */
+/** Returns the partitions that a request names. A topic without a list of partitions stands for its partition 0. */
 export function partitionsIn (topics: readonly AskedTopic[] | null): TopicPartition[] {
   return (topics ?? []).flatMap(({ name, topic, partitionIndexes, partitions = partitionIndexes }) =>
     (partitions ?? [0]).map(one => ({
@@ -100,8 +103,9 @@ export function partitionsIn (topics: readonly AskedTopic[] | null): TopicPartit
 }
 
 /**
- * Waits until this node knows of recent grants for a name, or for the cluster. Returns false if it can't read the
- * catalog: clients never repeat a request that was refused for lack of a permission.
+ * Waits until this node knows of recent grants for a name, or for the cluster. Returns false if the node can't read the
+ * catalog. The caller must then not report a missing permission, because clients never repeat a request after that
+ * error.
  */
 export async function knowsGrants (
   { access }: Pick<GatewayRuntime, 'access'>,
@@ -133,8 +137,8 @@ export async function awaitTopic (
 }
 
 /**
- * Returns true if a client is an admin of the topic with this partition 0. The topics of anonymous clients have no
- * admins, so those clients count as such while they may create the topic.
+ * Returns true if a client is an admin of a topic, which is given as its partition 0. A topic that an anonymous client
+ * has created has no admins. Anonymous clients count as its admins for as long as they may create a topic of that name.
  */
 export function isAdminOf (
   { access, catalog }: Pick<GatewayRuntime, 'access' | 'catalog'>,
@@ -204,11 +208,11 @@ export function clusterOperations ({ access }: Pick<GatewayRuntime, 'access'>, p
 }
 
 /**
- * Resolves with true if a majority confirms that a shard is its partition's leader, so that it has all records that
- * were committed before the call. One that was paused may have been replaced without knowing it.
+ * Resolves with true if a majority confirms that a shard is its partition's leader. The shard then has all records that
+ * were committed before the call. A leader whose process was paused may have been replaced without knowing it.
  */
 export async function isConfirmedLeader (owner: SegmentOwner): Promise<boolean> {
-  // after a seal, the next segment may have records, also on other nodes
+  // A sealed segment doesn't count, because the next segment may already have records, even on other nodes.
   return await owner.confirm(CONFIRM_TIMEOUT_MS).then(() => owner.certificate == null, () => false)
 }
 

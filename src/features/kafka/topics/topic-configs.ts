@@ -27,7 +27,7 @@ export const COMPACT_CONFIGS: readonly string[] = [
   'max.compaction.lag.ms',
   'min.compaction.lag.ms'
 ]
-/** the setting `compression` for each value of `compression.type` that nodes can honour */
+/** the setting `compression` for each value of `compression.type` that nodes support */
 const COMPRESSION_OF = new Map<string | undefined, Compression>([
   ['producer', 'producer'],
   ['uncompressed', 'none'],
@@ -57,8 +57,9 @@ export function storedConfigs (configs: Configs): KafkaConfigs {
 }
 
 /**
- * Returns configs without the spaces around their values. A codec to which nodes don't convert becomes `producer`: zstd
- * in its place would break the consumers that lack it. `max.message.bytes` is lowered to the largest block.
+ * Validates and normalizes configs. Spaces around values are removed, and `max.message.bytes` is lowered to the size of
+ * the largest block. A codec that nodes can't convert to becomes `producer`, because using zstd instead would break
+ * consumers that lack zstd.
  *
  * @throws {KafkaError} naming the invalid config
  */
@@ -112,8 +113,9 @@ export function settingsFor (
 }
 
 /**
- * Returns `max.message.bytes` for a topic that doesn't set it. The streams of Kafka's clients allow the largest blocks,
- * because the config limits compressed batches. Any other limit is a native client's, and applies to batches too.
+ * Returns `max.message.bytes` for a topic that doesn't set it. Usually that is Kafka's default. Streams that Kafka
+ * clients create allow the largest blocks, because the config limits batches while they are still compressed. Any other
+ * block size was chosen by a native client, and then limits batches too.
  */
 export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockBytesMax'>): number {
   return blockBytesMax == null || blockBytesMax === LARGE_BLOCK_BYTES_MAX
@@ -121,7 +123,10 @@ export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockByt
     : blockBytesMax
 }
 
-/** Raises lags to the minimum. Kafka's default for the maximum lag, which is infinite, becomes Catenary's. */
+/**
+ * Returns the setting `compact` for a topic's configs. Lags below Catenary's minimum are raised to it. Without a
+ * maximum lag, Catenary's default applies instead of Kafka's, which is infinite.
+ */
 function compactFor (configs: Configs): Compact {
   const ms = (name: string): number | undefined =>
     configs.has(name) ? Math.min(Number(configs.get(name)), Number.MAX_SAFE_INTEGER) : undefined
@@ -135,7 +140,10 @@ function compactFor (configs: Configs): Compact {
   })
 }
 
-/** Returns the configs that a stream's settings contradict, with their true values. Native clients change settings. */
+/**
+ * Returns the configs that a stream's settings contradict, with their true values. This happens when a native client
+ * changes the settings.
+ */
 export function overriddenBy (
   configs: Configs,
   { retention, segmentBytes, compact, compression = 'producer' }: Settings

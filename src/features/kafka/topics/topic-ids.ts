@@ -1,4 +1,4 @@
-/** Serves the versions that name topics by their ids with the handlers for names. */
+/** Lets the handlers, which only know topic names, serve the newer versions of requests that identify topics by id. */
 import { KAFKA } from '../wire/errors.js'
 import { awaitPartitions } from './topic-access.js'
 import { partitionOf, topicById, topicId } from './topics.js'
@@ -7,13 +7,13 @@ import type { Handlers, Session } from '../session.js'
 
 /** the first version of each API that has ids instead of names */
 export const IDS_FROM = { Produce: 13, Fetch: 13, OffsetCommit: 10, OffsetFetch: 10 } as const
-/** begins the name that stands for an unknown id, so that no topic has it */
+/** the prefix of the placeholder name for an unknown id. No topic can have such a name */
 const UNKNOWN = '#'
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
 type Identified = { readonly topicId: string }
 
-/** Returns the name of the topic with an id, or one for which `isUnknownId` is true. */
+/** Returns the name of the topic with an id. For an unknown id, returns a placeholder that `isUnknownId` recognizes. */
 export function nameOfId (catalog: Runtime['catalog'], id: string): string {
   return topicById(catalog, id)?.name ?? UNKNOWN + id
 }
@@ -22,7 +22,7 @@ export function isUnknownId (name: string): boolean {
   return name.startsWith(UNKNOWN)
 }
 
-/** Returns handlers that accept ids. Fetch resolves them itself, because its sessions outlast topics. */
+/** Returns handlers that accept ids. Fetch resolves ids itself, because a fetch session can outlive a topic. */
 export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
   const { catalog } = runtime
   const named = <T extends Identified>(topics: readonly T[]): Array<T & { name: string }> =>
@@ -38,7 +38,7 @@ export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
       named(topics).flatMap(({ name }) => isUnknownId(name) ? { topic: name, partition: 0 } : [])
     )
   const produceByIds: Handlers['Produce'] = async (request, session) => {
-    // it awaits nothing first, so that no later request overtakes it
+    // Nothing is awaited before the handler is called, so that no later request overtakes this request.
     const topicData = named(request.topicData)
     const response = await handlers.Produce({ ...request, topicData }, session)
     if (response == null) {

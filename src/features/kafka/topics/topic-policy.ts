@@ -12,7 +12,7 @@ export interface TopicPolicy {
   /** how far a record's time may be before and after the node's, in ms */
   readonly beforeMsMax: number
   readonly afterMsMax: number
-  /** Kafka clients get the time of a record's block instead of its own */
+  /** true if Kafka clients get the time of a record's append instead of the producer's timestamp */
   readonly hasAppendTime: boolean
   readonly needsKeys: boolean
   readonly mayDeleteRecords: boolean
@@ -63,9 +63,10 @@ function parse (stored: KafkaConfigs): TopicPolicy {
 }
 
 /**
- * Applies the default of `max.message.bytes` to a batch with a record of more than 1 MiB. Others needn't keep it.
+ * Applies the default of `max.message.bytes` to a batch that has a record of more than 1 MiB. Batches of smaller
+ * records may exceed the default.
  *
- * @param sentBytes - of the batch as it was sent
+ * @param sentBytes - the size of the batch as it was sent
  * @throws {KafkaError}
  */
 export function checkLargeRecords (

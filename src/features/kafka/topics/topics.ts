@@ -6,7 +6,10 @@ import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 /** what Kafka accepts as the name of a topic */
 const TOPIC_NAME = /^[\w.-]{1,249}$/
 const TOPIC_ID_BYTES = 16
-/** Monitors that read one of Kafka's own topics would take an empty one to mean that all is well. */
+/**
+ * Kafka's internal topics, which clients can't create. A monitor would take an empty topic of such a name to mean that
+ * all is well.
+ */
 const RESERVED = ['__cluster_metadata', '__consumer_offsets', '__share_group_state', '__transaction_state']
 
 /** Returns true for the names of Kafka's internal topics, which clients can't create. */
@@ -14,7 +17,7 @@ export function isReserved (name: string): boolean {
   return RESERVED.includes(name)
 }
 
-/** Returns false for the id that a request has if it names its topic. */
+/** Returns false for the zero id, which a request has if it identifies its topic by name. */
 export function isTopicId (id: string): boolean {
   return /[^0]/.test(id)
 }
@@ -53,7 +56,7 @@ export function allTopics (catalog: Pick<CatalogActor, 'streams'>): NamedStream[
 
 const ids = new WeakMap<NamedStream, string>()
 
-/** Returns a topic's id as hex digits: clients notice by it that a topic was deleted and created again. */
+/** Returns a topic's id as hex digits. The id lets clients notice that a topic was deleted and created again. */
 export function topicId ([first]: readonly NamedStream[]): string {
   if (first != null && !ids.has(first)) {
     ids.set(first, toHex(idToHash(first.stream).subarray(0, TOPIC_ID_BYTES)))
@@ -65,7 +68,7 @@ export function topicId ([first]: readonly NamedStream[]): string {
 /** the names of a catalog's topics by their ids, and the catalog's end when they were listed */
 const indexes = new WeakMap<object, { readonly end: Height, readonly names: ReadonlyMap<string, string> }>()
 
-/** Returns partition 0 of the topic with an id. Only an unknown id makes it read all topics again. */
+/** Returns partition 0 of the topic with an id. The index of ids is only rebuilt if it lacks this id. */
 export function topicById (
   catalog: Pick<CatalogActor, 'byName' | 'end' | 'streams'>,
   id: string

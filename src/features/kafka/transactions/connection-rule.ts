@@ -1,7 +1,8 @@
 /**
- * Keeps a delayed request from reaching a producer's next transaction, which has the same epoch. A client repeats an
- * unanswered request on a new connection. So a request counts only if it arrives on the connection of the id's previous
- * request, or on one that was opened after that.
+ * Keeps a delayed request from becoming part of a producer's next transaction, which has the same epoch. A client
+ * repeats an unanswered request on a new connection, so the original may still arrive on the old connection later. A
+ * request is therefore only accepted on the connection of the transactional id's previous request, or on a connection
+ * that was opened after that request.
  */
 import { lruCache } from '../../../base/lru-cache.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
@@ -19,22 +20,26 @@ interface Heard {
 
 export class ConnectionRule {
   readonly #clock: Pick<Clock, 'nowMs'>
-  /** the last request of an unknown id may have been this late */
+  /** the latest time at which an id that isn't in `#heard` may have sent a request */
   #unknownMs: number
   readonly #heard = lruCache<string, Heard>(IDS_HEARD_MAX, ({ atMs }) => {
     this.#unknownMs = Math.max(this.#unknownMs, atMs)
   })
 
-  /** @param loadedMs - when the coordinator has taken over from one that may have had requests; -Infinity if none */
+  /**
+   * @param loadedMs - when this coordinator took over from a predecessor that may have had requests; -Infinity without
+   * such a predecessor
+   */
   constructor (clock: Pick<Clock, 'nowMs'>, loadedMs: number) {
     this.#clock = clock
     this.#unknownMs = loadedMs
   }
 
   /**
-   * Checks a request with the current epoch, and makes it the id's previous one.
+   * Checks a request that has the current epoch, and records it as the id's latest request.
    *
-   * @throws {KafkaError} at which a client that is still there repeats it. The connection is closed after the response
+   * @throws {KafkaError} if the connection is too old. The connection is closed after the response, and a client that
+   * is still there repeats the request on a new connection
    */
   check (id: string, producer: ProducerEpoch, { connection }: Session): void {
     const last = this.#heard.get(id)
@@ -46,7 +51,7 @@ export class ConnectionRule {
     this.note(id, producer, { connection })
   }
 
-  /** Makes a request the id's previous one. */
+  /** Records a request as the id's latest request. */
   note (id: string, producer: ProducerEpoch, { connection }: Pick<Session, 'connection'>): void {
     this.#heard.set(id, { producer, connection, atMs: this.#clock.nowMs() })
   }

@@ -1,6 +1,6 @@
 /**
- * Passes the batches of transactional producers to their coordinators. A connection has one call at a time, which keeps
- * its batches in their order, and each call takes all that have arrived meanwhile.
+ * Passes the batches of transactional producers to their coordinators. Each connection has only one call in flight,
+ * which keeps its batches in order. The next call takes all batches that have arrived meanwhile.
  */
 import { nextTurn } from '../../../base/clock.js'
 import { withTimeout } from '../../../base/deadline.js'
@@ -17,9 +17,12 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 import type { IdsRuntime } from './transactional-ids.js'
 
-/** with one more frame, a call stays below the protocol's limit */
+/**
+ * A call takes no further frame once it has this many bytes. Even with its last frame, it then stays below the
+ * protocol's limit.
+ */
 const CALL_BYTES = 3 * 1024 * 1024
-/** of a frame in a call, besides its bytes */
+/** the bytes that each frame adds to a call, besides its own bytes */
 const BATCH_EXTRA_BYTES = 64
 /** how long the coordinator may be unavailable before the client is told to repeat its batch, in ms */
 const CALL_TIMEOUT_MS = 10_000
@@ -34,7 +37,7 @@ export interface TransactionalBatch {
   /** the committed end of the target */
   readonly end: Height
   readonly frames: readonly Frame[]
-  /** its request has begun within the client's quota */
+  /** true if the batch may exceed the client's quota, because its request began within the quota */
   readonly mayOverdraw?: boolean
 }
 
@@ -46,7 +49,7 @@ interface Waiting extends PromiseWithResolvers<StageResult> {
 
 export class Staging {
   readonly #runtime: Runtime
-  /** the frames of each connection that has a call in flight */
+  /** the frames that wait, for each connection that has a call in flight */
   readonly #waiting = new Map<Session['connection'], Waiting[]>()
 
   constructor (runtime: Runtime) {
@@ -120,7 +123,7 @@ export class Staging {
   }
 
   async #sendAll (connection: Session['connection'], queue: Waiting[]): Promise<void> {
-    await nextTurn(this.#runtime.clock) // the other batches of the request follow in this turn
+    await nextTurn(this.#runtime.clock) // This lets the other batches of the same request join the call.
     while (queue.length > 0) {
       const { id, peer } = queue[0]!
       let bytes = 0
@@ -138,7 +141,7 @@ export class Staging {
       } catch (err) {
         const isFinal = err instanceof KafkaError && err.code !== KAFKA.coordinatorNotAvailable
         const failure = isFinal ? err : new KafkaError(KAFKA.notEnoughReplicas, (err as Error).message)
-        // the later batches would only be refused as out of order
+        // Unless the error is final, the waiting batches fail too, because they would only be refused as out of order.
         for (const { reject } of [...sent, ...isFinal ? [] : queue.splice(0)]) {
           reject(failure)
         }

@@ -9,7 +9,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { RefusalReason } from '../../transactions/rules/refusal.js'
 import type { GatewayRuntime } from '../runtime.js'
 
-/** the codes of a coordinator's refusals */
+/** Kafka's error code for each reason for which a coordinator refuses a request */
 export const REFUSED: Readonly<Record<RefusalReason, number>> = {
   fenced: KAFKA.invalidProducerEpoch,
   unknownProducer: KAFKA.invalidProducerIdMapping,
@@ -51,7 +51,7 @@ export function mayUseId ({ access }: Pick<IdsRuntime, 'access'>, id: string, pe
   return access.may(peer, 'transact', { name: id })
 }
 
-/** Returns the code for a request to a coordinator that has failed. */
+/** Returns Kafka's error code for a failed request to a coordinator. */
 export function transactionCode (err: unknown): number {
   if (err instanceof KafkaError) {
     return err.code

@@ -21,9 +21,12 @@ import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
 import type { IdsRuntime } from './transactional-ids.js'
 
-/** how long EndTxn waits for the records to be written, in ms: then it reports the decision alone */
+/**
+ * How long EndTxn waits for the records to be written, in ms. After that, it reports success because the commit is
+ * decided.
+ */
 const WRITTEN_WAIT_MS = 5_000
-/** how long the id's next request waits for that, in ms */
+/** how long an id's next request waits for the records of its previous transaction to be written, in ms */
 const NEXT_WAIT_MS = 2_000
 const DENIED: readonly number[] = [KAFKA.topicAuthorizationFailed, KAFKA.groupAuthorizationFailed]
 /** Kafka's names for the states of an id, of which only some occur here */
@@ -181,7 +184,8 @@ export class TransactionalProducers {
     try {
       for (const stream of stored?.targets ?? []) {
         await this.#runtime.access.check(session.peer, 'append', { stream }).catch((err: unknown) => {
-          if (!(err instanceof StreamRemovedError)) { // its records are dropped
+          // A removed stream is no reason to refuse the commit. Its records are dropped.
+          if (!(err instanceof StreamRemovedError)) {
             throw err instanceof NotAllowedError ? new KafkaError(KAFKA.topicAuthorizationFailed, err.message) : err
           }
         })
@@ -198,7 +202,10 @@ export class TransactionalProducers {
     }
   }
 
-  /** The epoch comes first: a fenced producer must not make its successor's connection look old. */
+  /**
+   * Checks the producer's epoch, and then its connection. In the other order, a fenced producer's request could make
+   * its successor's connection look old.
+   */
   #checkSender (request: ProducerRequest, session: Session, coordinator: Coordinating, state: TransactionState): void {
     state.checkProducer(request)
     this.#ruleOf(coordinator).check(request.id, request.producer, session)
@@ -232,7 +239,10 @@ export class TransactionalProducers {
     }
   }
 
-  /** Lists the ids of this node's coordinators that the client may use. Other nodes list the others. */
+  /**
+   * Lists the transactional ids that this node coordinates and that the client may use. Clients ask each node for its
+   * ids.
+   */
   async #list (
     { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }: RequestOf<'ListTransactions'>,
     { peer }: Session
@@ -243,7 +253,7 @@ export class TransactionalProducers {
     const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
       .filter(stream => shards.tail(stream)?.role === 'master')
     try {
-      // a client without any permission sees no id, and must not make the node work
+      // A client without any permission sees no ids, so it must not make the node compile an expression.
       const pattern = (transactionalIdPattern ?? '') !== '' && this.#runtime.access.may(peer, 'describe')
         ? compile(transactionalIdPattern!)
         : undefined

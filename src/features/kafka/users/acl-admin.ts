@@ -1,4 +1,7 @@
-/** Creates, lists and deletes ACLs. They are rules of the catalog, whose native grants these requests don't see. */
+/**
+ * Creates, lists and deletes ACLs. ACLs are stored as rules in the catalog. These requests don't see the catalog's
+ * native grants.
+ */
 import { aclKey, aclOf, scopeOf, whyNotAcl } from '../../../access/acls.js'
 import { ALL, covers, RESOURCE_TYPES } from '../../../access/rules.js'
 import { USER_PREFIX, userNameIn } from '../../../access/users.js'
@@ -12,9 +15,10 @@ import type { Handlers } from '../session.js'
 import type { DelegationRuntime } from './delegation.js'
 import type { Logins } from './logins.js'
 
-/** Kafka's numbers: `ANY` is the same in all parts of a filter, and 0 is unknown. */
+/** Kafka's number for "any", which is the same in all parts of a filter. 0 means unknown */
 const ANY = 1
 const PATTERN = { match: 2, literal: 3, prefixed: 4 } as const
+/** Kafka's numbers for the types of permissions */
 const DENY = 2
 const ALLOW = 3
 const CLUSTER_NAME = 'kafka-cluster'
@@ -65,7 +69,10 @@ export class AclAdmin {
     }
   }
 
-  /** A filter only matches the ACLs that the client may change. An ACL is reported for the first one that matches. */
+  /**
+   * Deletes ACLs. A filter only matches ACLs that the client may change. Each deleted ACL is reported for the first
+   * filter that matches it.
+   */
   async #delete ({ filters }: RequestOf<'DeleteAcls'>, delegation: Delegation): Promise<ResponseOf<'DeleteAcls'>> {
     const left = new Set(
       delegation.mayChange() ? this.#all().filter(({ acl }) => delegation.mayChange(scopeOf(acl))) : []

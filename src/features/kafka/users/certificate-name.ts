@@ -1,4 +1,7 @@
-/** The name of the user in a client's certificate. Node.js prints subjects unlike Java, whose form ACLs contain. */
+/**
+ * Extracts the user's name from a client's certificate. ACLs contain subjects as Java prints them, and Node.js prints
+ * them differently.
+ */
 import { AsnConvert } from '@peculiar/asn1-schema'
 import { Certificate } from '@peculiar/asn1-x509'
 import type { AttributeTypeAndValue } from '@peculiar/asn1-x509'
@@ -16,7 +19,10 @@ const KEYWORDS: Readonly<Record<string, string>> = {
   '0.9.2342.19200300.100.1.25': 'DC'
 }
 
-/** Returns the subject as in RFC 2253, or its common name. The result is empty if it has none, or several. */
+/**
+ * Returns a certificate's subject in the form of RFC 2253, or its common name. The common name is empty if the subject
+ * has none or several.
+ */
 export function certificateName (der: Uint8Array, part: 'subject' | 'cn'): string {
   const subject = Array.from(AsnConvert.parse(der, Certificate).tbsCertificate.subject, names => Array.from(names))
   if (part === 'subject') {

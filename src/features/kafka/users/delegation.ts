@@ -1,4 +1,7 @@
-/** Changes users and ACLs for a Kafka client. The node signs, because it has no key of the client. */
+/**
+ * Changes users and ACLs on behalf of a Kafka client. The node signs the commands with its own key, because it doesn't
+ * have the client's key.
+ */
 import { AdminScope } from '../../../access/acls.js'
 import { ALL, NODES } from '../../../access/rules.js'
 import { NotAllowedError } from '../../../base/errors.js'
@@ -27,7 +30,7 @@ export interface ItemResult {
   readonly errorMessage?: string
 }
 
-/** The permissions of one request. */
+/** Decides what one request may change, and applies its changes. */
 export class Delegation {
   readonly #runtime: DelegationRuntime
   readonly #peer: string
@@ -35,7 +38,10 @@ export class Delegation {
   readonly #ofClient: AdminScope
   readonly #ofNode: AdminScope
 
-  /** Waits for the catalog, and closes the connection if it is unavailable, so that the client retries. */
+  /**
+   * Catches up with the catalog, and returns the delegation for a request. Throws if the catalog is unavailable, which
+   * closes the connection and makes the client retry.
+   */
   static async of (
     runtime: DelegationRuntime,
     logins: Pick<Logins, 'principalOf'>,
@@ -43,7 +49,7 @@ export class Delegation {
   ): Promise<Delegation> {
     const { access, catalogStream } = runtime
     await (access.may(session.peer, 'describe') ? catalogStream.catchUp() : catalogStream.recheck())
-    session.signal.throwIfAborted() // its user may have been deleted
+    session.signal.throwIfAborted() // The connection may have been closed meanwhile because its user was deleted.
 
     return new Delegation(runtime, session.peer, logins.principalOf(session))
   }
@@ -57,7 +63,10 @@ export class Delegation {
     this.#ofNode = new AdminScope(rules, self, clock.nowMicros())
   }
 
-  /** Returns true if the client may change what a pattern covers, or anything at all. */
+  /**
+   * Returns true if the client may change what a pattern covers. Without a pattern, returns true if the client may
+   * change anything.
+   */
   mayChange (pattern?: string): boolean {
     return pattern == null ? !this.#ofClient.isEmpty : this.#ofClient.covers(pattern)
   }
@@ -133,7 +142,10 @@ export class Delegation {
   }
 }
 
-/** The catalog checks the permissions again, and one may have been revoked meanwhile. */
+/**
+ * Returns the result for a command that has failed. The catalog checks the permissions again, and refuses the command
+ * if a permission was revoked meanwhile.
+ */
 function failureOf (err: unknown): ItemResult {
   const failure = adminFailure(err, KAFKA.invalidRequest)
 

@@ -1,4 +1,7 @@
-/** Takes each connection from its handshake through the messages of a mechanism to a login. A failure closes it. */
+/**
+ * Runs the login of each connection, from the SASL handshake through the messages of the chosen mechanism. A failed
+ * login closes the connection.
+ */
 import { TLSSocket } from 'node:tls'
 import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
 import { ProtocolError } from '../../../base/errors.js'
@@ -28,10 +31,10 @@ type Client = Session['connection']
 type Runtime = PasswordsRuntime & Pick<GatewayRuntime, 'events' | 'logger'>
 
 interface LoginState {
-  /** the user of its certificate, until it logs in with SASL */
+  /** the user that the connection's certificate names, which applies until the client logs in with SASL */
   certified?: Identity
   identity?: Identity
-  /** set from the handshake until the last message */
+  /** handles the client's next message; set from the handshake until the last message of the login */
   next?: Exchange
   hasFailed?: boolean
 }
@@ -63,7 +66,10 @@ export class Logins {
     })
   }
 
-  /** Logs a new connection in with its certificate, if it has one. Closes it if that names no user. */
+  /**
+   * Logs a new connection in with its client certificate, if it has one. Closes the connection if the certificate is
+   * invalid or names no user.
+   */
   opened (connection: Client & Pick<Session, 'logIn'>, socket: Socket): void {
     const state: LoginState = {}
     this.#states.set(connection, state)
@@ -97,12 +103,12 @@ export class Logins {
   }
 
   #certified (socket: TLSSocket): Identity | undefined {
-    // a resumed session without a certificate may count as authorized
+    // A resumed TLS session may count as authorized without a certificate, so the certificate itself is checked.
     const { raw, valid_to: validTo } = socket.getPeerCertificate() ?? {}
     if (raw == null) {
       return undefined
     }
-    // nor is its certificate verified again
+    // A resumed session's certificate isn't verified again, so it may have expired since.
     const lifetimeMs = Date.parse(validTo) - this.#runtime.clock.nowMicros() / 1000
     if (!socket.authorized || Number.isNaN(lifetimeMs) || lifetimeMs <= 0) {
       throw new LoginError(String(socket.authorizationError ?? 'it has expired'))
@@ -195,7 +201,10 @@ export class Logins {
     }
   }
 
-  /** Closes the connections whose password was deleted, even if it has been set again. A changed one closes none. */
+  /**
+   * Closes the connections whose password was deleted, even if it has been set again since. Changing a password closes
+   * no connection.
+   */
   #closeDeleted (): void {
     for (const [connection, { identity: { password } = {} }] of this.#states) {
       if (

@@ -11,7 +11,7 @@ export interface Identity {
   readonly principal: string
   /** how long the proof is valid, in ms; `Infinity` if it has no end */
   readonly lifetimeMs: number
-  /** the password that it has used, if the catalog has it */
+  /** the password with which the client has logged in, if it is stored in the catalog */
   readonly password?: UserPassword
 }
 

@@ -17,17 +17,20 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 import type { Exchange, Identity } from './mechanism.js'
 
-/** how long a wrong password takes, in ms. Meanwhile, no other one is checked for the same name and address */
+/**
+ * How long a login with a wrong password takes, in ms. During this time, no other password is checked for the same name
+ * and address.
+ */
 export const WRONG_PASSWORD_MS = 1_000
-/** hashes that are computed concurrently: the node's files need the other threads of the pool */
+/** the most password hashes that are computed concurrently. The node's files need the other threads of the pool */
 const DERIVATIONS_MAX = 2
 /** how long a login waits for the catalog, in ms */
 const CATALOG_WAIT_MS = 2_000
 const NONCE_BYTES = 18
-/** Each of these patterns takes linear time. A name may only have `=` in its two escapes. */
+/** These patterns parse the client's two messages of SCRAM, each in linear time. */
 const CLIENT_FIRST = /^(n,(?:a=([^,]+))?,)(n=([^,]+),r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]*)*)$/
 const CLIENT_FINAL = /^(c=([^,]+),r=([^,]+)(?:,[A-Za-z]+=[^,]*)*),p=([^,]+)$/
-/** the longest name with every byte escaped, twice, and room for nonces */
+/** the most bytes of a message. It fits the longest name twice with every byte escaped, and the nonces */
 const MESSAGE_BYTES_MAX = 8 * 1024
 
 export type PasswordsRuntime = Pick<
@@ -38,7 +41,7 @@ export type PasswordsRuntime = Pick<
 export class Passwords {
   readonly #runtime: PasswordsRuntime
   readonly #derivations = new PQueue({ concurrency: DERIVATIONS_MAX })
-  /** the number of those that wait or run, by address */
+  /** the number of password hashes that are waiting or being computed, by the client's address */
   readonly #deriving = new Map<string, number>()
   /** the last waiting attempt, by name and address */
   readonly #attempts = new Map<string, Promise<unknown>>()
@@ -61,7 +64,7 @@ export class Passwords {
     return {
       identity: await this.#attempt(name, session, await this.#isCurrent(), async () => {
         for (const mechanism of SCRAM_NUMBERS) {
-          // an unknown user waits for the threads like any other
+          // An unknown user's password is hashed too, so that the time doesn't reveal whether the user exists.
           const { verifier, stored } = this.#find(name, mechanism)
           const { hash, bytes: length } = SCRAM[mechanism]
           const derive = async (): Promise<Buffer> => {
@@ -95,7 +98,7 @@ export class Passwords {
       const next: Exchange = async (final, session) => {
         const [, withoutProof, binding, repeated, encodedProof = ''] = parse(CLIENT_FINAL, final)
         const proof = Buffer.from(encodedProof, 'base64')
-        // librdkafka before 2.6.1 puts its own nonce in front of the whole one
+        // librdkafka before 2.6.1 repeats its own nonce in front of the combined nonce.
         if (binding !== btoa(header) || (repeated !== nonce && repeated !== `${clientNonce}${nonce}`)) {
           throw new LoginError('The last message of SCRAM does not belong to the first one')
         }
@@ -113,7 +116,10 @@ export class Passwords {
     }
   }
 
-  /** Addresses take turns, so that one which tries many names delays only its own logins. */
+  /**
+   * Computes a password hash when it is this address's turn. An address that tries many names thus delays only its own
+   * logins.
+   */
   async #inTurn ({ host }: Session, derive: () => Promise<Buffer>): Promise<Buffer> {
     const address = addressGroupOf(host)
     const ahead = this.#deriving.get(address) ?? 0
@@ -130,7 +136,10 @@ export class Passwords {
     }
   }
 
-  /** These can't be guessed, so attempts are only limited like all requests. */
+  /**
+   * Checks a password that is a signature by the peer's key. A signature can't be guessed, so attempts needn't wait for
+   * each other.
+   */
   async #signed (peer: string, password: string, { signal }: Session): Promise<Identity> {
     const { cluster, verify, clock } = this.#runtime
     const lifetimeMs = await checkPassword(peer, password, { cluster, verify, nowMs: clock.nowMicros() / 1000 })
@@ -145,7 +154,10 @@ export class Passwords {
     return { peer, principal: peer, lifetimeMs }
   }
 
-  /** Catches up with the catalog, for known users too, so that the time reveals nothing. Returns false if it can't. */
+  /**
+   * Catches up with the catalog, and returns false if that fails. It does so for known users too, so that the time
+   * doesn't reveal whether a user exists.
+   */
   async #isCurrent (): Promise<boolean> {
     const { catalogStream, clock } = this.#runtime
     const late = (): Error => new BusyError('This node is still reading the catalog')
@@ -155,7 +167,11 @@ export class Passwords {
     }).then(() => true, () => false)
   }
 
-  /** @throws {BusyError} if this node can't decrypt the password, which another one may */
+  /**
+   * Returns the verifier of a user's password, or an invented verifier for an unknown user.
+   *
+   * @throws {BusyError} if this node can't decrypt the password. Another node may be able to
+   */
   #find (user: string, mechanism: ScramNumber): { readonly verifier: Verifier, readonly stored?: UserPassword } {
     const { catalog, vault } = this.#runtime
     const stored = catalog.users.passwords.get(passwordKey({ user, mechanism }))
@@ -170,10 +186,10 @@ export class Passwords {
   }
 
   /**
-   * Checks a guess after the earlier ones for this name from this address. A wrong one keeps its turn even if the
-   * client hangs up, so neither that nor more connections allow more guesses.
+   * Checks a password after all earlier attempts for the same name and address have ended. A wrong attempt takes its
+   * full time even if the client hangs up. So neither hanging up nor opening more connections allows more guesses.
    *
-   * @param check - returns the password that matches
+   * @param check - returns the stored password if it matches
    */
   async #attempt (
     name: string,
@@ -201,7 +217,7 @@ export class Passwords {
     )
     this.#attempts.set(key, turn)
     const matched = await attempt
-    // it may have been changed or deleted meanwhile
+    // The password may have been changed or deleted during the check.
     if (matched != null && catalog.users.passwords.get(passwordKey(matched)) === matched) {
       return identityOf(name, Infinity, matched)
     }

@@ -6,7 +6,7 @@ import { toString as bytesToString } from 'uint8arrays/to-string'
 import { concat, fromBase64Url, fromText, idToHash, isPeerId } from '../../../chain/index.js'
 import type { Signer, StreamId, VerifySignature } from '../../../chain/index.js'
 
-/** a year */
+/** the longest time for which a password can be valid: a year */
 export const PASSWORD_MS_MAX = 366 * 24 * 60 * 60_000
 
 const DOMAIN = 'catenary/kafka/1'
@@ -24,7 +24,7 @@ export async function makePassword (signer: Signer, cluster: StreamId, untilMs: 
   return `${until}.${bytesToString(await signer.sign(signedBytes(cluster, until)), 'base64url')}`
 }
 
-/** Returns true if a name and a password have the form of those that `makePassword` is for. */
+/** Returns true if the name is a peer id, and the password has the form that `makePassword` produces. */
 export function isSignedPassword (name: string, password: string): boolean {
   return isPeerId(name) && FORM.test(password)
 }

@@ -10,11 +10,14 @@ import type { Clock } from '../../../base/clock.js'
 import type { OauthOptions } from '../../../node/start/options.js'
 import type { Exchange } from './mechanism.js'
 
-/** With a symmetric algorithm, anybody who knows the published key could sign. */
+/**
+ * The accepted algorithms, which are all asymmetric. With a symmetric algorithm, anybody who knows the published key
+ * could sign.
+ */
 const ALGORITHMS = [...['RS', 'PS', 'ES'].flatMap(kind => [256, 384, 512].map(bits => kind + bits)), 'EdDSA', 'Ed25519']
 /** how far the issuer's clock may be ahead, in s, as in Kafka */
 const SKEW_SECONDS = 30
-/** least time between two requests for the keys that tokens with unknown keys cause, in ms */
+/** the shortest time between two downloads of the issuer's keys, which tokens with an unknown key trigger, in ms */
 const REFETCH_MS = 5_000
 const SEPARATOR = '\u0001'
 
@@ -50,7 +53,7 @@ export class Tokens {
       }
       const verified = await this.#verify(token, clock)
       if (typeof verified === 'string') {
-        // the client confirms this reply before it gets the error
+        // RFC 7628 reports a failure as a challenge, which the client has to answer before it gets the error.
         const error = new LoginError('{"status":"invalid_token"}', `invalid token: ${verified}`)
         return { reply: error.message, next: async () => await Promise.reject(error) }
       }
@@ -60,7 +63,11 @@ export class Tokens {
     }
   }
 
-  /** Returns the reason if the token is invalid. @throws {BusyError} if the keys are unavailable */
+  /**
+   * Returns the user of a valid token, or the reason why the token is invalid.
+   *
+   * @throws {BusyError} if the issuer's keys are unavailable
+   */
   async #verify (
     token: string,
     clock: Clock
@@ -74,7 +81,7 @@ export class Tokens {
         clockTolerance: SKEW_SECONDS,
         currentDate: new Date(clock.nowMicros() / 1000)
       })
-      // clients can't count longer sessions
+      // The lifetime is limited, because clients can't handle longer sessions.
       const lifetimeMs = Math.min(exp * 1000 - clock.nowMicros() / 1000, PASSWORD_MS_MAX)
       if (lifetimeMs < 1) {
         return 'it has expired, or has no "exp"'
@@ -84,7 +91,7 @@ export class Tokens {
       if (err instanceof BusyError) {
         throw err
       }
-      // the message may quote the token's header
+      // The message may quote the token's header, so it is cut and escaped before it reaches the log.
       return JSON.stringify((err as Error).message.slice(0, 200))
     }
   }

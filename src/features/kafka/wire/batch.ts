@@ -38,14 +38,14 @@ interface NativeBatches {
    */
   toBatch(frame: Uint8Array, hasRecords: boolean, batch: Uint8Array): number
   /**
-   * Like `toBatch`, for consecutive frames. It stops before the first one that it can't convert or that has an erased
-   * block. `converted` gets the bytes of the frames before that, and the number of their blocks.
+   * Works like `toBatch`, for consecutive frames. It stops before the first frame that it can't convert or that has an
+   * erased block. `converted` receives the bytes of the converted frames, and the number of their blocks.
    */
   toBatches(frames: Uint8Array, hasRecords: boolean, batches: Uint8Array, converted: Uint32Array): number
   /**
-   * Writes a batch's uncompressed records as blocks, as many as fit into `frame`. `state` has the index of the next
-   * record, where it begins, and where the next block begins in the frame. It leaves space for the salts. Returns false
-   * if a record isn't valid.
+   * Writes a batch's uncompressed records into `frame` as blocks, as many as fit, and leaves space for their salts.
+   * Returns false if a record is invalid. `state` holds three numbers: the index of the next record, its position in
+   * `records`, and the position of the next block in `frame`.
    */
   toBlocks(
     records: Uint8Array,
@@ -64,24 +64,25 @@ const CODEC_BITS = 7
 const APPEND_TIME_BIT = 0x08
 const TRANSACTIONAL_BIT = 0x10
 const CONTROL_BIT = 0x20
-/** the first versions of Produce that have record batches, and zstd */
+/** the first version of Produce that has record batches */
 const BATCHES_FROM = 3
+/** the first version of Produce that allows zstd */
 const ZSTD_FROM = 7
 
 /** most bytes that a block needs besides those of its record in the batch */
 const BLOCK_EXTRA_BYTES = 64
-/** A batch of survivors ends once it has this size, so that small responses fit several. */
+/** the size at which a batch of survivors ends. It is small, so that even a small response can hold several batches */
 const SURVIVORS_BATCH_BYTES = 16 * 1024
 /**
- * Sizes in a batch are twice as large, and may take one more byte, but a block's salt isn't part of a batch: in nearly
- * all cases, this times the size of the frame is enough
+ * A frame's size times this factor is nearly always enough for its batch. A batch encodes lengths as zigzag varints,
+ * which may take one more byte each, but it omits the salts of the blocks.
  */
 const GROWTH_MAX = 1.02
 
 export interface BatchProducer {
   readonly id: number
   readonly epoch: number
-  /** of the first record, from 0 to 2³¹ - 1; then it starts at 0 again */
+  /** the sequence of the first record. Sequences run from 0 to 2³¹ - 1, and then start at 0 again */
   readonly sequence: number
 }
 
@@ -104,7 +105,12 @@ export interface Batch {
   readonly records: Uint8Array
 }
 
-/** Reads and checks a partition's only batch in this version of Produce. @throws {KafkaError} naming what is wrong */
+/**
+ * Parses and checks the one batch that a Produce request has for a partition.
+ *
+ * @param version - the version of the request
+ * @throws {KafkaError} naming what is wrong
+ */
 export function parseBatch (bytes: Uint8Array, version = ZSTD_FROM): Batch {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (bytes.length > CRC_END && view.getInt8(16) < BATCH_MAGIC) {
@@ -165,16 +171,24 @@ export function isLargeRecord (bytes: Uint8Array): boolean {
 export interface FramesOptions {
   readonly content: Content
   readonly frameBytesMax: number
-  /** as for `FrameBuilder` */
+  /** the most bytes of a record that gets a large frame of its own, as for `FrameBuilder` */
   readonly largeBytesMax?: number
   readonly producer?: Uint8Array
-  /** of the first record; 0 if the records aren't numbered */
+  /** the sequence of the first record; 0 if the records aren't numbered */
   readonly sequence: Sequence
-  /** give a frame the pack that reuses the batch's own zstd bytes @default false */
+  /**
+   * If true, a zstd batch's compressed bytes are kept as the frame's pack, so that they needn't be compressed again.
+   *
+   * @default false
+   */
   readonly mayPack?: boolean
 }
 
-/** Returns a batch's records as frames to append: one, unless they don't fit. @throws {KafkaError} naming the record */
+/**
+ * Converts a batch's records to frames. That is one frame, unless the records don't fit.
+ *
+ * @throws {KafkaError} naming an invalid record
+ */
 export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
   const records = decompressRecords(batch.codec, batch.records)
   const frames = toFramesNatively(records, batch, options) ?? toFramesEach(records, batch, options)
@@ -194,7 +208,10 @@ export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
 
 /** where the addon continues: the number of the next record, its offset, and the offset of its block */
 const PROGRESS = new Uint32Array(3)
-/** Returns undefined where there is no addon, or a record isn't valid or too large. */
+/**
+ * Converts records to frames with the native addon. Returns undefined if there is no addon, or if a record is invalid
+ * or too large.
+ */
 export function toFramesNatively (
   records: Uint8Array,
   { count, baseTime }: Batch,
@@ -229,7 +246,7 @@ export function toFramesNatively (
   return state[1] === records.length ? frames : undefined
 }
 
-/** Like `toFrames`, for all platforms. */
+/** Converts records to frames in JavaScript, which works on all platforms. */
 export function toFramesEach (
   records: Uint8Array,
   batch: Batch,
@@ -267,8 +284,9 @@ export function toFramesEach (
 }
 
 /**
- * Returns a frame of data as batches: one, unless its times are too far apart. The first offset is the frame's height.
- * Erased blocks are left out as Kafka's cleaner does it: the batch still covers their offsets.
+ * Converts a frame of data to batches. That is one batch, unless the records' timestamps are too far apart. The first
+ * offset is the frame's height. Erased blocks are left out in the way of Kafka's log cleaner: the batch still covers
+ * their offsets.
  */
 export function toBatches (frame: Frame, content: Content): Uint8Array {
   if (nativeBatches != null && !frame.hasErased) {
@@ -283,8 +301,8 @@ export function toBatches (frame: Frame, content: Content): Uint8Array {
 }
 
 /**
- * Returns the batch of a pack in new memory, with this codec. It is uncompressed if the codec has no encoder here:
- * gzip, snappy, and lz4 without the addon.
+ * Returns a copy of a pack's zstd batch, compressed with the given codec. The copy is uncompressed if there is no
+ * encoder for that codec, which applies to gzip, to snappy, and without the addon to lz4.
  */
 export function recodeBatch (batch: Uint8Array, codec: Codec): Uint8Array {
   if (codec === Codec.zstd) {
@@ -298,7 +316,10 @@ export function recodeBatch (batch: Uint8Array, codec: Codec): Uint8Array {
   return recoded
 }
 
-/** Returns plain batches with zstd or lz4, as far as that makes them smaller. With another codec, they stay plain. */
+/**
+ * Compresses uncompressed batches with zstd or lz4, wherever that makes them smaller. With any other codec, they stay
+ * uncompressed.
+ */
 export function compressBatches (batches: Uint8Array, codec: Codec): Uint8Array {
   if (codec !== Codec.zstd && codec !== Codec.lz4) {
     return batches
@@ -320,7 +341,7 @@ export function compressBatches (batches: Uint8Array, codec: Codec): Uint8Array 
   return concat(results)
 }
 
-/** Changes batches so that clients take the time of their frame as that of each record. */
+/** Marks batches as `LogAppendTime` in place, so that clients use the frame's time as the timestamp of each record. */
 export function markAppendTime (batches: Uint8Array, frame: Frame): void {
   const view = new DataView(batches.buffer, batches.byteOffset, batches.byteLength)
   for (let at = 0, end; at < batches.length; at = end) {
@@ -331,7 +352,7 @@ export function markAppendTime (batches: Uint8Array, frame: Frame): void {
   }
 }
 
-/** Like `toBatches`, for all platforms and frames. */
+/** Works like `toBatches`, but in JavaScript, so that it handles all platforms and all frames. */
 export function convertEach (frame: Frame, content: Content): Uint8Array {
   const output = new Scratch()
   output.reserve(frame.length + BATCH_HEADER_BYTES)
@@ -364,8 +385,9 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
 }
 
 /**
- * Returns one batch with survivors from an index on, and the index after its last one. It ends with its last record,
- * because some clients take their next offset from the one and some from the other.
+ * Returns one batch with the survivors from an index on, and the index of the first survivor that isn't in it. The
+ * batch's offsets end with its last record. Some clients take their next offset from the batch's header and others from
+ * its last record, so the two must agree.
  */
 export function batchOfSurvivors (
   survivors: readonly Survivor[],
@@ -399,8 +421,8 @@ export function batchOfSurvivors (
 }
 
 /**
- * Returns a batch without records, which takes a client past offsets whose records are gone. Kafka's cleaner leaves one
- * like it at the end of what it has cleaned.
+ * Returns a batch without records, which moves a client past offsets whose records are gone. Kafka's log cleaner leaves
+ * such a batch at the end of what it has cleaned.
  */
 export function emptyBatch ({ from, to, timeMs }: Emptied, hasAppendTime: boolean): Uint8Array {
   const bytes = new Uint8Array(BATCH_HEADER_BYTES)

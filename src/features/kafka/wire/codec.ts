@@ -4,7 +4,10 @@ import { ProtocolError } from '../../../base/errors.js'
 import { hasVersion } from './schema.js'
 import type { Api, Decoded, Encodable, Field, Fields, NamedField, Struct, Wire } from './schema.js'
 
-/** most items in all lists of a request together: two bytes on the wire can become an object in memory */
+/**
+ * The most items in all lists of a request together. Two bytes on the wire can become an object in memory, so the size
+ * of the request isn't a sufficient limit.
+ */
 export const ITEMS_MAX = 65_536
 
 const INITIAL_BYTES = 512
@@ -49,8 +52,8 @@ export function decodeRequest<Request extends Fields> (
 }
 
 /**
- * Encodes a response with its length. Returns the parts to send in order, of which those with records aren't copied,
- * and the error codes in it.
+ * Encodes a response, preceded by its length. Returns the parts to send in order, and the error codes in the response.
+ * Large parts, such as records, aren't copied.
  *
  * @throws {TypeError} if the response has a field that the API doesn't declare, or a value of the wrong type
  */
@@ -65,7 +68,9 @@ export function encodeResponse<Response extends Fields> (
   writer.int(0, 4)
   writer.int(correlation, 4)
   if (isFlexible && api.name !== 'ApiVersions') {
-    writer.varint(0) // clients read this response before they know the server's versions
+    // The header has no tagged fields. ApiVersions omits even their count, because clients read it before they know the
+    // server's versions.
+    writer.varint(0)
   }
   writer.structure(api.response, response)
 

@@ -26,10 +26,13 @@ const SNAPPY_LENGTH_BYTES_MAX = 5
 const LZ4_MAGIC = 0x184d2204
 const LZ4_MATCH_MIN = 4
 
-/** Is created on first use. Its WebAssembly memory stays as large as the largest block and its output. */
+/**
+ * The snappy decoder, which is created on first use. Its WebAssembly memory stays as large as the largest block and its
+ * output.
+ */
 let uncompressSnappy: ReturnType<typeof snappyUncompressor> | undefined
 
-/** Gives up the memory of the snappy decoder, which has the records of earlier batches. */
+/** Releases the memory of the snappy decoder, which still contains the records of earlier batches. */
 export function releaseSnappy (): void {
   uncompressSnappy = undefined
 }
@@ -53,8 +56,8 @@ export function decompressRecords (codec: number, bytes: Uint8Array): Uint8Array
 }
 
 /**
- * Returns the work of decompressing valid data that its size doesn't show, as the number of decompressed bytes that
- * take about as long. Only zstd in JavaScript has such work: a small block can move a large window.
+ * Returns the hidden work of decompressing valid data, expressed as the number of decompressed bytes that would take as
+ * long. Only zstd in JavaScript has such work, because a small block can make the decoder move a large window.
  */
 export function windowWork (codec: number, bytes: Uint8Array): number {
   return codec === Codec.zstd as number ? zstdWindowWork(bytes, UNPACKED_BYTES_MAX) : 0
@@ -128,7 +131,8 @@ function snappyBlock (bytes: Uint8Array, bytesMax: number): Uint8Array {
     return uncompressSnappy(bytes, length)
   } catch (err) {
     if ((err as Error).name === 'RuntimeError') {
-      uncompressSnappy = undefined // a trap may have left its stack in any state
+      // A WebAssembly trap may have left the decoder's stack in any state, so the next call creates a new decoder.
+      uncompressSnappy = undefined
     }
     throw damaged('snappy')
   }

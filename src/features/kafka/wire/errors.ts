@@ -108,7 +108,7 @@ export const KAFKA = {
   rebootstrapRequired: 129
 } as const
 
-/** A message may quote a request, and must fit into a string of the protocol. */
+/** the most characters of an error message, which may quote a request and must fit into a string of the protocol */
 const MESSAGE_LENGTH_MAX = 1024
 
 /** An error with the code that the client gets. */

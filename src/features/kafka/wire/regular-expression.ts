@@ -2,12 +2,15 @@ import { RE2JS } from 're2js'
 import { KAFKA, KafkaError } from './errors.js'
 
 export const PATTERN_BYTES_MAX = 1024
-/** most instructions of a compiled expression, which limits the time for one name: a repetition multiplies them */
+/**
+ * The most instructions of a compiled expression, which limits the time for matching one name. A repetition such as
+ * `{100}` multiplies the instructions.
+ */
 const PROGRAM_SIZE_MAX = 4096
 
 /** Compiles a client's regular expression. @throws {KafkaError} if it is invalid or too large */
 export function compile (pattern: string): RE2JS {
-  // RE2JS can take long to compile these, before their size is known
+  // RE2JS can take long to compile such an expression, before its size can be checked.
   if (/\(\?[a-zA-Z-]*i/.test(pattern) && /[^ -~]|\\[pP]|\\x\{/.test(pattern)) {
     throw new KafkaError(KAFKA.invalidRegularExpression, 'A regular expression that ignores case may only match ASCII')
   }

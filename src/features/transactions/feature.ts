@@ -31,7 +31,10 @@ export const transactions: Feature<TransactionsFeature> = {
   }
 }
 
-/** Keeps what coordinators have staged, and tells them of changes to their targets. */
+/**
+ * Returns the rules that protect the coordinators' streams from losing staged records, and that inform the coordinators
+ * when a target stream changes.
+ */
 function rulesOf (service: NodeTransactionService): StreamRules {
   return {
     async change ({ stream, descriptor: { settings: { name, partitions } } }, asked, apply) {
@@ -45,7 +48,8 @@ function rulesOf (service: NodeTransactionService): StreamRules {
       const result = await apply()
       const change = asked.type === 'settings' && !asked.isDryRun ? asked.change : {}
       if (change.placedKeys === true && partitions != null) {
-        await service.drain(stream) // the client then checks the keys that these transactions have written
+        // The client next checks all keys of the stream, so pending transactions have to write theirs first.
+        await service.drain(stream)
       } else if (
         ['compact', 'segmentBytes', 'blockBytesMax', 'keyIndex', 'placedKeys'].some(setting => setting in change)
       ) {
@@ -54,7 +58,7 @@ function rulesOf (service: NodeTransactionService): StreamRules {
 
       return result
     },
-    // only the coordinator knows what is still staged
+    // A coordinator may trim its stream anywhere, because only it knows what is still staged.
     allowance: async ({ descriptor }) =>
       kindOf(descriptor.settings.name).name === 'coordinator' ? { trimBefore: Infinity } : {},
     checkGrowth: async stream => await service.checkGrowth(stream),

@@ -26,11 +26,12 @@ import type { Partitions, StreamHandle } from '../../../client/partitions/partit
 import type { AckedBlock, GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 export interface TransactionAppendOptions {
-  /** @default that of the record's key */
+  /** the partition to write to @default the partition of the record's key */
   readonly partition?: number | undefined
   /**
-   * height of the key's latest record before the transaction, which fails if it is another one. With a condition, all
-   * records must go to one table with one partition and fit into one frame, and nothing can be acknowledged
+   * Makes the transaction fail unless the key's latest record before the transaction has this height. A transaction
+   * with a condition must write all its records to one table with one partition. They must fit into one frame, and the
+   * transaction can't acknowledge any blocks.
    */
   readonly ifHeight?: Height | undefined
   /** like `ifHeight`, but the key must have no value @default false */
@@ -48,7 +49,10 @@ interface Appended {
   readonly partition: number | undefined
 }
 
-/** Collects what a transaction does. Nothing is sent before the function that has received it returns. */
+/**
+ * Collects the appends and acknowledgements of a transaction. Nothing is sent until the transaction's function has
+ * returned.
+ */
 export class Transaction {
   readonly #appended: Appended[] = []
   readonly #deliveries = new Map<Delivery, AckedBlock>()
@@ -61,7 +65,8 @@ export class Transaction {
    * Adds a copy of a block. The blocks for one stream are written in the order of the calls.
    *
    * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks or 64 conditions
-   * @throws {TooLargeError} if the block is too large for its stream, or all have more than 4 MiB besides a large one
+   * @throws {TooLargeError} if the block is too large for its stream, or if all blocks together have more than 4 MiB.
+   * One large block doesn't count towards that limit
    */
   append (target: StreamHandle, data: BlockData, options?: TransactionAppendOptions): void {
     this.#checkOpen('append')
@@ -144,10 +149,11 @@ export class Transaction {
   }
 
   /**
-   * Returns the one frame of a transaction with conditions; undefined if it has none. A coordinator can't judge them:
-   * a decided transaction must not fail, so it would need locks on keys, which would block other writers.
+   * Returns the table, the records and the conditions of a transaction with conditions; undefined if it has none. Such
+   * a transaction is sent to the table's master as one frame. A coordinator can't check conditions: a decided
+   * transaction must not fail, so the coordinator would need locks on keys, which would block other writers.
    *
-   * @throws {InvalidArgumentError} unless one master can judge and write all of it
+   * @throws {InvalidArgumentError} unless one master can check and write the whole transaction
    * @internal
    */
   conditional (): { table: Partition, records: Uint8Array[], conditions: KeyCondition[] } | undefined {
@@ -199,9 +205,10 @@ export class Transaction {
   }
 
   /**
-   * Returns the records by their targets, once the partitions that the handles know are sealed with their count.
+   * Groups the records by the partitions that they go to. First waits until each stream's partitions are sealed with
+   * the partition count that its handle knows.
    *
-   * @param random - from 0 to below 1: chooses the partition of records without a key
+   * @param random - a number from 0 to below 1, which chooses the partition of records without a key
    * @internal
    */
   async route (random: number, signal: AbortSignal): Promise<TargetRecords[]> {

@@ -31,12 +31,14 @@ import type { CallOptions } from '../../../client/options.js'
 import type { CallLimits } from '../../../client/routing/router.js'
 import type { DialerOf } from '../../../protocols/wire/calls.js'
 
-/** transactions that a client sends concurrently, each under a name of its own; the others wait */
+/**
+ * The most transactions that a client sends concurrently. Each uses a name of its own, and further transactions wait.
+ */
 const NAMES_MAX = 16
-/** how long a coordinator's mark is used, in ms: far less than the coordinator remembers a transaction */
+/** how long a result of `nextTransaction` is reused, in ms. A coordinator remembers a transaction far longer */
 const MARK_MS = 60_000
 
-/** refusals that every attempt gets, also one that is still on its way */
+/** the refusals that every attempt would get, including an earlier attempt that is still on its way */
 const FINAL = [InvalidArgumentError, LeaseLostError, MalformedRecordError, StreamLockedError, TooLargeError]
 
 const OPTIONS = {
@@ -59,7 +61,7 @@ export type MasterCall<T> = (
   signal: AbortSignal
 ) => Promise<T>
 
-/** Calls the master of a stream, and repeats that after errors that may pass. @internal */
+/** Calls the master of a stream, and repeats the call after temporary errors. @internal */
 export async function callMaster<T> (
   { calls, connector, router }: ClientContext,
   stream: StreamId,
@@ -75,7 +77,10 @@ export async function callMaster<T> (
   )
 }
 
-/** A coordinator recognizes a repeat by the name and the number of the call. */
+/**
+ * A name under which this client commits one transaction at a time. The coordinator recognizes a repeat by the name and
+ * the number of the call.
+ */
 interface Name {
   readonly name: string
   readonly lastCall: number
@@ -88,9 +93,12 @@ export class Transactions {
   readonly #sending = new PQueue({ concurrency: NAMES_MAX })
   readonly #idle: Name[] = []
   readonly #coordinators = new Map<number, StreamId>()
-  /** by coordinator: no transaction that is sent from now on gets a lower number */
+  /**
+   * For each coordinator, a number that is at most that of any transaction sent from now on. It lets the coordinator
+   * tell whether it may have forgotten an earlier attempt.
+   */
   readonly #marks = new Map<StreamId, { readonly since: TransactionNumber, readonly atMs: number }>()
-  /** the coordinator of all transactions that acknowledge nothing */
+  /** the number of the coordinator that this client uses for transactions without acknowledgements */
   #own: number | undefined
 
   /** @internal */

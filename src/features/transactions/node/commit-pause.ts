@@ -1,16 +1,20 @@
-/** Delays a coordinator's decisions for a backup, and counts them, so that it can tell whether its cut holds. */
+/**
+ * Pauses a coordinator's commits for a backup. It also counts the commits, so that the backup can tell whether a
+ * transaction has touched its streams while it recorded their ends.
+ */
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
 import { TOUCHED_MAX } from '../../../chain/pb/options.pb.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Decisions } from '../protocol/transaction.pb.js'
 
-/** all pauses within the window may take this long, in ms */
+/** the longest time for which commits may be paused within `WINDOW_MS`, in ms */
 const PAUSED_MS_MAX = 60_000
+/** the period over which pauses are added up, in ms */
 const WINDOW_MS = 600_000
-/** least time that a pause counts as, in ms, which limits their number */
+/** the shortest time that a pause counts as, in ms. This limits the number of pauses */
 const PAUSE_MS_MIN = 10
-/** how long a commit waits in one call, in ms: then its client repeats it */
+/** how long one call waits for a pause to end, in ms. After that, its client repeats the call */
 const WAIT_MS = 2_000
 
 interface Pause {
@@ -27,7 +31,7 @@ export class CommitPause {
   #count = 0
   /** the last decision that has touched each stream, by its id or name */
   readonly #touched = new Map<string, { readonly count: number, readonly atMs: number }>()
-  /** those within the window */
+  /** the pauses within the last `WINDOW_MS` */
   #pauses: Pause[] = []
   readonly #running = new Map<string, Pause>()
 
@@ -45,11 +49,14 @@ export class CommitPause {
     touched.forEach(stream => this.#touched.set(stream, last))
     if (this.#touched.size > TOUCHED_MAX) {
       this.#touched.clear()
-      this.#load = undefined // so that no backup relies on what is forgotten
+      this.#load = undefined // The next answer gets a new id, so that no backup relies on what was just forgotten.
     }
   }
 
-  /** Describes the decisions so far. `touched` covers those after `since`, or without it those of ten minutes. */
+  /**
+   * Describes the decisions so far. `touched` covers the decisions after the count `since`. Without `since`, it covers
+   * the last ten minutes.
+   */
   decisions (since: number | undefined): Decisions {
     const fromMs = this.#clock.nowMs() - WINDOW_MS
     const touched = [...this.#touched].filter(([, { count, atMs }]) => since == null ? atMs > fromMs : count > since)
@@ -59,7 +66,7 @@ export class CommitPause {
   }
 
   /**
-   * Replaces a peer's pause with one of at most `ms`; 0 only ends it.
+   * Ends a peer's current pause, and begins a new pause of at most `ms` unless that is 0.
    *
    * @throws {InvalidArgumentError} if the pauses of the last ten minutes have taken a minute
    */
@@ -85,11 +92,16 @@ export class CommitPause {
     this.#running.set(peer, pause)
   }
 
-  /** Resolves when no pause is on. @throws {BusyError} naming the key that holds one, if that takes long */
+  /**
+   * Resolves when commits are no longer paused.
+   *
+   * @throws {BusyError} if that takes long, naming the peers that have paused them
+   */
   async over (): Promise<void> {
     const late = (): Error => new BusyError(`The backup of ${[...this.#running.keys()].join(', ')} has paused commits`)
     await withDeadline(this.#clock, WAIT_MS, { late }, async () => {
-      for (const { ended } of this.#running.values()) { // includes those that begin meanwhile
+      // The loop also sees the pauses that begin while it waits.
+      for (const { ended } of this.#running.values()) {
         await ended.promise
       }
     })

@@ -1,7 +1,9 @@
 /**
- * What a coordinator knows of its targets. Before it first stages for one, it asks that stream's master, which refuses
- * once a lock has begun. So a lock reaches every coordinator that may have records for the stream. The master of a
- * stream with a storage quota also learns how much is staged for it.
+ * What a coordinator knows of its targets, the streams that its transactions write to.
+ *
+ * Before the coordinator first stages records for a target, it asks the target's master, which refuses once a lock has
+ * begun. A lock therefore reaches every coordinator that may have records for the stream. If the target has a storage
+ * quota, its master also learns how many bytes are staged for it.
  */
 import { BusyError, StreamLockedError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'
@@ -29,14 +31,18 @@ interface Masters {
 }
 
 export class CoordinatorTargets {
-  /** the codec of the last batch for each target. It isn't stored: without it, records merely take more space */
+  /**
+   * The codec of the last batch for each target. It is only kept in memory: if it is lost, the records merely take more
+   * space.
+   */
   readonly codecs = lruCache<StreamId, Codec>(KNOWN_MAX)
   readonly #coordinator: Coordinator
   readonly #masters: Masters
   /** the frames that are charged, and not staged yet */
   readonly #coming = new Set<{ readonly target: StreamId, readonly bytes: number }>()
-  /** the targets whose masters count staged bytes, and those to which a report is under way */
+  /** the targets whose masters currently count staged bytes of this coordinator */
   readonly #charged = new Set<StreamId>()
+  /** the targets to which a report is under way */
   readonly #reporting = new Set<StreamId>()
   readonly #known = lruCache<StreamId, { readonly format: Promise<TargetFormat>, readonly atMs: number }>(KNOWN_MAX)
 
@@ -46,10 +52,11 @@ export class CoordinatorTargets {
   }
 
   /**
-   * Checks that records may be staged for a target, and returns what they have to fit.
+   * Checks that records may be staged for a target, and returns the format that they must have.
    *
    * @throws {StreamLockedError}
-   * @throws {BusyError} while earlier transactions can't be written to it: new ones would only fill the coordinator
+   * @throws {BusyError} while earlier transactions can't be written to the target. New transactions would only fill the
+   * coordinator
    */
   async admit (target: StreamId): Promise<TargetFormat> {
     const { state, now } = this.#coordinator
@@ -74,7 +81,8 @@ export class CoordinatorTargets {
   }
 
   /**
-   * Runs `stage` once the quotas of their targets have admitted some frames. They aren't refused after that.
+   * Charges frames to the storage quotas of their targets, and then runs `stage`. No quota refuses the frames after
+   * that.
    *
    * @throws {QuotaError}
    */
@@ -94,7 +102,10 @@ export class CoordinatorTargets {
     }
   }
 
-  /** Reports what is staged now. Call it regularly: that may have become less, and masters change. */
+  /**
+   * Reports the staged bytes to the masters of targets with a quota. Call it regularly, because the bytes may have
+   * become fewer, and a new master doesn't know them.
+   */
   report (): void {
     const staged = [...this.#coordinator.state.unfinished.values()].flatMap(({ byTarget }) => [...byTarget.keys()])
     for (const target of new Set([...staged, ...this.#charged])) {

@@ -10,11 +10,14 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
 
-/** each trim ends a segment */
+/** how many bytes are written between two trims. Each trim seals a segment, so trims should be rare */
 const TRIM_EVERY_BYTES = 256 * 1024 * 1024
 /** how long the stream may keep records that are no longer staged, such as aborted ones, in ms */
 const CLEAN_EVERY_MS = 3_600_000
-/** cleaning copies all that is staged, and is followed by a pause that keeps it at this rate */
+/**
+ * Limits the rate of cleaning, which copies everything that is staged. Each cleaning is followed by a pause that keeps
+ * this rate.
+ */
 const COPIED_BYTES_PER_MS = 16 * 1024
 /** how often cleaning checks whether a transaction that it waits for is stuck, in ms */
 const STUCK_CHECK_MS = 500
@@ -53,16 +56,21 @@ export class CoordinatorTrimmer {
   }
 
   /**
-   * Trims everything that is no longer staged, which includes all data that became due below a height that this node's
-   * catalog has reached. It waits for the decided transactions that write to the streams with that data, because their
-   * records may already be there. One that is stuck only holds up the erasures of its own targets.
+   * Trims everything that is no longer staged. That includes all data whose erasure became due below the catalog's
+   * height `asOf`, which this node must have reached.
+   *
+   * Cleaning first waits for the decided transactions that write to streams with such an erasure, because the erased
+   * records may be theirs. A stuck transaction only delays the erasures of its own targets.
    */
   async clean (asOf: Height): Promise<void> {
     this.#wantedAsOf = Math.max(this.#wantedAsOf, asOf)
     await this.#cleaning.run()
   }
 
-  /** true if a stream was left out of the last cleaning, and no stuck transaction has records for it any longer */
+  /**
+   * True if the last cleaning had to leave out a stream, and no stuck transaction has records for that stream any
+   * longer.
+   */
   get isReleased (): boolean {
     const coordinator = this.#coordinator
 

@@ -28,12 +28,15 @@ import type { CatalogStream } from '../../../node/components/catalog-stream.js'
 import type { TransactionCoordinator } from './transaction-coordinator.js'
 import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
-/** how long a call waits for other transactions, and for its own to be written, in ms: then the client repeats it */
+/**
+ * How long a call waits for other transactions, and for its own transaction to be written, in ms. After that, the
+ * client repeats the call.
+ */
 const WAIT_MS = 5_000
 const REPEAT_AFTER_MS = 50
 /** most bytes that a block takes in a frame besides its data: its length and its salt */
 const BLOCK_EXTRA_BYTES = 36
-/** the same for a block that fills a frame */
+/** the most extra bytes of a block that fills a frame alone */
 const LARGE_BLOCK_EXTRA_BYTES = 20
 
 export interface NativeCommitOptions {
@@ -65,7 +68,7 @@ export async function commitNative (
     if (request.call === 0 || request.call < lastCall()) {
       throw new InvalidArgumentError(`A transaction has the number ${request.call}, after ${lastCall()}`)
     }
-    // another attempt of the same call may be decided at any await
+    // Another attempt of the same call may be decided during any await, so this is checked repeatedly.
     const isRepeat = (): boolean => {
       if (state.mayHaveForgotten(key, request.since)) {
         throw new ProducerForgottenError(idOfKey(key))
@@ -92,7 +95,7 @@ export async function commitNative (
     )
   }
 
-  // a repeat may name any stream
+  // A repeat may name any stream without being checked, so an end is only looked up if the peer may find the stream.
   return await Promise.all(
     request.targets.map(async ({ stream }) =>
       ends.get(stream) ?? (options.access.may(peer, 'find', { stream }) ? await endOf(stream, options) : 0)
@@ -160,7 +163,10 @@ async function commit (frames: readonly FrameToStage[], call: Call, options: Nat
   }
 }
 
-/** Nothing may be awaited between this and the decision: a lock or a fence only waits for decided transactions. */
+/**
+ * Checks that a target is neither locked nor has more partitions than the client knew. Nothing may be awaited between
+ * this check and the decision, because a lock or a fence only waits for transactions that are already decided.
+ */
 function checkStillOpen (
   { stream, partitions }: TargetRecords,
   { state }: TransactionCoordinator,
@@ -266,7 +272,7 @@ async function namedTarget (
   return named
 }
 
-/** Returns the end of a target that an earlier coordinator has written; 0 if it was removed. */
+/** Returns the end of a target that an earlier coordinator has written to; 0 if the target was removed. */
 async function endOf (target: StreamId, { client, clock }: NativeCommitOptions): Promise<Height> {
   const signal = clock.timeout(WAIT_MS)
   try {

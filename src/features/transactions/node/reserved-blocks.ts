@@ -14,7 +14,10 @@ export class ReservedBlocks {
     return taken == null ? undefined : reserved!.get(taken.height)
   }
 
-  /** Reserves blocks, in place of an earlier reservation of the same transaction. Returns how to release them. */
+  /**
+   * Reserves blocks, and replaces any earlier reservation of the same transaction. Returns the function that releases
+   * them.
+   */
   reserve ({ group, blocks }: GroupAcks): () => void {
     const { promise, resolve } = Promise.withResolvers<void>()
     const reserved = this.#byGroup.get(group) ?? new Map<Height, Promise<void>>()

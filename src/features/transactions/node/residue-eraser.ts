@@ -1,7 +1,7 @@
 /**
  * Deletes this node's trimmed segments of the coordinators' streams, which contain copies of other streams' records.
- * When an erasure is due, it asks each coordinator to trim, and reports the data as left until its older segments are
- * gone from this node.
+ * When an erasure is due, this job asks each coordinator to trim its stream. It reports the data as not yet erased
+ * until the coordinator's older segments are gone from this node.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { kindOf } from '../../../chain/index.js'
@@ -38,7 +38,7 @@ export interface ResidueEraserOptions {
 
 export class ResidueEraser extends KeyedJob<StreamId> {
   readonly #options: ResidueEraserOptions
-  /** for each coordinator's stream: this node has destroyed what came before that part */
+  /** for each coordinator's stream, the point before which this node has destroyed all segments */
   readonly #erased = new Map<StreamId, CleanPart>()
 
   constructor (options: ResidueEraserOptions) {
@@ -49,7 +49,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     })
     options.events.on('segment:held', ({ segment }) => {
       if (kindOf(options.catalog.nameOf(options.segments.get(segment)?.stream ?? '') ?? '').name === 'coordinator') {
-        // its owner ends in this turn
+        // The segment's owner only ends later in this turn of the event loop, so the job wakes after that.
         options.clock.defer(() => {
           this.wake()
         })
@@ -57,7 +57,10 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /** Names the staged records that may have data whose erasure is due, each after the id of its target. */
+  /**
+   * Lists the coordinators' streams that may still have data whose erasure is due. Each entry begins with the id of the
+   * stream that the data was for.
+   */
   async left (): Promise<string[]> {
     return (await this.#left()).flatMap(({ named, targets }) =>
       targets.map(target => `${target}/copies in ${named.name}`)
@@ -102,7 +105,10 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     return 'done'
   }
 
-  /** Returns the coordinators' streams that may have data here that is due, each with the streams that it is of. */
+  /**
+   * Returns the coordinators' streams that may have data on this node whose erasure is due, each with the target
+   * streams of that data.
+   */
   async #left (): Promise<Array<{ readonly named: NamedStream, readonly targets: readonly StreamId[] }>> {
     const { lastDue } = this.#options.catalog
     const streams = lastDue.size === 0 ? [] : this.#streams()
@@ -116,7 +122,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /** Returns the number of the oldest segment of each coordinator's stream of which this node has a file. */
+  /** Returns, for each coordinator's stream, the number of the oldest segment of which this node has a file. */
   async #oldestSegments (): Promise<Map<StreamId, number>> {
     const { storage, sealedSegments, shards } = this.#options
     const quarantined = (await storage.quarantined()).flatMap(({ header }) =>

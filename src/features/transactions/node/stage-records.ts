@@ -20,7 +20,8 @@ export async function stageRecords (
     const admissions = batches.map(async ({ target }) => await coordinator.targets.admit(target))
     await Promise.allSettled(admissions)
     const results: StageResult[] = []
-    // what follows a refused batch must not be staged, even if its sequence fits
+    // Once a batch for a target is refused, later batches for that target must be refused too, even if their sequences
+    // fit.
     const refusals = new Map<StreamId, StageResult>()
     for (const [index, batch] of batches.entries()) {
       const { target, producer } = batch
@@ -49,7 +50,7 @@ export async function stageRecords (
   })
 }
 
-/** Returns the number of the transaction's records for the target before the batch. */
+/** Stages a batch. Returns how many records the transaction had for the target before this batch. */
 async function stageBatch (
   id: string,
   { target, producer, sequence, frame: bytes, codec }: StagedRecords,
@@ -63,7 +64,7 @@ async function stageBatch (
   const { before, isRepeat } = coordinator.state.stage({ id, producer }, sequence, staged, coordinator.now, isRemoved)
   coordinator.targets.codecs.set(target, codec ?? Codec.none)
   const hasRecords = catalog.byStream(target)?.genesis.descriptor.settings.content === 'records'
-  // a client may use the sequences of a send that it has given up for other records
+  // A client that has given up on a batch may reuse its sequences for other records.
   if (isRepeat && !await hasSameRecords({ id, target, before, frame, hasRecords }, coordinator)) {
     throw new Refusal('outOfOrder', `The transaction has other records with sequence ${sequence}`)
   }

@@ -1,6 +1,7 @@
 /**
  * Writes the records of decided transactions to one target, in the order of the decisions. Each record has the sequence
- * that its decision gave it, so another coordinator can continue at any point, or write at the same time.
+ * that its decision gave it, and the target drops repeated sequences. So another coordinator can continue at any point,
+ * or even write at the same time.
  */
 import { retry } from '../../../base/retry.js'
 import { invariant, StreamLockedError, StreamRemovedError } from '../../../base/errors.js'
@@ -14,22 +15,25 @@ import type { StagedBatch } from '../rules/unfinished.js'
 /** after this time without an acknowledgement, the writer reports the error and starts again, in ms */
 const DEADLINE_MS = 10_000
 const RETRY_MS_MAX = 2_000
-/** a node's window for appends: more would only wait in memory */
+/** the most unacknowledged bytes. This equals a node's window for appends, so more would only wait in memory */
 const IN_FLIGHT_BYTES = 2 * 1024 * 1024
 
 /** The records of one transaction for the target. */
 export interface TargetPart {
-  /** of the transaction's first record, for any target */
+  /** the sequence of the transaction's first record, across all its targets */
   readonly firstSequence: Sequence
   readonly batches: readonly StagedBatch[]
 }
 
-/** `end` is a height after the records; undefined if they were written before. */
+/**
+ * The result of a write. `end` is a height after the records, or undefined if they were written before. `dropped` says
+ * why the target can no longer take them.
+ */
 export type PartResult = { readonly end: Height | undefined } | { readonly dropped: Error }
 
 export interface TargetWriterOptions {
   readonly target: StreamId
-  /** the coordinator's, as hex digits */
+  /** the producer id with which the coordinator writes, as hex digits */
   readonly producer: string
   readonly client: Pick<CoreClient, 'openPartition'>
   readonly clock: Clock
@@ -37,7 +41,7 @@ export interface TargetWriterOptions {
   readonly read: (key: string) => Promise<Uint8Array | undefined>
   /** returns the codec with which the target's records arrive */
   readonly codec: () => Codec | undefined
-  /** resolves if the coordinator has issued this sequence, and rejects if it is sure that none has */
+  /** resolves if this coordinator has issued the sequence, and rejects if it is certain that no coordinator has */
   readonly checkIssued: (sequence: Sequence) => Promise<void>
   /** returns the error of a target that was removed */
   readonly whyGone: () => Error | undefined
@@ -108,7 +112,8 @@ export class TargetWriter {
     } catch (err) {
       this.close()
       signal.throwIfAborted()
-      // a stream is locked with unwritten records only if a recovery has made a coordinator forget them
+      // Records for a removed or locked stream are dropped. A lock normally waits for them, unless a recovery has made
+      // their coordinator forget them.
       if (!(err instanceof StreamRemovedError || err instanceof StreamLockedError)) {
         if (this.failure == null) {
           onFailure(err as Error)
@@ -153,7 +158,7 @@ export class TargetWriter {
       { producerName: coordinatorProducerName(producer), producer: fromHex(producer), deadlineMs: DEADLINE_MS },
       signal
     )
-    // otherwise all later records would count as written
+    // If the target's last sequence were forged, all records up to that sequence would wrongly count as written.
     await this.#options.checkIssued(writer.last)
     signal.throwIfAborted()
 

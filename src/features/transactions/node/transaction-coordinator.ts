@@ -36,13 +36,16 @@ const PRODUCER_ID_BYTES = 6
 
 export interface TransactionCoordinatorOptions {
   readonly stream: StreamId
-  /** from 0 to 15 */
+  /** the coordinator's number, from 0 to 15 */
   readonly number: number
   readonly log: KeyedLog
   readonly client: Pick<CoreClient, 'openPartition'>
   readonly catalog: Pick<CatalogActor, 'whyGone' | 'nameOf'>
   readonly quota: Pick<StorageQuota, 'granted'>
-  /** resolves once the log's changes are committed, and a majority has confirmed that no other node has its stream */
+  /**
+   * Resolves once the log's changes are committed, and a majority has confirmed that this node is still the stream's
+   * master.
+   */
   readonly confirm: () => Promise<void>
   /** sends a call to a stream's master, and repeats it for some time */
   readonly call: <T>(stream: StreamId, call: MasterCall<T>, signal: AbortSignal) => Promise<T>
@@ -61,7 +64,7 @@ interface Completion {
   readonly sinceMs: number
   /** the targets that aren't written yet */
   readonly unwritten: Set<StreamId>
-  /** the group whose position is being written, and why that has failed */
+  /** the group whose position is being written, and why the last attempt has failed */
   group?: Pick<Wait, 'target' | 'failure'>
 }
 
@@ -69,7 +72,7 @@ interface Completion {
 export interface Wait {
   /** the name of a stream or a group */
   readonly target: string
-  /** of the last attempt */
+  /** the error of the last attempt */
   readonly failure?: Error | undefined
   readonly waitedMs: number
 }
@@ -155,7 +158,8 @@ export class TransactionCoordinator implements Coordinating {
   }
 
   /**
-   * A write that begins after the request shows that the state was the newest one. Otherwise a majority confirms it.
+   * Runs `work`, and returns its result once it is certain that this coordinator had the newest state. A successful
+   * write that began after the request proves that. Without such a write, a majority has to confirm it.
    */
   async answer<T> (work: (state: TransactionState) => T | Promise<T>): Promise<T> {
     let before = this.#written
@@ -163,7 +167,9 @@ export class TransactionCoordinator implements Coordinating {
       this.signal.throwIfAborted()
       return await work(this.state)
     } catch (err) {
-      before = this.#written // a refusal may follow from what a newer coordinator has done during the request
+      // A refusal may be due to what a newer coordinator has done during the request, so an earlier write proves
+      // nothing.
+      before = this.#written
       throw err
     } finally {
       const written = this.save()
@@ -186,7 +192,7 @@ export class TransactionCoordinator implements Coordinating {
         this.stop()
         throw new MasterReplacedError(this.stream)
       })
-      this.#written.catch(() => {/* it is stopped, and each caller that waits gets the error */})
+      this.#written.catch(() => {/* the coordinator has stopped, and each waiting caller gets the error */})
     }
 
     return this.#written
@@ -319,7 +325,10 @@ export class TransactionCoordinator implements Coordinating {
       : { target: catalog.nameOf(target) ?? target, failure: this.failureOf(target), waitedMs }
   }
 
-  /** Moves the positions of a transaction's groups, which must follow its records, and makes its id idle. */
+  /**
+   * Moves the positions of a transaction's groups, and then makes its id idle. Call it only after the transaction's
+   * records are written.
+   */
   async #finish (transaction: Unfinished): Promise<void> {
     const { catalog, counters, findStream } = this.#options
     const { key, number } = transaction
@@ -348,7 +357,8 @@ export class TransactionCoordinator implements Coordinating {
     this.state.finish(key, this.now)
     this.#completions.delete(transaction)
     counters.committed.add()
-    void this.save() // no answer needs it: another coordinator would find everything written
+    // No answer has to wait for this write. If it is lost, the next coordinator finds everything already written.
+    void this.save()
   }
 
   async #untilDone (transaction: Unfinished, target: string, attempt: () => Promise<void>): Promise<void> {
@@ -375,7 +385,8 @@ export class TransactionCoordinator implements Coordinating {
       codec: () => this.targets.codecs.get(target),
       checkIssued: async sequence => {
         if (sequence > this.state.self.counter) {
-          await this.#options.confirm() // a later coordinator may have issued it
+          // This throws if a later coordinator exists, which may have issued the sequence.
+          await this.#options.confirm()
           const name = catalog.nameOf(target) ?? target
           const err = new ProtocolError(
             `${name} has a record with sequence ${sequence} of the coordinator, which never issued it, so a node has forged it. Remove that node, and pipe ${name} into a new stream`

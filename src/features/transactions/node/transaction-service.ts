@@ -61,17 +61,26 @@ import type { TransactionCoordinatorOptions } from './transaction-coordinator.js
 import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 const SEGMENT_BYTES = 32 * 1024 * 1024
-/** staged frames that a node keeps in memory; the others are read from their stream when they are written */
+/**
+ * The most bytes of staged frames that a node keeps in memory. Other frames are read from the coordinator's stream when
+ * they are needed.
+ */
 const CACHE_BYTES = 64 * 1024 * 1024
 /** what a frame takes in the cache besides its bytes */
 const CACHED_EXTRA_BYTES = 1024
-/** a larger frame gets a block of its own */
+/** the size of the blocks in a coordinator's log. A larger frame gets a block of its own */
 const BLOCK_BYTES = 512 * 1024
-/** large enough that the frames of short transactions are never repeated */
+/**
+ * How far the log may grow before it rewrites its live values. This is large enough that the frames of short
+ * transactions are never rewritten.
+ */
 const SLACK_BYTES = 16 * 1024 * 1024
-/** a load may have to read several times as much as a coordinator can stage */
+/** the time limit for loading a coordinator, which may have to read several times as much as it can stage */
 const LOAD_TIMEOUT_MS = 10 * 60_000
-/** how long a call waits for a load, or for transactions to be written, in ms: then its caller repeats it */
+/**
+ * How long a call waits for a coordinator to load, or for transactions to be written, in ms. After that, the caller
+ * repeats the call.
+ */
 const PATIENCE_MS = 5_000
 const REPEAT_AFTER_MS = 50
 /** how long a change of settings waits for the coordinators, in ms */
@@ -106,7 +115,10 @@ export class NodeTransactionService implements TransactionService {
   readonly #maintaining = new Set<StreamId>()
   /** the streams of which this node has begun a lock that isn't complete */
   readonly #locking = new Set<StreamId>()
-  /** by stream and count, so that the partitions on this node share their calls */
+  /**
+   * The announcements of new partition counts, by stream and count. All partitions of a stream on this node share one
+   * announcement.
+   */
   readonly #fences = lruCache<string, Promise<void>>(FENCES_KEPT)
   readonly #stopping = new AbortController()
   readonly #creating = new Map<string, Promise<StreamId>>()
@@ -133,7 +145,10 @@ export class NodeTransactionService implements TransactionService {
     this.#counters = registerTransactionMetrics(meter, () => this.#coordinators.running.map(([, running]) => running))
   }
 
-  /** Loads a coordinator as soon as this node is its master: no client may ask for its decided transactions. */
+  /**
+   * Loads each coordinator as soon as this node becomes its master. Its decided transactions must be completed even if
+   * no client ever asks.
+   */
   start (): void {
     const { catalog, clock } = this.#options
     this.#stopTakingOver = clock.every(TAKE_OVER_EVERY_MS, () => {
@@ -169,8 +184,8 @@ export class NodeTransactionService implements TransactionService {
   /**
    * Returns the coordinator of a stream.
    *
-   * @throws {NotMasterError} naming the node that has it, if that is known
-   * @throws {BusyError} while it is loading
+   * @throws {NotMasterError} if another node is the coordinator, naming that node if it is known
+   * @throws {BusyError} while the coordinator is loading
    */
   async coordinator (stream: StreamId, peer: string): Promise<TransactionCoordinator> {
     const { catalog, catalogStream, clock } = this.#options
@@ -258,7 +273,8 @@ export class NodeTransactionService implements TransactionService {
   async closeTarget (request: CloseTargetRequest, peer: string): Promise<void> {
     const { coordinator: stream, target, partitions, reopens } = request
     const coordinator = await this.coordinator(stream, peer)
-    // a new coordinator's catalog may lack a stream for which an earlier one has decided
+    // An unknown stream counts as a partition, because this node's catalog may lack a stream that an earlier
+    // coordinator knew.
     const isPartition = (id: StreamId): boolean => (this.#wholeOf(id) ?? target) === target
     coordinator.targets.forget(target)
     const decided = await coordinator.answer(state =>
@@ -271,7 +287,9 @@ export class NodeTransactionService implements TransactionService {
         throw new BusyError(`The committed transaction of ${idOfKey(key)} is still being written`, REPEAT_AFTER_MS)
       }
     }
-    await coordinator.save() // otherwise the next coordinator would ask the locked stream what it has
+    // The completions must be stored before the lock. Otherwise, the next coordinator would try to write them to the
+    // locked stream again.
+    await coordinator.save()
   }
 
   async forgetTarget ({ coordinator: stream, target }: CloseTargetRequest, peer: string): Promise<void> {
@@ -298,7 +316,7 @@ export class NodeTransactionService implements TransactionService {
     const { shards } = this.#options
     const owner = shards.tail(stream)
     if (owner?.role === 'master') {
-      await owner.confirm(PATIENCE_MS) // another master may have begun a lock
+      await owner.confirm(PATIENCE_MS) // This node may have been replaced by a master that has begun a lock.
     }
     if (shards.isLocked(stream) || this.#locking.has(stream)) {
       throw new StreamLockedError(stream)
@@ -344,8 +362,8 @@ export class NodeTransactionService implements TransactionService {
   }
 
   /**
-   * Runs `lock` once no transaction can write to a stream any longer. If that fails, coordinators may still refuse the
-   * stream, so it has to be repeated.
+   * Closes a stream for transactions at all coordinators, and then runs `lock`. After a failure, some coordinators may
+   * already refuse the stream, so the lock has to be repeated.
    *
    * @throws {NotMasterError} if this node wasn't the stream's master throughout
    */
@@ -366,7 +384,10 @@ export class NodeTransactionService implements TransactionService {
     return result
   }
 
-  /** Makes the coordinators ask for a stream's format again. One that doesn't answer does so within a few seconds. */
+  /**
+   * Makes the coordinators ask for a stream's format again. A coordinator that misses this call asks again within a few
+   * seconds anyway.
+   */
   async formatChanged (target: StreamId): Promise<void> {
     const { clock, logger } = this.#options
     await withTimeout(clock, FORGET_MS, undefined, async signal => {
@@ -381,7 +402,12 @@ export class NodeTransactionService implements TransactionService {
     await this.#callCoordinators('closeTarget', { target, reopens: true })
   }
 
-  /** @throws {StreamUnavailableError} unless every coordinator answers: the fence would have to wait for it */
+  /**
+   * Checks that a stream can get more partitions now.
+   *
+   * @throws {StreamUnavailableError} unless every coordinator answers. The new partition count can only take effect
+   * after all of them know it
+   */
   async checkGrowth (target: StreamId): Promise<void> {
     const { catalog, clock } = this.#options
     const late = (): Error =>
@@ -395,7 +421,10 @@ export class NodeTransactionService implements TransactionService {
     })
   }
 
-  /** Resolves once no transaction that was routed by a lower count can write to a stream's partitions any longer. */
+  /**
+   * Resolves once no transaction that has routed its records by a lower partition count can write to the stream any
+   * longer.
+   */
   async beforeFence (stream: StreamId, partitions: number): Promise<void> {
     const { catalog, clock, logger } = this.#options
     const { signal } = this.#stopping
@@ -432,7 +461,8 @@ export class NodeTransactionService implements TransactionService {
     if (kindOf(catalog.nameOf(request.target) ?? '').holds !== 'data') {
       return
     }
-    // a coordinator that is created later asks this node first
+    // A coordinator that is created after this needs no call, because it asks the target's master before it stages
+    // anything.
     await catalogStream.catchUp()
     await Promise.all(
       TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
@@ -463,7 +493,7 @@ export class NodeTransactionService implements TransactionService {
       blockBytes: BLOCK_BYTES,
       slackBytes: SLACK_BYTES,
       large: { has: isBatchKey, cache: this.#cache },
-      // what a recovery has left may be outdated, and its numbers may have been used since
+      // Entries from before a recovery are ignored. They may be outdated, and their numbers may have been used since.
       since: (await opened.recoveries({ signal })).at(-1)?.resumeAt
     })
     const coordinator = new TransactionCoordinator({

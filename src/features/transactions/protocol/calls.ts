@@ -7,7 +7,7 @@ import type { ServiceOf } from '../../../protocols/wire/calls.js'
 
 export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   between: 'anyone',
-  // 4 MiB of records with their lengths, a large one, and as many acknowledged blocks as there may be
+  // This fits 4 MiB of records with their lengths, one large record, and the most acknowledged blocks that are allowed.
   requestBytesMax: 5 * 1024 * 1024 + LARGE_FRAME_BYTES_MAX,
   answerBytesMax: 16 * 1024 * 1024,
   maxConcurrent: 64,

@@ -3,11 +3,11 @@ import { BLOCK_BYTES_MAX } from '../../../chain/index.js'
 
 /** what a block takes in its target besides what it takes when it is staged */
 const SEQUENCE_BYTES = 8
-/** of the records of a native transaction, which are sent in one request */
+/** the most bytes of a native transaction's records, which are sent in one request */
 export const COMMIT_BYTES_MAX = 4 * 1024 * 1024
-/** a new coordinator reads what is staged before it answers */
+/** the most bytes of any transaction. A new coordinator has to read all staged bytes before it can answer */
 export const TRANSACTION_BYTES_MAX = 1024 * 1024 * 1024
-/** of the unfinished transactions of one coordinator */
+/** the limits for the bytes of all unfinished transactions of one coordinator */
 export const COORDINATOR_BYTES = {
   shared: 4 * TRANSACTION_BYTES_MAX,
   reserve: 64 * COMMIT_BYTES_MAX,
@@ -15,7 +15,9 @@ export const COORDINATOR_BYTES = {
 }
 /** least bytes that a staged frame counts as, because each also takes memory */
 export const BATCH_BYTES_MIN = 4096
-/** of one coordinator: Flink uses a new id for each checkpoint */
+/**
+ * The limits for the number of ids at one coordinator. They are high because Flink uses a new id for each checkpoint.
+ */
 export const COORDINATOR_IDS = { shared: 100_000, reserve: 10_000, reservePerUser: 100 }
 export const ID_BYTES_MAX = 255
 export const TIMEOUT_MS_MAX = 24 * 3_600_000
@@ -25,7 +27,10 @@ export function stagedFrameBytesMax (frameBytesMax: number): number {
   return Math.floor(frameBytesMax / 8) * 8 - SEQUENCE_BYTES
 }
 
-/** Returns the bytes of records that count against `COMMIT_BYTES_MAX`: one that needs a large frame doesn't. */
+/**
+ * Returns the bytes of a transaction's records that count against `COMMIT_BYTES_MAX`. The largest record doesn't count
+ * if it needs a large frame.
+ */
 export function commitBytesOf (bytes: number, largestBytes: number): number {
   return largestBytes > BLOCK_BYTES_MAX ? bytes - largestBytes : bytes
 }

@@ -4,25 +4,28 @@ import type { Now, TransactionState } from './transaction-state.js'
 import type { Unfinished } from './unfinished.js'
 
 export interface Coordinating {
-  /** when its state was loaded, by the monotonic clock; -Infinity if that was empty */
+  /** when the coordinator's state was loaded, by the monotonic clock; -Infinity if the state was empty */
   readonly loadedMs: number
   readonly now: Now
-  /** While it is on, wait until it is over before deciding a commit. That fails with a `BusyError` if it takes long. */
+  /**
+   * The pause of commits for a backup. While `isOn` is true, await `over` before deciding a commit. `over` rejects with
+   * a `BusyError` if the pause takes long.
+   */
   readonly pause: { readonly isOn: boolean, over(): Promise<void> }
   /**
-   * Handles a request. Its result or its error is passed on once the state that it has seen is committed, and is known
-   * to have been the newest one.
+   * Handles a request. Its result or error is only passed on once the state that `work` has seen is committed, and is
+   * known to have been the newest state.
    *
-   * @throws {NotMasterError} if that fails, so the request may or may not have taken effect
+   * @throws {NotMasterError} if that can't be established. The request may or may not have taken effect
    */
   answer<T>(work: (state: TransactionState) => T | Promise<T>): Promise<T>
   /** Completes a transaction that was just decided. Call this in the order of the decisions. */
   complete(transaction: Unfinished): void
   /**
-   * Resolves when an id has no decided transaction, with the ends of the targets that this coordinator has written.
-   * Resolves with undefined if that takes longer than `waitMs`.
+   * Waits until an id's decided transaction is written. Resolves with the ends of the targets that this coordinator has
+   * written to, or with undefined after `waitMs`.
    *
-   * @throws {NotMasterError} if it stops before
+   * @throws {NotMasterError} if the coordinator stops first
    */
   finished(key: string, waitMs: number): Promise<ReadonlyMap<StreamId, Height> | undefined>
 }

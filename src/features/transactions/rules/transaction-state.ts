@@ -1,9 +1,10 @@
 /**
- * The state of one coordinator. Each method takes effect immediately, and adds the changes of keys that store it, in an
- * order in which each prefix is valid. The caller writes them, and answers only once they are committed.
+ * The state of one coordinator. Each method changes the state immediately, and queues the changes of keys that store
+ * it. The changes are ordered so that the stored state is valid after any prefix of them. The caller writes the
+ * changes, and answers only once they are committed.
  *
- * An id has one transaction at a time, which is `open` while it stages records, and `decided` from its commit until all
- * is written. A method that refuses a request throws a {@link Refusal}.
+ * An id has one transaction at a time. The transaction is `open` while it stages records, and `decided` from its commit
+ * until everything is written. A method that refuses a request throws a {@link Refusal}.
  */
 import { invariant } from '../../../base/errors.js'
 import { FairShares } from '../../../base/fair-shares.js'
@@ -25,14 +26,18 @@ const FENCE = 'fence '
 const EPOCH_MAX = 2 ** 15 - 2
 const SEQUENCES = 2 ** 31
 const KAFKA_ID_KEPT_MS = 7 * 24 * 3_600_000
-/** how long any idle id is kept, in ms: far longer than a native client repeats a call */
+/** the shortest time for which an idle id is kept, in ms. That is far longer than a native client repeats a call */
 const ID_KEPT_MS_MIN = 3_600_000
-/** how long an id is kept after a load in any case, in ms: its age is then only known from the wall clock */
+/**
+ * The shortest time for which an id is kept after a load, in ms. Its age is then only known from the wall clock, which
+ * may be wrong.
+ */
 const LOADED_KEPT_MS = 600_000
 
 const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
-/** the share of a time of overload that doesn't count towards a timeout, unless its producer wants a shorter one */
+/** the share of a period of overload that doesn't count towards a transaction's timeout */
 const EXCUSED_SHARE = 3 / 4
+/** Shorter timeouts aren't extended, because their producers want to fail fast. */
 const EXCUSED_TIMEOUT_MS_MIN = 10_000
 const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
 
@@ -58,7 +63,7 @@ export interface InitRequest {
   /** the owner of the quota that the peer uses @default the peer */
   readonly payer?: string
   readonly timeoutMs: number
-  /** what the client has had until now; undefined for a new client, which fences the old one */
+  /** the id and epoch that the client has had until now; undefined for a new client, which fences its predecessor */
   readonly producer?: ProducerEpoch | undefined
 }
 
@@ -79,7 +84,7 @@ export interface NativeTransaction {
   readonly acks?: GroupAcks | undefined
 }
 
-/** A point in the order of a coordinator's transactions. Its numbers start again under another writer. */
+/** A point in the order of a coordinator's transactions. Numbers can only be compared if they have the same writer. */
 export interface Mark {
   readonly writer: string
   readonly number: number
@@ -88,7 +93,7 @@ export interface Mark {
 export interface TransactionStateOptions {
   readonly entries: Iterable<readonly [key: string, value: Uint8Array]>
   readonly batches: Iterable<readonly [key: string, bytes: number]>
-  /** is used unless the entries have one, as hex digits */
+  /** the producer id with which the coordinator writes, as hex digits. It is only used if the entries have none */
   readonly producer: string
   readonly newProducerId: () => number
   readonly now: Now
@@ -112,14 +117,14 @@ export class TransactionState {
   aborts = 0
   readonly #newProducerId: () => number
   #self: StoredCoordinator
-  /** each in the order of their last use */
+  /** the ids of each kind, in the order of their last use */
   readonly #kafkaIds = new Map<string, StoredId>()
   readonly #nativeIds = new Map<string, StoredId>()
   /** when each id was last used, by the monotonic clock: a step of the wall clock must not delete it */
   readonly #usedMs = new Map<string, number>()
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #closed = new Set<StreamId>()
-  /** by the id of partition 0 */
+  /** for each stream, the lowest partition count by which records may be routed, by the id of its partition 0 */
   readonly #fences = new Map<StreamId, number>()
   readonly #idShares = new FairShares(COORDINATOR_IDS)
   readonly #byteShares = new FairShares(COORDINATOR_BYTES)
@@ -178,7 +183,7 @@ export class TransactionState {
     return this.#kafkaIds
   }
 
-  /** changes whenever a frame is staged; undefined while any is */
+  /** a number that changes whenever a frame is staged; undefined while any frame is still staged */
   get quietSince (): number | undefined {
     return this.#byteShares.total === 0 ? this.#stagings : undefined
   }
@@ -191,7 +196,7 @@ export class TransactionState {
     return this.#closed.has(target)
   }
 
-  /** Returns the lowest count by which records for a stream may be routed; 0 if it has no fence. */
+  /** Returns a stream's fence: the lowest partition count by which its records may be routed; 0 if it has no fence. */
   fenceOf (whole: StreamId): number {
     return this.#fences.get(whole) ?? 0
   }
@@ -226,7 +231,7 @@ export class TransactionState {
     return this.get(key)!.producer!
   }
 
-  /** Returns the id of a request with the current epoch. */
+  /** Checks that a request has the id's current producer and epoch, and returns the id's state. */
   checkProducer ({ id, producer }: ProducerRequest): StoredId {
     const stored = this.get(kafkaKey(id))
     if (stored != null && isSame(producer, stored.producer)) {
@@ -251,7 +256,8 @@ export class TransactionState {
       })
       checkLimits({ ...stored, targets, groups })
     } catch (err) {
-      // librdkafka aborts the transaction that it could not open, and stops if that fails
+      // librdkafka next aborts the transaction that it could not open, and stops if that abort fails. Recording an
+      // abort lets it succeed as a repeat.
       if (stored.phase === 'idle' && stored.outcome !== 'abort') {
         this.#put(key, { ...stored, outcome: 'abort' }, now)
       }
@@ -267,11 +273,13 @@ export class TransactionState {
   }
 
   /**
-   * Stages a frame, unless the open transaction already has its sequences: then the caller must compare the records.
+   * Stages a frame. If the open transaction already has the frame's sequences, it reports a repeat instead, and the
+   * caller must compare the records.
    *
-   * @param sequence - Kafka's, of the first record
-   * @param isRemoved - a producer continues the sequences of a removed stream in the next one with its name
-   * @returns the number of the transaction's records for this target before the frame's
+   * @param sequence - Kafka's sequence of the first record
+   * @param isRemoved - returns true for a removed stream. A producer continues such a stream's sequences in a new
+   * stream with the same name
+   * @returns how many records the transaction had for this target before the frame
    */
   stage (
     request: ProducerRequest,
@@ -312,7 +320,10 @@ export class TransactionState {
     return { before: staged, isRepeat: false }
   }
 
-  /** Ends the id's open transaction, or checks a repeat. Returns the transaction if this has decided its commit. */
+  /**
+   * Commits or aborts the id's open transaction. Without an open transaction, checks that the request repeats the last
+   * outcome. Returns the transaction if this call has decided its commit.
+   */
   end (request: ProducerRequest, outcome: Outcome, now: Now): Unfinished | undefined {
     const stored = this.checkProducer(request)
     const key = kafkaKey(request.id)
@@ -346,13 +357,17 @@ export class TransactionState {
   /** Returns a mark that no later transaction is below. */
   next (): Mark {
     if (this.#self.counter === 1) {
-      this.#count(1) // stores the writer, so that the next coordinator has the same one
+      // This stores the writer, so that the next coordinator uses the same writer and the mark stays valid.
+      this.#count(1)
     }
 
     return { writer: this.#self.producer, number: this.#self.counter }
   }
 
-  /** Returns true if a native id is unknown, but may have committed a transaction since a mark, or ever without one. */
+  /**
+   * Returns true if a native id is unknown, although it may have committed a transaction since the mark. Without a
+   * mark, any earlier time counts.
+   */
   mayHaveForgotten (key: string, since: Mark | undefined): boolean {
     const { producer, forgotten } = this.#self
 
@@ -407,7 +422,10 @@ export class TransactionState {
     return stored?.phase === 'open'
   }
 
-  /** Refuses a target from now on, and aborts the open transactions that have it. Returns the decided ones that do. */
+  /**
+   * Refuses a target from now on, and aborts the open transactions that write to it. Returns the decided transactions
+   * that write to it.
+   */
   close (target: StreamId, now: Now): Unfinished[] {
     if (!this.#closed.has(target)) {
       this.#closed.add(target)
@@ -417,7 +435,7 @@ export class TransactionState {
     return this.drain(target, now)
   }
 
-  /** Aborts the open transactions that have a target. Returns the decided ones that do. */
+  /** Aborts the open transactions that write to a target. Returns the decided transactions that write to it. */
   drain (target: StreamId, now: Now): Unfinished[] {
     return [...this.#unfinished.values()].filter(({ key }) =>
       this.get(key)!.targets.includes(target) && !this.abort(key, now)
@@ -437,8 +455,8 @@ export class TransactionState {
   }
 
   /**
-   * Doesn't count most of a time of overload against the open transactions, whose producers have waited for the
-   * cluster. They block no reader, and repeating them would add to the overload.
+   * Extends the timeouts of open transactions by most of a period of overload, during which their producers had to wait
+   * for the cluster. Open transactions block no reader, and repeating them would add to the overload.
    */
   excuse (overloadedMs: number): void {
     for (const transaction of this.#unfinished.values()) {
@@ -494,7 +512,10 @@ export class TransactionState {
     }
   }
 
-  /** Deletes the id that is idle for the longest time, if it was last used before a time. */
+  /**
+   * Deletes the id that has been idle the longest, if it was last used before `beforeMs`. Returns true if it deleted an
+   * id.
+   */
   #dropOldest (ids: Map<string, StoredId>, beforeMs: number): boolean {
     for (const [key, { peer, payer = peer, phase, number }] of ids) {
       if (this.#usedMs.get(key)! >= beforeMs) {
@@ -515,7 +536,7 @@ export class TransactionState {
     return false
   }
 
-  /** Returns the first of so many numbers that were never used. */
+  /** Reserves `amount` numbers that were never used, and returns the first. */
   #count (amount: number): number {
     const first = this.#self.counter
     this.#putSelf({ ...this.#self, counter: first + Math.max(1, amount) })
@@ -545,7 +566,10 @@ export class TransactionState {
     this.#putIdle(key, { ...stored, producer, previous, outcome: undefined, sequences: [] }, now)
   }
 
-  /** The id comes first: a load deletes the batches that it no longer has. */
+  /**
+   * Makes an id idle, and deletes its staged frames. The id is written first: if the deletions are lost, the next load
+   * deletes the frames that no transaction owns.
+   */
   #putIdle (key: string, stored: StoredId, now: Now): void {
     this.aborts += Number(stored.phase === 'open')
     this.#put(key, { ...stored, ...IDLE }, now)

@@ -7,9 +7,9 @@ const BATCH = 'batch '
 /** A staged frame, which is the value of `key`. */
 export interface StagedBatch {
   readonly key: string
-  /** of its transaction */
+  /** the number of the frame's transaction */
   readonly number: number
-  /** index of its first record among all of the transaction */
+  /** the index of the frame's first record among all records of the transaction */
   readonly position: number
   readonly count: number
   readonly target: StreamId
@@ -20,14 +20,17 @@ export function isBatchKey (key: string): boolean {
   return key.startsWith(BATCH)
 }
 
-/** A batch's key has all of its description, so that a coordinator needs none of the frames in memory. */
+/**
+ * Parses the key of a staged frame. The key describes the frame completely, so a coordinator needn't keep any frame in
+ * memory.
+ */
 export function parseBatchKey (key: string, bytes: number): StagedBatch {
   const [number, position, count, target] = key.slice(BATCH.length).split(' ')
 
   return { key, number: Number(number), position: Number(position), count: Number(count), target: target!, bytes }
 }
 
-/** Returns what a frame of this size counts as. */
+/** Returns the bytes that a frame of this size counts as against the limits. */
 export function chargedBytes (bytes: number): number {
   return Math.max(BATCH_BYTES_MIN, bytes)
 }
@@ -40,8 +43,9 @@ export class Unfinished {
   chargedBytes = 0
 
   /**
-   * @param payer - the peer for whose shares it counts
-   * @param sinceMs - when its timeout began, by a monotonic clock: at first, when it was begun or loaded
+   * @param payer - the peer whose share of the coordinator's limits the transaction uses
+   * @param sinceMs - when the transaction's timeout began, by the monotonic clock. Initially, that is when it was begun
+   * or loaded
    */
   constructor (readonly key: string, readonly number: number, readonly payer: string, public sinceMs: number) {}
 

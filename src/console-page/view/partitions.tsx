@@ -12,7 +12,7 @@ interface PartitionsProps {
   readonly state: State
   readonly groups: readonly GroupRow[]
   readonly parts: readonly StreamRow[]
-  /** of the partitions that the page reads */
+  /** the views of those partitions whose blocks the page reads */
   readonly views: readonly StreamView[]
 }
 

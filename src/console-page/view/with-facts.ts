@@ -1,7 +1,7 @@
 import type { StreamSize } from '../../client/stream-size.js'
 import type { NodeRow, StreamFacts, StreamRow } from '../worker/overview.js'
 
-/** Completes what the nodes report about a stream's open segment with what is known about the whole of it. */
+/** Combines what the nodes report about a stream's open segment with the facts about the whole stream. */
 export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes: readonly NodeRow[]): StreamRow {
   if (facts == null) {
     return row.open?.number === 0 ? { ...row, size: { blocks: row.open.end, bytes: row.open.bytes } } : row
@@ -26,7 +26,7 @@ export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes
   }
 }
 
-/** Adds what the open segment has got since the facts were read. */
+/** Returns a stream's size: that of the facts, plus what was appended to the open segment since they were read. */
 function sizeOf ({ open: now }: StreamRow, { blocks, bytes, open: then }: StreamFacts): StreamSize {
   return now == null || now.number !== then?.number || now.end < then.end
     ? { blocks, bytes }

@@ -5,9 +5,11 @@ import type { Client } from '../../api/client.js'
 import type { Clock } from '../../base/clock.js'
 import type { CountedCopies } from './overview.js'
 
-/** pauses between two counts, in ms: after a change of the cluster, while a stream is at risk, and otherwise */
+/** the pause between two counts after a change of the cluster, in ms */
 const AFTER_CHANGE_MS = 2_000
+/** the pause between two counts while a stream is at risk, in ms */
 const AT_RISK_MS = 5_000
+/** the pause between two counts otherwise, in ms */
 const CALM_MS = 60_000
 
 export class CopyCounts {
@@ -24,9 +26,9 @@ export class CopyCounts {
   }
 
   /**
-   * Counts the copies if that is due. Resolves with true if there are new counts.
+   * Counts the copies if a count is due. Resolves with true if there are new counts.
    *
-   * @param outline - differs from the previous one if a node or an open shard has changed its state
+   * @param outline - a text that changes whenever a node or an open shard changes its state
    */
   async update (streams: readonly string[], outline: string, signal: AbortSignal): Promise<boolean> {
     const nowMs = this.#clock.nowMs()

@@ -4,12 +4,15 @@ import { readEach } from './read-each.js'
 import type { Client } from '../../api/client.js'
 import type { StreamFacts, StreamRow } from './overview.js'
 
-/** pause before a stream that could not be read, or a locked one, is read again, in ms */
+/** how long to wait before reading a locked or unreadable stream again, in ms */
 const AGAIN_MS = 15_000
 /** number of streams that one call reads */
 const STREAMS_AT_ONCE = 64
 
-/** Reads an open stream once for each segment, because only a new one changes its settings, trims or compacts it. */
+/**
+ * Reads the facts of an open stream once per segment. They only change with a new segment, which every change of
+ * settings, trim or compaction begins.
+ */
 export class FactReader {
   readonly #client: Client
   /** by id: the segment that was open when the stream was read, and when that was */
@@ -19,7 +22,7 @@ export class FactReader {
     this.#client = client
   }
 
-  /** Returns the facts of some of the streams for which they may have changed since an earlier call. */
+  /** Reads the facts of those streams whose facts may have changed, but of at most `STREAMS_AT_ONCE`. */
   async read (streams: readonly StreamRow[], signal: AbortSignal): Promise<readonly StreamFacts[]> {
     const atMs = systemClock.nowMs()
     const ageOf = ({ id }: StreamRow): number => atMs - (this.#known.get(id)?.atMs ?? -AGAIN_MS)

@@ -10,7 +10,10 @@ import type { Stream } from '../../api/stream.js'
 import type { BlockRow, TableValues } from '../messages.js'
 import type { StreamBlock } from '../../client/read/block.js'
 
-/** The page has to read all of a table to list its values. In a larger one it only finds single keys. */
+/**
+ * The size of the largest table that the page lists, for which it has to read the whole table. In a larger table, it
+ * only finds single keys.
+ */
 const TABLE_BYTES_MAX = 32 * 1024 * 1024
 const KEYS_MAX = 200_000
 /** number of keys that the page gets: the first ones */
@@ -41,7 +44,7 @@ export async function watchValues (
   }
 }
 
-/** Resolves if the table gets too many keys, or the signal aborts. */
+/** Sends the table's values whenever they change. Resolves if the table gets too many keys, or the signal aborts. */
 async function listValues (
   { parts }: Stream,
   prefix: Uint8Array,
@@ -78,7 +81,7 @@ async function listValues (
         return
       }
     }
-    // the stream is locked
+    // The changes only end if the stream is locked, so the values stay as they are.
     update()
     await systemClock.delay(Infinity, signal)
   } finally {

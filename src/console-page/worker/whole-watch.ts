@@ -53,7 +53,11 @@ export async function watchWhole (options: WatchOptions, outer: AbortSignal): Pr
   }
 }
 
-/** @param views - of the partitions that have answered so far, beginning with the first */
+/**
+ * Merges the views of a stream's partitions.
+ *
+ * @param views - the partitions that have answered so far, beginning with the first
+ */
 function merged (
   name: string,
   views: readonly StreamView[],

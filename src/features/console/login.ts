@@ -22,8 +22,9 @@ const FILE = 'open.html'
 
 export class Login {
   /**
-   * The path of the page and its cookie, which gives no access. It is random because browsers send a cookie to all
-   * ports of a host: the server of another user can't make the browser request this path.
+   * The path of the page, to which the cookie is restricted. The path itself gives no access. It is random because
+   * browsers send a cookie to all ports of a host: another user's server would receive the cookie if it could make the
+   * browser request this path there.
    */
   readonly path = `/${randomBytes(SECRET_BYTES).toString('base64url')}/`
   readonly #secret = randomBytes(SECRET_BYTES).toString('base64url')
@@ -31,12 +32,12 @@ export class Login {
   readonly #onCode: (code: string) => void
   /** when each unused code expires */
   readonly #codes = new Map<string, number>()
-  /** the last code that the user was told */
+  /** the last code that was printed for the user */
   #told = ''
   #file: { readonly folder: string, readonly origin: string, readonly stopTimer: () => void } | undefined
   #writing: Promise<void> = Promise.resolve()
 
-  /** @param onCode - tells the user a code to type */
+  /** @param onCode - shows the user a code to type */
   constructor (clock: Clock, onCode: (code: string) => void) {
     this.#clock = clock
     this.#onCode = onCode
@@ -69,7 +70,10 @@ export class Login {
     return cookie.split(/; */).some(each => digestOf(each) === digestOf(`${COOKIE}=${this.#secret}`))
   }
 
-  /** Answers a request without the cookie: sets it for a valid code, and otherwise asks for one. */
+  /**
+   * Answers a request without the cookie. Sets the cookie if the request has a valid code, and otherwise asks for a
+   * code.
+   */
   async answer (request: IncomingMessage, response: ServerResponse): Promise<void> {
     const isPost = request.method === 'POST'
     const code = isPost ? await codeIn(request) : ''
@@ -82,7 +86,8 @@ export class Login {
       this.#codes.delete(code)
       await this.#renew()
       response.setHeader('set-cookie', `${COOKIE}=${this.#secret}; Path=${this.path}; HttpOnly; SameSite=Strict`)
-      // a redirect would belong to the navigation that the file has started, and such requests lack the cookie
+      // The page navigates instead of a redirect. A redirect would belong to the navigation that the local file has
+      // started, and browsers omit the cookie from such requests.
       response.end(pageWith(`<meta http-equiv="refresh" content="0; url=${this.path}">`))
       return
     }
@@ -127,7 +132,7 @@ ${isPost ? '<p role="alert">This code is wrong, was already used, or is older th
   }
 }
 
-/** Comparing digests takes no time that depends on the secret. */
+/** Hashes a secret before a comparison, so that the time of the comparison reveals nothing about the secret. */
 function digestOf (text: string): string {
   return createHash('sha256').update(text).digest('hex')
 }

@@ -1,4 +1,6 @@
-/** The console on a node. The page keeps a key of its own, and shows what an operator grants to it. */
+/**
+ * Serves the console on a node. The page has a key of its own, and shows what an operator has allowed that key to see.
+ */
 import { ConsoleSite } from './site.js'
 import type { Members } from '../../base/members.js'
 import type { Logger } from '../../base/log.js'
@@ -24,7 +26,7 @@ export class NodeConsole {
   readonly #options: NodeConsoleOptions
   readonly #site: ConsoleSite
   readonly #log: Logger
-  /** the one that it listens on; 0 before it has started */
+  /** the port that the console listens on; 0 before it has started */
   port = 0
 
   constructor ({ members, client, log }: NodeConsoleRuntime, options: NodeConsoleOptions) {

@@ -13,12 +13,18 @@ import type { Duplex } from 'node:stream'
 import type { Clock } from '../../base/clock.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 
-/** limit of open pipes: a page needs one for each node. Beyond it, the address with the most loses its oldest */
+/**
+ * The most pipes that may be open. A page needs one pipe for each node. Beyond this limit, the address with the most
+ * pipes loses its oldest pipe.
+ */
 export const PIPES_MAX = 256
-/** limit of new pipes of one address: the nodes at their other ends see them all come from this machine */
+/**
+ * The most pipes that one address may open per second. The nodes can't apply this limit, because to them all pipes come
+ * from this machine.
+ */
 const PIPES_PER_SECOND = 50
 const CONNECT_TIMEOUT_MS = 3_000
-/** of a single WebSocket message, which the page's libp2p fills with its own, smaller ones */
+/** the most bytes of a WebSocket message, into which the page's libp2p packs several smaller messages of its own */
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
 export class Pipes {
@@ -27,16 +33,16 @@ export class Pipes {
   readonly #open = new FairBoundedSet<Duplex>(PIPES_MAX, 'newest')
   readonly #limiter: RateLimiter
 
-  /** @param nodes - the only ones that pipes lead to */
+  /** @param nodes - returns the only nodes that pipes may lead to */
   constructor (nodes: () => readonly PeerAddresses[], clock: Clock = systemClock) {
     this.#nodes = nodes
     this.#limiter = new RateLimiter({ clock, perSecond: PIPES_PER_SECOND, most: 2 * PIPES_PER_SECOND })
   }
 
   /**
-   * Answers a request for a WebSocket. Returns false if it is rejected.
+   * Answers a request for a WebSocket. Returns false if the request is rejected.
    *
-   * @param peerId - of the node; undefined if the request is to be rejected
+   * @param peerId - the node to connect to; undefined to reject the request
    */
   open (request: IncomingMessage, socket: Duplex, head: Buffer, peerId: string | undefined): boolean {
     socket.on('error', () => {
@@ -68,7 +74,7 @@ export class Pipes {
         return
       }
       socket.once('close', () => {
-        port.destroy() // also if the request is no valid handshake: then the callback below isn't called
+        port.destroy() // This also covers an invalid handshake, for which the callback below isn't called.
       })
       this.#server.handleUpgrade(request, socket, head, webSocket => {
         const stream = createWebSocketStream(webSocket)
@@ -120,7 +126,7 @@ async function connected (host: string, port: number): Promise<Socket | undefine
     }
     socket.once('timeout', giveUp).once('error', giveUp).once('connect', () => {
       socket.setTimeout(0).off('timeout', giveUp).off('error', giveUp)
-      socket.on('error', () => {/* the pipeline ends with it */})
+      socket.on('error', () => {/* the error also ends the pipeline */})
       resolve(socket)
     })
   })

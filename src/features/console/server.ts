@@ -16,7 +16,7 @@ export interface ConsoleServer {
 }
 
 export interface ConsoleOptions {
-  /** port of 127.0.0.1 @default a free one */
+  /** the port to listen on at 127.0.0.1 @default a free port */
   readonly port?: number | undefined
   /**
    * directory with a page of your own, which is served instead: `index.html`, and the scripts, styles and pictures next
@@ -25,15 +25,19 @@ export interface ConsoleOptions {
   readonly page?: string | undefined
   /** address of a dashboard that the page links to */
   readonly dashboard?: string | undefined
-  /** needs no code, and passes on none of the user's permissions: for clusters that are open @default false */
+  /**
+   * If true, browsers need no code, and the page gets none of the user's permissions. This is meant for open clusters.
+   *
+   * @default false
+   */
   readonly isPublic?: boolean | undefined
-  /** tells the user a code to type into a browser that asks for one */
+  /** shows the user a code to type into a browser that asks for a code */
   readonly onCode?: (code: string) => void
   readonly clock?: Clock
 }
 
 const HOST = '127.0.0.1'
-/** how long the page can read with its credential; reloading it gets a new one */
+/** how long the page can read with its credential, in ms. Reloading the page issues a new credential */
 const CREDENTIAL_MS = 12 * 3_600_000
 
 /**
@@ -74,8 +78,8 @@ export async function startConsole (
 }
 
 /**
- * Returns undefined if the user only has the permissions of everyone. The page's key has these, too, and nodes accept
- * no credential for them.
+ * Issues a credential that lets the page's key read what the user may read. Returns undefined if the user only has the
+ * permissions that are granted to everyone: the page's key has those anyway, and nodes accept no credential for them.
  */
 async function credentialFor (holder: string, { access, peerId }: CoreClient): Promise<ConsoleSession['credential']> {
   const entries = await access.list({ peer: peerId })

@@ -28,11 +28,11 @@ export interface ConsoleSession {
   readonly catalog: CatalogPlace
   readonly peers: readonly PeerAddresses[]
   /**
-   * lets the page's key read what the user may read, with the user's peer id and permissions. Without it, the page
-   * keeps a key of its own, to which an operator can grant permissions
+   * The credential that lets the page's key read what the user may read, with the user's peer id and permissions.
+   * Without a credential, the page keeps a key of its own, to which an operator can grant permissions.
    */
   readonly credential?: { readonly text: string, readonly user: string, readonly access: readonly AccessEntry[] }
-  /** address of a dashboard that has more than the last hour */
+  /** the address of a dashboard with a longer history than the hour that the console shows */
   readonly dashboard?: string | undefined
 }
 
@@ -55,19 +55,19 @@ interface ServedFile {
   zipped: Promise<Uint8Array> | undefined
 }
 
-/** limit of connections besides WebSockets: a browser opens six */
+/** the most HTTP connections, not counting WebSockets. A browser opens six */
 export const HTTP_CONNECTIONS_MAX = 1_024
-/** browsers connect a few seconds before they need to */
+/** how long a new connection may stay silent, in ms. Browsers connect a few seconds before they send a request */
 const FIRST_BYTE_TIMEOUT_MS = 10_000
-/** limit from one request to the next, which includes sending the largest file over a slow link */
+/** the longest time between two requests, in ms, which includes sending the largest file over a slow link */
 const REQUEST_TIMEOUT_MS = 120_000
-/** completes the paths of requests to URLs */
+/** a placeholder origin, against which the path of a request is parsed as a URL */
 const BASE = 'http://console'
 /** The build writes the page to this folder, which is next to the folder of this module, bundled or not. */
 const FOLDER = fileURLToPath(new URL('../web/console/', MODULE_URL))
 /** files of the build whose names contain a hash of their content */
 const HASHED = /^part-[A-Z\d]{8}\.js$/
-/** other files aren't served */
+/** the content types by file extension. Files with other extensions aren't served */
 const TYPES: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
   '.js': 'text/javascript; charset=utf-8',
@@ -77,8 +77,8 @@ const TYPES: Readonly<Record<string, string>> = {
 }
 
 /**
- * Returns the SHA-256 of each file of the console, as hexadecimal digits by name. A node that serves the console should
- * serve the same.
+ * Returns the SHA-256 of each file of the console, as hexadecimal digits by file name. A user can compare these hashes
+ * with the files that a node serves.
  */
 export async function consoleHashes (): Promise<ReadonlyMap<string, string>> {
   return new Map(
@@ -93,7 +93,7 @@ export class ConsoleSite {
   readonly #options: SiteOptions
   readonly #server: Server
   readonly #pipes: Pipes
-  /** anyone can send a request, so it doesn't exempt a connection */
+  /** Closes idle connections. Anyone can send a request, so a request only restarts its connection's timeout. */
   readonly #silent = new SilentConnections({
     most: HTTP_CONNECTIONS_MAX,
     firstByteMs: FIRST_BYTE_TIMEOUT_MS,
@@ -178,7 +178,8 @@ export class ConsoleSite {
     const path = this.#pathIn(request)
     const file = path == null ? undefined : (await this.#files)?.get(path.pathname || 'index.html')
     const { login } = this.#options
-    // only pages ask for a code: the browser of an earlier run may still request other things
+    // Only a request for a page starts a login. A browser that is still open from an earlier run may request other
+    // files, and that shouldn't print a code.
     if (login != null && path == null && request.url?.split('?')[0]?.endsWith('/') === true) {
       await login.answer(request, response)
     } else if (path == null) {
@@ -203,7 +204,10 @@ export class ConsoleSite {
     }
   }
 
-  /** Returns the part of a request's URL after the page's path; undefined if it has another one, or no cookie. */
+  /**
+   * Returns the part of a request's URL after the page's path. Returns undefined if the request is for another path, or
+   * lacks the cookie.
+   */
   #pathIn (
     request: IncomingMessage
   ): { readonly pathname: string, readonly searchParams: URLSearchParams } | undefined {
@@ -219,8 +223,8 @@ export class ConsoleSite {
   }
 
   /**
-   * Returns false for another name than its own: an attacker's site may have a name that points to this machine, and
-   * browsers would let its page read the answers.
+   * Returns true if a request's host is a name of this server. This prevents DNS rebinding: an attacker can point the
+   * name of their site to this machine, and browsers would then let their page read the responses.
    */
   #isOwn (host: string): boolean {
     const name = nameIn(host)
@@ -228,7 +232,10 @@ export class ConsoleSite {
     return name === 'localhost' || isIP(name) !== 0 || this.#options.names.includes(name)
   }
 
-  /** Returns false for requests from pages of other sites. Proxies may have replaced the host of a known name. */
+  /**
+   * Returns false for a request from a page of another site. A proxy may have replaced the Host header, so an origin
+   * with a configured name needn't match that header.
+   */
   #isFromOwnPage ({ headers: { host = '', origin = '' } }: IncomingMessage): boolean {
     const from = URL.canParse(origin) ? new URL(origin).host : ''
 
@@ -242,7 +249,7 @@ function nameIn (host: string): string {
 }
 
 /**
- * Reads the files of a page, by name. Only these can be requested.
+ * Reads the files of a page, by name. Browsers can only request these files.
  *
  * @throws {InvalidArgumentError} if there is no page
  */

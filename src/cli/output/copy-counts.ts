@@ -9,7 +9,10 @@ import { wrapped } from './table.js'
 import type { Client, CopyCount } from '../../api/surface.js'
 import type { Clock } from '../../base/clock.js'
 
-/** limit for the count, in ms: these commands are needed most when the cluster is in trouble */
+/**
+ * The time limit for the count, in ms. These commands are needed most when the cluster is in trouble, so they must not
+ * hang.
+ */
 const COUNT_TIMEOUT_MS = 8_000
 /** number of streams that a report names for each kind of risk */
 const NAMED_MAX = 10

@@ -8,9 +8,9 @@ import type { VerifyFileOptions } from '../../chain/index.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
 /**
- * Verifies two files of proofs, and names the nodes that have signed both if they contradict each other.
+ * Verifies two files of proofs. If they contradict each other, prints the nodes that have signed both.
  *
- * @throws {InvalidProofError} if one is invalid, and after printing a contradiction
+ * @throws {InvalidProofError} if a file is invalid, or if the files contradict each other
  */
 export async function compareProofs (
   files: readonly [string, string],

@@ -1,4 +1,7 @@
-/** Leads from the words of Kafka's tools, of other ones and of earlier builds to our commands and options. */
+/**
+ * Suggests our commands and options to a user who has typed the words of Kafka's tools, of other tools, or of earlier
+ * builds.
+ */
 import type { Syntax } from './syntax.js'
 
 /** What the suggestions need to know of a command. */
@@ -38,7 +41,7 @@ const WORDS: Readonly<Record<string, string>> = {
   status: 'health'
 }
 
-/** What no single command stands for, by the words that ask for it. */
+/** The advice for subjects that have no single command, each with a pattern for the words that a user may type. */
 const SUBJECTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/^stream restore\b/, 'catenary stream undelete after a removal, or catenary restore for a backup'],
   [/\b(acl|permission|quota)s?\b/, 'catenary grant, catenary revoke, or catenary access to list them'],
@@ -77,7 +80,9 @@ const OPTIONS: Readonly<Record<string, string>> = {
   'source-peer': 'of'
 }
 
-/** Returns our names for a word: itself, and those of a table. */
+/**
+ * Returns the names that a typed word may mean: the word, its singular, and our names that the table lists for either.
+ */
 function namesFor (word: string, table: Readonly<Record<string, string>>): string[] {
   const forms = [word, word.replace(/s$/, '')]
   const matching = Object.entries(table).filter(([, others]) => others.split(' ').some(other => forms.includes(other)))
@@ -86,9 +91,9 @@ function namesFor (word: string, table: Readonly<Record<string, string>>): strin
 }
 
 /**
- * Returns the commands to use instead of an unknown one; undefined if there are none.
+ * Returns the commands to suggest instead of an unknown command; undefined if there are none.
  *
- * @param words - those of the unknown command and the next ones, such as `topic list`, `get topics` or `topics --list`
+ * @param words - the unknown word and the words after it, such as `topic list`, `get topics` or `topics --list`
  */
 export function commandsFor (program: KnownCommand, words: readonly string[]): string | undefined {
   const plain = words.map(word => word.toLowerCase().replaceAll(/^(--|kafka-)|\.sh$/g, ''))
@@ -102,12 +107,13 @@ export function commandsFor (program: KnownCommand, words: readonly string[]): s
     named(outer).flatMap(({ subcommands }) => named(inner, subcommands))
   const found = [
     [...pairs(a, b), ...pairs(b, a)],
-    // as in `topic produce`
+    // The second word alone may name the command, as in `topic produce`.
     named(a).some(({ isGroup }) => isGroup) ? named(b) : [],
     named(a).filter(command => command.name() !== words[0]),
     named([first]).length > 0 ? [] : top.flatMap(({ subcommands }) => named(a, subcommands))
   ].find(({ length }) => length > 0)
-  // an argument, such as a stream with the name `users`, must not decide
+  // After a complete command, the second word is an argument, such as a stream named `users`, and must not select the
+  // advice.
   const asked = named(a).some(({ subcommands }) => subcommands.length === 0) ? first : `${first} ${second}`
 
   return SUBJECTS.find(([pattern]) => pattern.test(asked))?.[1] ?? found?.map(({ path }) => path).join(' or ')

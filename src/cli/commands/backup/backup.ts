@@ -179,7 +179,7 @@ function describeHole ({ name, from, to }: BackupHole): string {
   return `${name} lacks the heights ${from} to ${to - 1} in this run, because no node had their segments`
 }
 
-/** Adds a run from the data directories of stopped nodes, and says what it lacks. */
+/** Adds a run to a backup from the data directories of stopped nodes, and reports what the run lacks. */
 async function backUpData (
   directory: string,
   data: readonly string[],

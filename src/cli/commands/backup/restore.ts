@@ -149,7 +149,10 @@ export const command = defineCommand(
   }
 )
 
-/** Groups partitions and internal streams by the user's stream, and leaves out those of the whole cluster. */
+/**
+ * Groups partitions and internal streams by the user's stream that they belong to. Leaves out the cluster's own
+ * streams.
+ */
 function byStream<Part extends StreamPart> (parts: readonly Part[]): Array<[name: string, parts: Part[]]> {
   const groups = new Map<string, Part[]>()
   for (const part of parts.filter(({ partOf }) => partOf !== '')) {

@@ -36,7 +36,7 @@ export const command = defineCommand('console', 'serve a web page that shows the
     !hashes ? undefined : async ({ output }) => {
       const { consoleHashes } = await import('../../../features/console/site.js')
       for (const [name, hash] of await consoleHashes()) {
-        // as sha256sum prints and reads it
+        // This is the format that sha256sum prints and reads.
         await output.result({ name, hash }, `${hash}  ${name}`)
       }
     },

@@ -31,7 +31,7 @@ export async function serveConsole (client: Client, options: ConsoleOptions, out
 /** Opens a link in the user's browser, if the machine has a desktop. */
 export function openInBrowser (link: string, { env }: Terminal): void {
   if (IS_MACOS || IS_WINDOWS || (env.DISPLAY ?? env.WAYLAND_DISPLAY) != null) {
-    // `start` would need a shell, which interprets some characters of a link
+    // On Windows, `start` would need a shell, which interprets some characters of a link.
     const [program, ...args] = IS_WINDOWS
       ? ['rundll32', 'url.dll,FileProtocolHandler', link]
       : [IS_MACOS ? 'open' : 'xdg-open', link]

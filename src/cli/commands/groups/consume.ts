@@ -14,7 +14,7 @@ import type { Output, Terminal } from '../../output/terminal.js'
 interface ConsumeArguments {
   readonly stream: string
   readonly group: string
-  /** of the group, if it doesn't exist yet */
+  /** the options with which the group is created if it doesn't exist yet */
   readonly options: GroupOptions
   /** shell command that gets each block on standard input */
   readonly exec?: string
@@ -99,7 +99,7 @@ async function consume (
   const lineOf = lineMaker(stream, format, output)
   const handle = stream.group(group, options)
   let left = limit === 0 ? Infinity : limit
-  /** those that are not being processed yet */
+  /** how many more blocks may begin: those of the limit that are neither done nor in progress */
   let free = left
   let noShell: NoShellError | undefined
   let changed = new AbortController()
@@ -117,7 +117,7 @@ async function consume (
 
   await handle.consume(async delivery => {
     while (free === 0 && !signal.aborted) {
-      // one of the blocks in progress may fail
+      // The limit is taken up by blocks in progress. This block waits, because one of those may still fail.
       await systemClock.delay(WAIT_MS, changed.signal)
       delivery.working()
     }
@@ -130,7 +130,7 @@ async function consume (
       if (exec == null) {
         await output.write(lineOf(delivery))
         if (interrupt.aborted && !(interrupt.reason instanceof ClosedError)) {
-          throw interrupt.reason // the reader of the output closed it earlier
+          throw interrupt.reason // The program that reads the output has closed it, so the block was not printed.
         }
       } else {
         await whileWorking(delivery, async () => {
@@ -147,8 +147,8 @@ async function consume (
       } else if (!interrupt.aborted || delivery.isSettled) {
         throw err
       }
-      // a block whose command didn't start, or was ended by Ctrl-C, didn't fail: another member gets it as if it had
-      // not been delivered
+      // A block whose command couldn't start, or was ended by Ctrl-C, hasn't failed. Releasing it gives it to another
+      // member as if it had not been delivered.
       await delivery.release()
       return
     }

@@ -1,6 +1,7 @@
 /**
- * Tells an erasure where consumers may have put what they made of a stream's blocks. It can't erase that: a transaction
- * may mix the records of many people, and a key may mean someone else in another stream.
+ * Finds the streams to which groups may have written results that they derived from a stream's blocks, so that an
+ * erasure can report them. The erasure can't remove these results: a transaction may mix the records of many people,
+ * and a key may mean someone else in another stream.
  */
 import { CatenaryError } from '../../../base/errors.js'
 import { wholeNameOf } from '../../../chain/index.js'

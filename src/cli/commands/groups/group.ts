@@ -22,7 +22,7 @@ import type { From, Group, GroupInfo, Stream } from '../../../api/surface.js'
 import type { ClusterContext } from '../../command.js'
 import type { Syntax } from '../../syntax/syntax.js'
 
-/** characters of a session's id that tell it from others */
+/** how many characters of a session's id are shown, which is enough to tell sessions apart */
 const SESSION_SHOWN = 8
 
 const withStream = (cli: Syntax): Syntax<{ stream: string }> =>
@@ -281,7 +281,7 @@ function heightsOf (heights: readonly string[], all: boolean): NamedBlock[] {
   })
 }
 
-/** Redelivers dead letters, or skips blocks. @param named - none: all dead letters */
+/** Redelivers dead letters, or skips blocks. @param named - the blocks; empty for all dead letters */
 function settleDeadLetters (
   how: 'retry' | 'skip',
   stream: string,

@@ -19,7 +19,10 @@ import type { Client, Stream } from '../../../api/surface.js'
 import type { NamedBlocks } from '../../../client/admin/key-erasure.js'
 import type { CopyingPipeline } from '../../../features/pipelines/protocol/copies.pb.js'
 
-/** Blocks of one stream to erase: with tokens, because others may take their heights after a power failure. */
+/**
+ * The blocks to erase in one stream. They have tokens, because other blocks may get their heights after a power
+ * failure.
+ */
 export interface FoundBlocks {
   readonly stream: Stream
   readonly blocks: NamedBlocks
@@ -37,7 +40,11 @@ export interface FoundCopies {
   readonly affected: readonly Stream[]
 }
 
-/** Returns the blocks that were made of the given ones, directly or through other streams. `key` selected these. */
+/**
+ * Returns the blocks that were derived from the given blocks, directly or through other streams.
+ *
+ * @param key - the record key by which the given blocks were selected, if any
+ */
 export async function findCopies (
   client: Client,
   found: readonly FoundBlocks[],
@@ -55,10 +62,11 @@ export async function findCopies (
     source: stream.id,
     ranges: joined([...runsOf(blocks.map(({ height }) => height)), ...erased].sort((a, b) => a.from - b.from))
   }))
-  // grows while it is read
+  // The loop appends the copies that it finds to `sources`, so that their own copies are searched too.
   for (const { stream: from, source, ranges } of sources) {
     const readers = pipelines.filter(one => one.source === source)
-    // a trim or a compaction may have removed records with the key, so that nothing leads to their copies
+    // A trim or a compaction may have removed source records with the key. Their copies can then only be found by the
+    // key.
     const goneBelow = key == null || readers.length === 0
       ? 0
       : (await from.parts.first.provenDescriptor(signal)).firstKept?.height ?? 0
@@ -134,7 +142,10 @@ export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal:
   return deleted
 }
 
-/** Names the targets that have results of lost blocks: these may be the same person's, and nothing leads to them. */
+/**
+ * Returns a sentence for each target that has results of blocks which a recovery has cut off. These results may concern
+ * the same person, but can't be traced to their source.
+ */
 async function withLostSources (
   client: Client,
   pipelines: readonly CopyingPipeline[],
@@ -190,7 +201,10 @@ async function pipelinesOf (
   return { pipelines: [...pipelines.values()], unread }
 }
 
-/** Names a stream and those that copy it, whose copies can only be found through it. */
+/**
+ * Returns the names of a stream and of all streams that copy it, directly or indirectly. Their copies can only be found
+ * through that stream.
+ */
 function namesAfter (stream: StreamId, name: string, pipelines: readonly CopyingPipeline[]): string {
   const reached = new Map([[stream, name]])
   for (const [source] of reached) {

@@ -5,7 +5,7 @@ import { UsageError } from '../../syntax/usage-error.js'
 import type { MapBlock } from '../../../api/surface.js'
 import type { Terminal } from '../../output/terminal.js'
 
-/** of the commands `pipe` and `pipeline verify` */
+/** the option `--map` of the commands `pipe` and `pipeline verify` */
 export const mapOption = textOption(
   'JavaScript module whose default export returns the new data for a block, or undefined to leave the block out'
 )

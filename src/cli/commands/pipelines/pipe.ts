@@ -93,10 +93,12 @@ interface RunningCommand {
 }
 
 /**
- * A shell command that receives each block, preceded by its length, and replies in the same format; an empty reply
- * leaves the block out. For a record it gets the value and returns the new one; key and headers are kept if the target
- * contains records. It starts with the first block, and again after it has exited. Replies are matched to blocks by
- * their order, so after one reply too many it gets no more blocks.
+ * A shell command that transforms blocks. It receives each block preceded by its length, and replies in the same
+ * format. An empty reply leaves the block out. For a record, the command gets the value and returns the new value. The
+ * key and the headers are kept if the target contains records.
+ *
+ * The command is started for the first block, and again if it has exited. Replies are matched to blocks by their order,
+ * so a command that has sent one reply too many gets no more blocks.
  */
 class MapCommand {
   readonly #command: string
@@ -120,7 +122,7 @@ class MapCommand {
       return record // an empty answer would leave the tombstone out, and its key would keep its value in the target
     }
     const data = record == null ? block.data : record.value ?? new Uint8Array()
-    // a pipeline that starts again doesn't wait for earlier replies
+    // The queue keeps the requests apart, because a restarted pipeline doesn't wait for earlier replies.
     const reply = await this.#queue.add(async () => {
       if (this.#wrong != null) {
         throw this.#wrong
@@ -141,8 +143,8 @@ class MapCommand {
 
   #start (): RunningCommand {
     const { cwd, env, stderr } = this.#terminal
-    // a separate process group: Ctrl-C only ends the command's input, and a signal reaches all that the shell has
-    // started
+    // The command gets its own process group. Ctrl-C then only ends its input, and a signal from here reaches every
+    // process that the shell has started.
     const shell = new ShellCommand(this.#command, { cwd, env, stdio: 'pipe', isSeparate: true })
     const child = shell.child as ChildProcessWithoutNullStreams
     const kill = (): void => {
@@ -152,7 +154,7 @@ class MapCommand {
       stderr.write(text)
     })
     const ended = endOf(child)
-    child.stdin.on('error', () => {/* it has exited, which is reported above */})
+    child.stdin.on('error', () => {/* the command has exited, which `ended` reports */})
     const replies = toRecords(REPLY_BYTES_MAX)(child.stdout)
     const answer = async (): Promise<Uint8Array> => {
       const { done, value } = await unlessAborted(replies.next(), ended)
@@ -178,7 +180,7 @@ class MapCommand {
           )
         }, PATIENCE_MS)
         try {
-          await setImmediate() // lets data after the last reply arrive
+          await setImmediate() // This lets any surplus output after the last reply arrive, so that it is noticed.
           if (child.stdout.readableLength > 0) {
             throw this.#tooMany()
           }

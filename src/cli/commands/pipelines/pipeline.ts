@@ -25,7 +25,7 @@ export const command = defineCommand('pipeline', 'list, verify and delete pipeli
         const found = await Promise.all(
           (await target.pipelines({ signal })).map(async pipeline =>
             await target.pipeline(pipeline).info({ signal }).catch((err: unknown) => {
-              // it was stopped before it had started, or was just deleted
+              // The pipeline was stopped before it had started, or it was just deleted.
               if (!(err instanceof StreamNotFoundError)) {
                 throw err
               }
@@ -104,7 +104,7 @@ function rowOf (
   ]
 }
 
-/** @param other - the source's cluster, if it is another one */
+/** @param other - the client for the source's cluster, if that is not the target's cluster */
 async function verifyPipeline (
   client: Client,
   { stream, pipeline, map }: { readonly stream: string, readonly pipeline: string, readonly map?: string },

@@ -117,7 +117,8 @@ async function openTable ({ client, terminal }: ClusterContext, name: string): P
   const stream = await client.openStream(name, { signal: terminal.interrupt })
   stream.checkWhole('a table')
   if (stream.settings.keyIndex !== true) {
-    // unlike the client, a node can tell in its refusal whether the stream may get a key index
+    // This read fails on purpose. Unlike the client, the node can say in its error whether the stream may get a key
+    // index.
     await stream.stream({ key: name, signal: terminal.interrupt }).next()
   }
 

@@ -217,7 +217,11 @@ export class UnreachableError extends CatenaryError {
 }
 
 function because (tried: readonly string[], reasons: readonly string[]): string {
-  return reasons.length > 0 ? `: ${reasons.join('; ')}` : tried.length > 0 ? `; tried ${tried.join(', ')}` : ''
+  if (reasons.length > 0) {
+    return `: ${reasons.join('; ')}`
+  }
+
+  return tried.length > 0 ? `; tried ${tried.join(', ')}` : ''
 }
 
 /** Another stream already has this name. `stream` is its id. */

@@ -10,7 +10,9 @@ export class Events<T extends object> {
    * Adds a listener, which must neither throw nor block. Listeners are called in the order in which they were added.
    */
   on<K extends keyof T> (name: K, listener: (event: T[K]) => void): void {
-    ;(this.listeners[name] ??= []).push(listener)
+    const listeners = this.listeners[name] ?? []
+    listeners.push(listener)
+    this.listeners[name] = listeners
   }
 
   /** Calls all listeners before it returns. */

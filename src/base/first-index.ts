@@ -13,3 +13,8 @@ export function firstIndex (count: number, test: (index: number) => boolean): nu
 
   return low
 }
+
+/** Like `firstIndex`, for the items of a list. Returns the list's length if `test` holds for none. */
+export function firstIndexIn<T> (list: readonly T[], test: (item: T) => boolean): number {
+  return firstIndex(list.length, index => test(list[index]!))
+}

@@ -33,6 +33,15 @@ export function durationOf (text: string): number | undefined {
   return Number.isSafeInteger(ms) && ms > 0 ? ms : undefined
 }
 
+/** Returns NaN for an unknown unit. */
+function msOfUnit (unit: string): number {
+  if (unit === 'ms') {
+    return 1
+  }
+
+  return Object.hasOwn(DURATION_UNITS_MS, unit) ? DURATION_UNITS_MS[unit]! : Number.NaN
+}
+
 /** The units of {@link lengthOf}, for errors and descriptions of options. */
 export const UNIT_WORDS = 'ms, s, min, h, d and w'
 
@@ -42,8 +51,7 @@ export const UNIT_WORDS = 'ms, s, min, h, d and w'
  */
 export function lengthOf (text: string): number | undefined {
   const [, digits, unit = ''] = /^(\d+(?:\.\d+)?) ?([a-z]+)$/.exec(text) ?? []
-  const unitMs = unit === 'ms' ? 1 : Object.hasOwn(DURATION_UNITS_MS, unit) ? DURATION_UNITS_MS[unit]! : Number.NaN
-  const ms = text === '0' ? 0 : Math.round(Number(digits) * unitMs)
+  const ms = text === '0' ? 0 : Math.round(Number(digits) * msOfUnit(unit))
 
   return Number.isSafeInteger(ms) ? ms : undefined
 }
@@ -71,12 +79,10 @@ export function parseTime (text: string): Date | undefined {
     number
   ]
   const ms = Number((parts[7] ?? '').slice(0, 3).padEnd(3, '0'))
-  const [isUtc, sign, offsetHours, offsetMinutes] = [
-    parts[8] != null,
-    parts[9],
-    Number(parts[10] ?? 0),
-    Number(parts[11] ?? 0)
-  ]
+  const isUtc = parts[8] != null
+  const sign = parts[9]
+  const offsetHours = Number(parts[10] ?? 0)
+  const offsetMinutes = Number(parts[11] ?? 0)
   if (year < 1970) {
     throw new InvalidArgumentError(`invalid time ${text}: it is before 1970`)
   }

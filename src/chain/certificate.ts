@@ -133,12 +133,18 @@ function signedBytes (domain: Uint8Array, claim: DurableClaim, suffix: Uint8Arra
   let at = domain.length
   bytes.set(domain)
   bytes.set(idToHash(claim.stream), at)
-  bytes.set(idToHash(claim.segment), at += HASH_BYTES)
-  writeUint64(view, at += HASH_BYTES, claim.epoch)
-  writeUint64(view, at += 8, claim.end)
-  bytes.set(claim.hash, at += 8)
-  bytes.set(claim.root, at += HASH_BYTES)
-  bytes.set(suffix, at += HASH_BYTES)
+  at += HASH_BYTES
+  bytes.set(idToHash(claim.segment), at)
+  at += HASH_BYTES
+  writeUint64(view, at, claim.epoch)
+  at += 8
+  writeUint64(view, at, claim.end)
+  at += 8
+  bytes.set(claim.hash, at)
+  at += HASH_BYTES
+  bytes.set(claim.root, at)
+  at += HASH_BYTES
+  bytes.set(suffix, at)
 
   return bytes
 }

@@ -91,8 +91,12 @@ export function decompressWithoutAddon (
       frame[5] = enough
     }
     const part = size > left ? 'too large' : decode(frame, left)
-    if (typeof part === 'string' || (left -= part.length) < 0) {
-      return typeof part === 'string' ? part : 'too large'
+    if (typeof part === 'string') {
+      return part
+    }
+    left -= part.length
+    if (left < 0) {
+      return 'too large'
     }
     parts.push(part)
   }
@@ -112,7 +116,7 @@ export function zstdWindowWork (bytes: Uint8Array, bytesMax: number): number {
 export function isPortableZstd (bytes: Uint8Array, bytesMax: number, framesMax = 1): boolean {
   const frame = zstdFrameAt(bytes, 0, bytesMax)
 
-  return frame != null && (bytes[4]! & 3) === 0 && frame.window <= WINDOW_BYTES_MAX &&
+  return frame != null && !frame.hasDictionary && frame.window <= WINDOW_BYTES_MAX &&
     frame.window >= (frame.size ?? bytesMax) &&
     (frame.to === bytes.length || (framesMax > 1 && isPortableZstd(bytes.subarray(frame.to), bytesMax, framesMax - 1)))
 }
@@ -128,7 +132,8 @@ export function decodeInJavaScript (frame: Uint8Array, bytesMax: number): Decomp
   let left = bytesMax
   try {
     new Decompress(block => {
-      if ((left -= block.length) < 0) {
+      left -= block.length
+      if (left < 0) {
         throw new RangeError('The limit is reached')
       }
       blocks.push(block)
@@ -143,8 +148,11 @@ export function decodeInJavaScript (frame: Uint8Array, bytesMax: number): Decomp
 /** Calls a codec of the addon, which must exist. */
 export function natively (codec: NativeCodecName, bytes: Uint8Array, bytesMax: number): Decompressed {
   const length = nativeCodecs![codec](bytes, scratchOf(bytesMax))
+  if (length === -1) {
+    return 'damaged'
+  }
 
-  return length === -1 ? 'damaged' : length < 0 ? 'too large' : concat([scratch.subarray(0, length)])
+  return length < 0 ? 'too large' : concat([scratch.subarray(0, length)])
 }
 
 function compressNatively (codec: 'zstd' | 'lz4', bytes: Uint8Array): Uint8Array {
@@ -157,6 +165,7 @@ interface ZstdFrame {
   readonly to: number
   /** bytes of its content, if it states them */
   readonly size: number | undefined
+  readonly hasDictionary: boolean
   readonly window: number
   /** A window descriptor that is just large enough, if its own is larger: Java announces megabytes for any batch. */
   readonly enough: number | undefined
@@ -170,12 +179,13 @@ function workOf (frames: readonly ZstdFrame[]): number {
 
 function zstdFramesOf (bytes: Uint8Array, bytesMax: number): ZstdFrame[] | undefined {
   const frames: ZstdFrame[] = []
-  for (let at = 0; at < bytes.length; at = frames.at(-1)!.to) {
+  for (let at = 0; at < bytes.length;) {
     const frame = zstdFrameAt(bytes, at, bytesMax)
     if (frame == null) {
       return undefined
     }
     frames.push(frame)
+    at = frame.to
   }
 
   return frames
@@ -186,12 +196,18 @@ function zstdFrameAt (bytes: Uint8Array, from: number, bytesMax: number): ZstdFr
   if (littleEndian(bytes, from, 4) !== ZSTD_MAGIC) {
     return undefined
   }
-  const [flags, descriptor] = [bytes[from + 4]!, bytes[from + 5]!]
+  const flags = littleEndian(bytes, from + 4, 1)
+  const descriptor = littleEndian(bytes, from + 5, 1)
   const isWhole = (flags & 0x20) !== 0
-  const sizeAt = from + 5 + (isWhole ? 0 : 1) + [0, 1, 2, 4][flags & 3]!
-  const sizeBytes = [isWhole ? 1 : 0, 2, 4, 8][flags >>> 6]!
-  const size = sizeBytes === 0 ? undefined : littleEndian(bytes, sizeAt, sizeBytes) + (sizeBytes === 2 ? 256 : 0)
-  let [at, blocks, contentMax] = [sizeAt + sizeBytes, 0, 0]
+  const dictionaryBytes = (1 << (flags & 3)) >>> 1 // 0, 1, 2 or 4
+  const sizeAt = from + 5 + (isWhole ? 0 : 1) + dictionaryBytes
+  const sizeFlag = flags >>> 6
+  const sizeBytes = sizeFlag === 0 && !isWhole ? 0 : 1 << sizeFlag
+  const statedSize = littleEndian(bytes, sizeAt, sizeBytes) + (sizeBytes === 2 ? 256 : 0)
+  const size = sizeBytes === 0 ? undefined : statedSize
+  let at = sizeAt + sizeBytes
+  let blocks = 0
+  let contentMax = 0
   for (let isLast = false; !isLast && at <= bytes.length; blocks++) {
     const block = littleEndian(bytes, at, 3)
     isLast = (block & 1) !== 0
@@ -202,11 +218,20 @@ function zstdFrameAt (bytes: Uint8Array, from: number, bytesMax: number): ZstdFr
   const needed = Math.max(0, Math.ceil(Math.log2(Math.min(contentMax, bytesMax))) - WINDOW_BITS_MIN) << 3
   const enough = !isWhole && needed < descriptor ? needed : undefined
   const windowOf = (bits: number): number =>
-    isWhole ? size! : 2 ** (WINDOW_BITS_MIN + (bits >>> 3)) * (1 + (bits & 7) / 8)
+    isWhole ? statedSize : 2 ** (WINDOW_BITS_MIN + (bits >>> 3)) * (1 + (bits & 7) / 8)
+  if (to > bytes.length) {
+    return undefined
+  }
 
-  return to > bytes.length
-    ? undefined
-    : { from, to, size, window: windowOf(descriptor), enough, moved: blocks * windowOf(enough ?? descriptor) }
+  return {
+    from,
+    to,
+    size,
+    hasDictionary: dictionaryBytes > 0,
+    window: windowOf(descriptor),
+    enough,
+    moved: blocks * windowOf(enough ?? descriptor)
+  }
 }
 
 function littleEndian (bytes: Uint8Array, at: number, size: number): number {

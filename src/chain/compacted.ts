@@ -18,8 +18,9 @@ import type { Height, Sequence, Timestamp } from './numbers.js'
 const PREV_HASH_AT = HASH_BYTES
 const FIELDS_AT = 2 * HASH_BYTES
 const SALT_AT = FIELDS_AT + PROVEN.body
-/** bytes of a time or a sequence, and of a length */
-const [NUMBER_BYTES, LENGTH_BYTES] = [7, 4]
+/** bytes of a time or a sequence */
+const NUMBER_BYTES = 7
+const LENGTH_BYTES = 4
 
 /** Returns the size of the survivor of a block with so many bytes of data. */
 export function survivorBytesOf (dataBytes: number): number {
@@ -131,8 +132,10 @@ export class Survivor implements Block {
 }
 
 function writeNumber (bytes: Uint8Array, at: number, length: number, value: number): void {
-  for (let index = 0, rest = value; index < length; index++, rest = Math.floor(rest / 0x100)) {
+  let rest = value
+  for (let index = 0; index < length; index++) {
     bytes[at + index] = rest % 0x100
+    rest = Math.floor(rest / 0x100)
   }
 }
 

@@ -101,7 +101,8 @@ export async function readErasureFile (bytes: Uint8Array, verify: VerifySignatur
   }
 
   for (const { genesisBytes, erasures, statements } of streams) {
-    const [{ stream }, digest] = [firstSegment(genesisBytes), digestOfErasures(erasures)]
+    const { stream } = firstSegment(genesisBytes)
+    const digest = digestOfErasures(erasures)
     const other = statements.find(each => each.stream !== stream || !bytesEqual(each.erasuresDigest, digest))
     if (other != null) {
       throw new InvalidProofError(`the statement of ${other.peerId} is about other erasures than the file lists`)

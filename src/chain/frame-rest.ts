@@ -13,11 +13,15 @@ import type { Height } from './numbers.js'
  * @param height - of one of its blocks
  */
 export function restOfFrame (frame: Frame, height: Height): Frame {
-  let [from, to, sequence, hasErased] = [FRAME_HEADER_BYTES, FRAME_HEADER_BYTES, 0, false]
+  let from = FRAME_HEADER_BYTES
+  let to = FRAME_HEADER_BYTES
+  let sequence = 0
+  let hasErased = false
   for (const cursor = new BlockCursor(frame); cursor.next();) {
     const { dataBytes } = cursor
     if (cursor.height === height) {
-      ;[from, sequence] = [to, cursor.sequence]
+      from = to
+      sequence = cursor.sequence
     }
     to += (frame.sequences ? 12 : 4) + (frame.kind === BlockKind.data ? saltBytesOf(dataBytes) : 0) + dataBytes
     hasErased ||= cursor.height >= height && cursor.isErased

@@ -69,7 +69,8 @@ export function framesWithin (
   maxBytes: number,
   needsOne = true
 ): Uint8Array {
-  let [start, length] = [0, 0]
+  let start = 0
+  let length = 0
   for (const frame of headersOf(bytes)) {
     if (frame.end <= from) {
       start += frame.length

@@ -40,7 +40,9 @@ export function hashToId (hash: Uint8Array): HashId {
     return base32.encode(hash)
   }
 
-  let [bits, value, at] = [0, 0, 0]
+  let bits = 0
+  let value = 0
+  let at = 0
   for (const byte of hash) {
     value = (value << 8 | byte) & 0xfff
     for (bits += 8; bits >= 5; bits -= 5) {
@@ -80,7 +82,9 @@ export function idToHash (id: string, at = 0): Uint8Array {
   }
 
   const hash = new Uint8Array(HASH_BYTES)
-  for (let [bits, value, from, to] = [0, 0, 1, 0]; to < HASH_BYTES; from++) {
+  let bits = 0
+  let value = 0
+  for (let from = 1, to = 0; to < HASH_BYTES; from++) {
     value = (value << 5 | VALUES[id.charCodeAt(from)]!) & 0xfff
     bits += 5
     if (bits >= 8) {

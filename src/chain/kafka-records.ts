@@ -153,8 +153,10 @@ export class Scratch {
     this.reserve(keyTo - keyFrom + valueTo - valueFrom + RECORD_EXTRA_BYTES)
     this.bytes[this.at++] = (valueFrom === -1 ? NO_VALUE : 0) + (time == null ? 0 : HAS_TIME)
     if (time != null) {
-      for (let index = 0, left = time; index < TIME_BYTES; index++, left = Math.floor(left / 0x100)) {
+      let left = time
+      for (let index = 0; index < TIME_BYTES; index++) {
         this.bytes[this.at++] = left
+        left = Math.floor(left / 0x100)
       }
     }
     this.#optional(bytes, keyFrom, keyTo)
@@ -256,7 +258,7 @@ export function addRecord (output: Scratch, data: Uint8Array, content: Content, 
   output.reserve(data.length + Math.ceil(data.length / LONG_FIELD_BYTES) + RECORD_EXTRA_BYTES)
   const reader = new FieldReader(data)
   if (content === 'records') {
-    const attributes = data[0]!
+    const attributes = reader.unsigned()
     reader.at = (attributes & HAS_TIME) === 0 ? 1 : 1 + TIME_BYTES
     reader.optional()
     const { from: keyFrom, to: keyTo } = reader

@@ -51,8 +51,8 @@ export class Pack {
     this.height = readUint64(view, PACK_AT.height)
     this.count = view.getUint32(PACK_AT.count, true)
     this.framesBytes = view.getUint32(PACK_AT.framesBytes, true)
-    this.codec = bytes[PACK_AT.codec]!
-    this.content = FORMS[bytes[PACK_AT.form]!]
+    this.codec = view.getUint8(PACK_AT.codec)
+    this.content = FORMS[view.getUint8(PACK_AT.form)]
   }
 
   /** bytes of the pack, including its header */

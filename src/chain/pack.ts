@@ -78,16 +78,11 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
   }
   const parts = content == null || native != null ? undefined : split(frames, content)
   if (parts == null) {
-    // each MiB is a zstd frame of its own, so that no decoder needs a larger window
-    const pieces = Array.from(
-      { length: Math.ceil(frames.length / FRAME_BYTES_MAX) },
-      (_, index) => compressZstd(frames.subarray(index * FRAME_BYTES_MAX, (index + 1) * FRAME_BYTES_MAX))!
-    )
-    return assemble(undefined, true, pieces.length === 1 ? pieces[0]! : concat(pieces))
+    return assemble(undefined, true, isLarge ? compressedInPieces(frames) : compressed(frames))
   }
-  const zstd = sent != null && bytesEqual(sent.plain, parts.records) ? sent.zstd : compressZstd(parts.records)!
+  const zstd = sent != null && bytesEqual(sent.plain, parts.records) ? sent.zstd : compressed(parts.records)
 
-  return assemble(content, range.isMerged, range.isMerged ? compressZstd(parts.side)! : parts.side, parts.batchOf(zstd))
+  return assemble(content, range.isMerged, range.isMerged ? compressed(parts.side) : parts.side, parts.batchOf(zstd))
 }
 
 /**
@@ -101,10 +96,11 @@ export function placePack (pack: Pack, frame: Frame): Pack | undefined {
   }
   const bytes = concat([pack.bytes])
   const { side, batch } = sectionsOf(bytes)
-  writeUint64(dataViewOf(bytes), PACK_AT.height, frame.height)
+  const view = dataViewOf(bytes)
+  writeUint64(view, PACK_AT.height, frame.height)
   side.set(fieldsOf(frame), ENTRY_AT.fields)
   dataViewOf(batch).setBigInt64(0, BigInt(frame.height))
-  if ((side[ENTRY_AT.flags]! & HAS_TIMES) === 0) {
+  if ((view.getUint8(PACK_HEADER_BYTES + ENTRY_AT.flags) & HAS_TIMES) === 0) {
     for (const at of [27, 35]) { // the first and the latest time
       dataViewOf(batch).setBigInt64(at, BigInt(Math.floor(frame.timestamp / 1000)))
     }
@@ -116,7 +112,8 @@ export function placePack (pack: Pack, frame: Frame): Pack | undefined {
 
 /** Returns true if the bytes at `at` begin like a pack, and not like a frame. */
 export function isPack (bytes: Uint8Array, at = 0): boolean {
-  return (bytes[at]! | bytes[at + 1]! << 8 | bytes[at + 2]! << 16 | bytes[at + 3]! << 24) === PACK_MAGIC
+  return bytes[at] === (PACK_MAGIC & 0xff) && bytes[at + 1] === (PACK_MAGIC >>> 8 & 0xff) &&
+    bytes[at + 2] === (PACK_MAGIC >>> 16 & 0xff) && bytes[at + 3] === PACK_MAGIC >>> 24
 }
 
 /**
@@ -130,7 +127,8 @@ export function parsePack (bytes: Uint8Array): Pack {
     throw invalidPack('has no whole header', 0)
   }
   const view = dataViewOf(bytes)
-  const [length, sideBytes] = [view.getUint32(PACK_AT.length, true), view.getUint32(PACK_AT.sideBytes, true)]
+  const length = view.getUint32(PACK_AT.length, true)
+  const sideBytes = view.getUint32(PACK_AT.sideBytes, true)
   if (length < PACK_HEADER_BYTES || length > bytes.length) {
     throw invalidPack(`states a length of ${length}, and there are ${bytes.length} bytes`, PACK_AT.length)
   }
@@ -143,7 +141,8 @@ export function parsePack (bytes: Uint8Array): Pack {
   if (checksumOf(pack.bytes) !== view.getUint32(PACK_AT.checksum, true)) {
     throw invalidPack('is damaged: the checksum is wrong', PACK_AT.checksum)
   }
-  const [form, isCompressed] = [bytes[PACK_AT.form]!, bytes[PACK_AT.isSideCompressed]!]
+  const form = view.getUint8(PACK_AT.form)
+  const isCompressed = view.getUint8(PACK_AT.isSideCompressed)
   if (form >= FORMS.length || pack.codec > Codec.zstd || isCompressed > 1 || bytes[PACK_AT.reserved] !== 0) {
     throw invalidPack('has an unknown form, codec or flag', PACK_AT.form)
   }
@@ -169,7 +168,8 @@ export function unpackFrames (pack: Pack, into?: Uint8Array, withAddon = true): 
   const frames = into?.subarray(0, framesBytes) ?? allocateShared(framesBytes)
   invariant(frames.length === framesBytes, () => `${framesBytes} bytes of frames don't fit ${frames.length}`)
   const { side, batch } = sectionsOf(bytes)
-  const [zstd, recordsMax] = [batch.subarray(BATCH_HEADER_BYTES), recordsBytesMax(framesBytes)]
+  const zstd = batch.subarray(BATCH_HEADER_BYTES)
+  const recordsMax = recordsBytesMax(framesBytes)
   const isCompressed = bytes[PACK_AT.isSideCompressed] !== 0
   const isSidePortable = !isCompressed || isPortableZstd(side, framesBytes, Math.ceil(framesBytes / FRAME_BYTES_MAX))
   if (!isSidePortable || (content != null && !isPortableZstd(zstd, recordsMax))) {
@@ -266,11 +266,34 @@ function sectionsOf (pack: Uint8Array): { side: Uint8Array, batch: Uint8Array } 
 
 /** Returns undefined unless there are frames, and each begins where the one before ends. @throws {InvalidFrameError} */
 function rangeOf (bytes: Uint8Array): { height: Height, end: Height, isMerged: boolean } | undefined {
-  const frames = [...headersOf(bytes)]
+  let range: { height: Height, end: Height, isMerged: boolean } | undefined
+  let hasGap = false
+  for (const { height, end } of headersOf(bytes)) {
+    if (range == null) {
+      range = { height, end, isMerged: false }
+    } else {
+      hasGap ||= height !== range.end
+      range.end = end
+      range.isMerged = true
+    }
+  }
 
-  return frames.length > 0 && frames.every(({ height }, index) => index === 0 || height === frames[index - 1]!.end)
-    ? { height: frames[0]!.height, end: frames.at(-1)!.end, isMerged: frames.length > 1 }
-    : undefined
+  return hasGap ? undefined : range
+}
+
+/** Only call this if `canPack` is true. */
+function compressed (bytes: Uint8Array): Uint8Array {
+  return compressZstd(bytes)!
+}
+
+/** Makes each MiB a zstd frame of its own, so that no decoder needs a larger window. */
+function compressedInPieces (bytes: Uint8Array): Uint8Array {
+  const pieces: Uint8Array[] = []
+  for (let at = 0; at < bytes.length; at += FRAME_BYTES_MAX) {
+    pieces.push(compressed(bytes.subarray(at, at + FRAME_BYTES_MAX)))
+  }
+
+  return concat(pieces)
 }
 
 function decompressed (zstd: Uint8Array, bytesMax: number): Uint8Array {

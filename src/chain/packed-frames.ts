@@ -17,7 +17,8 @@ export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
   const frames: Frame[] = []
   let left = bytesMax
   for (const part of partsOf(bytes)) {
-    if ((left -= framesBytesOf(part)) < 0 && part.length < bytes.length) {
+    left -= framesBytesOf(part)
+    if (left < 0 && part.length < bytes.length) {
       throw new InvalidFrameError(`the frames take more than ${bytesMax} bytes`, 0)
     }
     if (part instanceof Pack) {

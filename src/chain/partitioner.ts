@@ -39,8 +39,8 @@ function murmur2 (bytes: Uint8Array, from: number, to: number): number {
     hash = Math.imul(hash, MULTIPLIER) ^ Math.imul(word ^ word >>> 24, MULTIPLIER)
   }
   if (at < to) {
-    for (let shift = 0; at < to; at++, shift += 8) {
-      hash ^= bytes[at]! << shift
+    for (let shift = 0; at < to; shift += 8) {
+      hash ^= bytes[at++]! << shift
     }
     hash = Math.imul(hash, MULTIPLIER)
   }

@@ -48,7 +48,13 @@ export function encodeProofBlock (cursor: BlockCursor, hasData: boolean): Uint8A
   // each field overwrites the eighth byte of the one before
   writeUint64(view, PROVEN.timestamp, frame.timestamp)
   writeUint64(view, PROVEN.sequence, sequence)
-  view.setUint32(PROVEN.length, dataBytes + (isErased ? LENGTH_ERASED : hasData ? 0 : LENGTH_LEFT_OUT), true)
+  let length = dataBytes
+  if (isErased) {
+    length += LENGTH_ERASED
+  } else if (!hasData) {
+    length += LENGTH_LEFT_OUT
+  }
+  view.setUint32(PROVEN.length, length, true)
   fields[PROVEN.kind] = frame.kind
 
   return concat(hasData && !isErased ? [fields, cursor.salt, cursor.data] : [fields, cursor.dataHash])
@@ -88,7 +94,8 @@ export function firstSequenceOf (blocksBytes: Uint8Array): number {
 
 /** Returns whether any of a verified proof's blocks has its data, and how much data was hashed for all of them. */
 export function extentOf (blocksBytes: Uint8Array): { readonly hasData: boolean, readonly dataBytes: number } {
-  let [hasData, dataBytes] = [false, 0]
+  let hasData = false
+  let dataBytes = 0
   for (let at = 0; at < blocksBytes.length;) {
     const flagged = flaggedLengthOf(blocksBytes.subarray(at))
     hasData ||= flagged <= LENGTH_MASK

@@ -49,7 +49,8 @@ function masked (fields: Uint8Array, before: Uint8Array | undefined): Uint8Array
 
 /** Returns undefined if the frames don't fit a batch. @param areChecked - the blocks are known to be records */
 export function split (bytes: Uint8Array, content: Content, areChecked = false): Split | undefined {
-  const [side, records] = [[] as Uint8Array[], new Scratch()]
+  const side: Uint8Array[] = []
+  const records = new Scratch()
   const batch = { start: 0, offset: 0, count: 0, base: 0, earliest: Infinity, latest: 0 }
   let before: Uint8Array | undefined
   records.reserve(bytes.length)
@@ -78,7 +79,8 @@ export function split (bytes: Uint8Array, content: Content, areChecked = false):
     if (timed % frame.count > 0 || Number.isNaN(frame.timestamp) || batch.latest - batch.earliest > TIME_SPAN_MS_MAX) {
       return undefined
     }
-    const [seed, fields] = [seedOf(frame), fieldsOf(frame)]
+    const seed = seedOf(frame)
+    const fields = fieldsOf(frame)
     const hasSeed = bytesEqual(saltsOf(seed, frame.count), salts)
     const flags = (hasSeed ? HAS_SEED : 0) | (timed > 0 ? HAS_TIMES : 0)
     side.push(Uint8Array.of(frame.count, frame.count >>> 8, flags), masked(fields, before), hasSeed ? seed : salts)
@@ -109,18 +111,27 @@ export function join ({ side, batch, records }: Sections, content: Content, heig
   const invalid = (what: string): Error => invalidPack(what, PACK_HEADER_BYTES)
   const reader = new RecordReader(records, what => invalid(`has an invalid batch: ${what}`))
   const baseTime = Number(dataViewOf(batch).getBigInt64(27))
-  const [view, scratch] = [dataViewOf(frames), new Scratch()]
-  let [at, index] = [0, 0]
+  const view = dataViewOf(frames)
+  const scratch = new Scratch()
+  let at = 0
+  let index = 0
   const reserve = (bytes: number): number => {
-    if ((at += bytes) > frames.length) {
+    at += bytes
+    if (at > frames.length) {
       throw invalid(`has more than the stated ${frames.length} bytes of frames`)
     }
     return at - bytes
   }
   let fields: Uint8Array | undefined
   frames.fill(0)
+  const sideView = dataViewOf(side)
   for (let rest = side; rest.length > 0;) {
-    const [count, flags] = [rest[0]! | rest[1]! << 8, rest[ENTRY_AT.flags]!]
+    if (rest.length < ENTRY_AT.salts) {
+      throw invalid('has an invalid entry for a frame')
+    }
+    const entryAt = side.length - rest.length
+    const count = sideView.getUint16(entryAt, true)
+    const flags = sideView.getUint8(entryAt + ENTRY_AT.flags)
     const end = ENTRY_AT.salts + SEED_BYTES * ((flags & HAS_SEED) !== 0 ? 1 : count)
     const flagsMax = content === 'records' ? HAS_SEED | HAS_TIMES : HAS_SEED
     if (end > rest.length || count < 1 || count > FRAME_BLOCKS_MAX || flags > flagsMax) {

@@ -237,12 +237,15 @@ class RecordCursor {
 
   #varint (measure: 'length' | 'number', of: string): number {
     const from = this.#at
-    for (let value = 0, index = 0, scale = 1; index < VARINT_BYTES_MAX; index++, scale *= 0x80) {
+    let value = 0
+    let scale = 1
+    for (let index = 0; index < VARINT_BYTES_MAX; index++) {
       const byte = this.#bytes[this.#at++]
       if (byte == null) {
         throw new MalformedRecordError(`it ends within the ${measure} of ${of}`, from)
       }
       value += (byte & ASCII_MAX) * scale
+      scale *= 0x80
       if (byte <= ASCII_MAX) {
         if ((byte === 0 && index > 0) || value > 0xffffffff) {
           throw new MalformedRecordError(`the ${measure} of ${of} is not written as it must be`, from)

@@ -35,9 +35,11 @@ export function decodeRuns (bytes: Uint8Array, runsMax = Infinity): Run[] {
   let at = 0
   const read = (): number => {
     let value = 0
-    for (let index = 0, scale = 1; index < VARINT_BYTES_MAX; index++, scale *= MORE_BIT) {
+    let scale = 1
+    for (let index = 0; index < VARINT_BYTES_MAX; index++) {
       const byte = bytes[at++] ?? NaN
       value += (byte & LOW_BITS) * scale
+      scale *= MORE_BIT
       if (byte < MORE_BIT) {
         return value
       }

@@ -41,7 +41,8 @@ export function changesOf (sealed: EndingSegment, seal: Seal): ChangeKind[] {
   if (after == null) {
     return ['request', 'lock']
   }
-  const [kept, keeps] = [firstKeptBy(before, sealed.segment), after.firstKept]
+  const kept = firstKeptBy(before, sealed.segment)
+  const keeps = after.firstKept
   const isSameStart = kept?.number === keeps?.number && kept?.id === keeps?.id && kept?.height === keeps?.height
   const changes: Record<Exclude<ChangeKind, 'lock'>, boolean> = {
     request: seal.request != null || after.requestsFrom !== before.requestsFrom,

@@ -62,7 +62,9 @@ let collator: Intl.Collator | undefined
 
 /** Orders names as people do: a stream comes before those that belong to it, and `orders/2` before `orders/10`. */
 export function compareNames (a: string, b: string): number {
-  return (collator ??= new Intl.Collator('en', { numeric: true })).compare(a, b)
+  collator ??= new Intl.Collator('en', { numeric: true })
+
+  return collator.compare(a, b)
 }
 
 /**

@@ -63,7 +63,8 @@ export function withStoredSalts (frame: Frame, { salts, erased }: StoredSalts): 
     const isErased = hasBit(erased, cursor.index)
     const { salt } = cursor
     const length = isErased ? HASH_BYTES : salt.length
-    const part = salts.subarray(at, at += length)
+    const part = salts.subarray(at, at + length)
+    at += length
     if (part.length < length) {
       throw new InvalidFrameError(`there is no stored salt of block ${cursor.index}`, at)
     }

@@ -88,8 +88,11 @@ export function kindOf (name: string): StreamKind {
   if (targetOfPipelineStream(name) != null) {
     return PIPELINE
   }
+  if (name.endsWith(COMPANION)) {
+    return SURVIVORS
+  }
 
-  return name.endsWith(COMPANION) ? SURVIVORS : name === CATALOG_NAME ? CATALOG : USER
+  return name === CATALOG_NAME ? CATALOG : USER
 }
 
 /** Returns the name of the stream that an internal stream belongs to; undefined for other streams. */
@@ -112,7 +115,9 @@ export function groupStreamName (source: string, group: string): string {
  * unchanged.
  */
 export function sourceOfGroupStream (name: string): string {
-  return name.split(GROUPS, 1)[0]!
+  const at = name.indexOf(GROUPS)
+
+  return at < 0 ? name : name.slice(0, at)
 }
 
 /** Returns the name of the stream in which a pipeline keeps its checkpoints. */

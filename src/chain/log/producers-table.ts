@@ -128,10 +128,15 @@ export class ProducersTable {
   }
 
   #set (id: string, last: LastBlock): void {
-    const producers = isCoordinatorProducer(id) ? this.#coordinators ??= lruCache(COORDINATORS_MAX) : this.#last
-    producers.set(id, last)
+    if (isCoordinatorProducer(id)) {
+      this.#coordinators ??= lruCache(COORDINATORS_MAX)
+      this.#coordinators.set(id, last)
+    } else {
+      this.#last.set(id, last)
+    }
     if (this.#coordinators != null && this.size > this.#limit) {
-      ;(this.#last.size > 0 ? this.#last : this.#coordinators).pop()
+      const evicting = this.#last.size > 0 ? this.#last : this.#coordinators
+      evicting.pop()
     }
   }
 }

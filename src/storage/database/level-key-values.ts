@@ -131,7 +131,8 @@ export class LevelKeyValues implements KeyValues {
       () => `${this.folder}: a write of what must not be lost is not durable`
     )
     await new Promise<void>((resolve, reject) => {
-      const group = this.#next ??= { changes: [], durable: false, done: [] }
+      this.#next ??= { changes: [], durable: false, done: [] }
+      const group = this.#next
       group.changes.push(...changes)
       group.durable ||= durable
       group.done.push({ resolve, reject })

@@ -2,6 +2,7 @@
  * The node's own state in its database, besides the segments' bytes: records of its shards, lists of streams' segments,
  * marks, named values. It is local to the node; an unreadable record is a disk error.
  */
+import { compareText } from '../../base/compare-text.js'
 import { systemClock } from '../../base/clock.js'
 import { decodeCertificate, encodeCertificate, hashToId, idToHash, toSafeInteger, toText } from '../../chain/index.js'
 import { ClosedError, StorageError, UnknownSegmentError } from '../../base/errors.js'
@@ -103,7 +104,7 @@ export class NodeState {
 
     return records
       .map(([key, bytes]) => named(key, () => decodeRecord(bytes, segment => hardStates.get(KEY.hardState(segment)))))
-      .sort((a, b) => a.stream < b.stream ? -1 : a.stream > b.stream ? 1 : a.number - b.number)
+      .sort((a, b) => compareText(a.stream, b.stream) || a.number - b.number)
   }
 
   async shard (segment: SegmentId): Promise<ShardRecord | undefined> {

@@ -63,7 +63,8 @@ export class FileBatch {
    * @throws the file system's errors
    */
   async sync (): Promise<void> {
-    const [descriptor, paths] = [this.#descriptor, [...this.#paths]]
+    const descriptor = this.#descriptor
+    const paths = [...this.#paths]
     this.#descriptor = undefined
     this.#paths.clear()
     if (descriptor != null) {

@@ -40,7 +40,9 @@ export function orderByHash (prefixes: Uint32Array): Uint32Array {
       to[place] = word
       to[place + 1] = from[at + 1] as number
     }
-    ;[from, to] = [to, from]
+    const sorted = to
+    to = from
+    from = sorted
   }
 
   const order = to.subarray(0, count)

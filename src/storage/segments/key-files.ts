@@ -126,7 +126,8 @@ export class KeyFiles {
       return cached
     }
 
-    const [from, to] = [directory[2 * bucket - 2] ?? 0, directory[2 * bucket]!]
+    const from = directory[2 * bucket - 2] ?? 0
+    const to = directory[2 * bucket]!
     const pairs = await this.#read(path, HEADER_WORDS + directory.length + 2 * from, 2 * (to - from))
     if (pairs == null || crc32(pairs) !== directory[2 * bucket + 1]) {
       return undefined

@@ -119,21 +119,25 @@ export function framesIn (stored: Pack | Frame): Uint8Array {
  * don't get smaller stay as they are. So does a seal: Fetch reads from it where the next segment begins.
  */
 export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, codec: Codec): Array<Pack | Frame> {
-  const frames = [...headersOf(bytes)]
-  const parts: Array<Pack | Frame> = []
   const formOf = (frame: Frame) => frame.kind === BlockKind.seal ? 'seal' : fitsBatch(frame)
-  for (let first = 0, next = 1, from = 0, to = 0; next <= frames.length; next++) {
-    const frame = frames[next]
-    to += frames[next - 1]!.length
-    const form = formOf(frames[first]!)
-    if (frame == null || to - from + frame.length > MERGED_BYTES || formOf(frame) !== form) {
-      const pack = form === 'seal' ? undefined : packFrames(bytes.subarray(from, to), { content, codec })
-      parts.push(...pack == null ? frames.slice(first, next) : [pack])
-      ;[first, from] = [next, to]
+  const runs: Array<{ readonly form: 'seal' | boolean, readonly frames: Frame[], readonly from: number, to: number }> =
+    []
+  for (const frame of headersOf(bytes)) {
+    const form = formOf(frame)
+    const run = runs.at(-1)
+    if (run?.form === form && run.to - run.from + frame.length <= MERGED_BYTES) {
+      run.frames.push(frame)
+      run.to += frame.length
+    } else {
+      const from = run?.to ?? 0
+      runs.push({ form, frames: [frame], from, to: from + frame.length })
     }
   }
 
-  return parts
+  return runs.flatMap<Pack | Frame>(({ form, frames, from, to }) => {
+    const pack = form === 'seal' ? undefined : packFrames(bytes.subarray(from, to), { content, codec })
+    return pack ?? frames
+  })
 }
 
 /**
@@ -236,7 +240,8 @@ export async function writeEnding (
 ): Promise<number> {
   const tokens = new TokenTableBuilder()
   parts.forEach(({ height, end }, number) => {
-    const [from, to] = [height - index.baseHeight, end - index.baseHeight]
+    const from = height - index.baseHeight
+    const to = end - index.baseHeight
     tokens.add(
       index.prefixes.subarray(from * PREFIX_WORDS, to * PREFIX_WORDS),
       Math.floor(number / partsPerChunk(parts))
@@ -247,10 +252,16 @@ export async function writeEnding (
   const directory = allocate(parts.length * PART_ROW_BYTES + lookups.length * ROW_BYTES + TRAILER_BYTES)
   const view = new DataView(directory.buffer, directory.byteOffset, directory.length)
   let at = 0
-  const put = (...numbers: number[]): void => numbers.forEach(number => view.setUint32((at += 4) - 4, number, true))
+  const put = (...numbers: number[]): void => {
+    for (const number of numbers) {
+      view.setUint32(at, number, true)
+      at += 4
+    }
+  }
   for (const { length, checksum, framesBytes, height, end, timestamp } of parts) {
     put(length, checksum, framesBytes, end - height)
-    writeUint64(view, (at += 8) - 8, timestamp)
+    writeUint64(view, at, timestamp)
+    at += 8
   }
   lookups.forEach(bytes => put(bytes.length, crc32c(bytes)))
   put(parts.length, crc32c(directory.subarray(0, at)), MAGIC)
@@ -280,18 +291,22 @@ export async function rebuildEnding (
   const { segment, descriptor: { baseHeight } } = header
   const index = new OpenIndex(baseHeight)
   const parts: Part[] = []
-  let [sealOffset, endOffset, lastHash] = [0, startOf(header).offset, startOf(header).lastHash]
+  let { offset: endOffset, end, lastHash } = startOf(header)
+  let sealOffset = 0
   for await (const { part, frames } of verifiedParts(file, header)) {
     for (const frame of frames) {
       index.add(frame, endOffset)
-      ;[sealOffset, endOffset, lastHash] = [endOffset, endOffset + frame.length, frame.lastHash]
+      sealOffset = endOffset
+      endOffset += frame.length
+      end = frame.end
+      lastHash = frame.lastHash
     }
     parts.push(part)
     await pace?.(part.framesBytes)
   }
   await writeEnding(file, parts, index, clock)
 
-  return { segment, baseHeight, end: parts.at(-1)!.end, sealOffset, endOffset, lastHash: Uint8Array.from(lastHash) }
+  return { segment, baseHeight, end, sealOffset, endOffset, lastHash: Uint8Array.from(lastHash) }
 }
 
 /**
@@ -310,9 +325,10 @@ export function readDirectory (
   if (trailer.length < TRAILER_BYTES || trailer.readUInt32LE(8) !== MAGIC) {
     return undefined
   }
-  const [partsBytes, checksum] = [trailer.readUInt32LE(0) * PART_ROW_BYTES, trailer.readUInt32LE(4)]
+  const partsBytes = trailer.readUInt32LE(0) * PART_ROW_BYTES
+  const checksum = trailer.readUInt32LE(4)
   const offset = trailerAt - partsBytes - (tokenPagesOf(place.end - place.baseHeight) + 1) * ROW_BYTES
-  const rows = offset < 0 || partsBytes === 0 ? undefined : read(offset, trailerAt)
+  const rows = offset < 0 ? undefined : read(offset, trailerAt)
   if (rows?.length !== trailerAt - offset || crc32c(rows) !== checksum) {
     return undefined
   }
@@ -324,17 +340,22 @@ export function readDirectory (
   })
   const parts: Part[] = []
   for (let at = 0; at < partsBytes; at += PART_ROW_BYTES) {
-    const [framesBytes, count] = [rows.readUInt32LE(at + 8), rows.readUInt32LE(at + 12)]
+    const framesBytes = rows.readUInt32LE(at + 8)
+    const count = rows.readUInt32LE(at + 12)
     parts.push(
       partAfter(parts.at(-1), header, { ...rowAt(at), framesBytes, count, timestamp: readUint64(view, at + 16) })
     )
   }
-  const last = parts.at(-1)!
+  const last = parts.at(-1)
+  if (last == null) {
+    return undefined
+  }
+  const treeAt = rows.length - ROW_BYTES
   const pages: Extent[] = []
-  for (let at = partsBytes; at < rows.length; at += ROW_BYTES) {
+  for (let at = partsBytes; at < treeAt; at += ROW_BYTES) {
     pages.push({ offset: endOf(pages.at(-1) ?? last), ...rowAt(at) })
   }
-  const tree = pages.pop()!
+  const tree = { offset: endOf(pages.at(-1) ?? last), ...rowAt(treeAt) }
 
   return endOf(tree) === offset && last.end === place.end && last.framesOffset + last.framesBytes === place.endOffset
     ? { parts, pages, tree, checksum }

@@ -24,6 +24,7 @@ import {
   PartialTree,
   verifyFrame
 } from '../../chain/index.js'
+import { firstIndexIn } from '../../base/first-index.js'
 import { CorruptSegmentError } from '../../base/errors.js'
 import {
   checkSeal,
@@ -35,7 +36,6 @@ import {
   rebuildEnding,
   verifiedParts
 } from './packed-format.js'
-import { firstIndex } from './segment-index.js'
 import { diskFault, readSegmentHeader, usingFile } from './segment-recovery.js'
 import { chunksIn, heightAmong, tokenPageWith } from './token-table.js'
 import type { Certificate, Height, Timestamp } from '../../chain/index.js'
@@ -92,11 +92,11 @@ export class PackedSegment {
       await packed.#rebuild()
     }
     await packed.load(place.end - 1, place.end, 1)
-    const [seal] = packed.frames(place.end - 1)
-    checkSeal(path, packed.#verified([seal!])[0]!, place)
+    const seal = packed.#verifiedFrameAt(place.end - 1)
+    checkSeal(path, seal, place)
     const { endOffset: offset, end, lastHash } = place
 
-    return { header, log: { offset, end, lastHash, timestamp: seal!.timestamp, sealed: true }, packed }
+    return { header, log: { offset, end, lastHash, timestamp: seal.timestamp, sealed: true }, packed }
   }
 
   /** Reads the directory. Returns true if it is intact, and another one than before. @throws {StorageError} */
@@ -118,15 +118,17 @@ export class PackedSegment {
     const { height: start, framesOffset: offset, framesBytes } = parts[first]!
     // the frame at `from` may be the last one of its part
     const limit = offset + (start < from && maxBytes > 1 ? framesBytes : 0) + Math.min(maxBytes, LOAD_BYTES_MAX)
-    const next = firstIndex(parts.length, index => parts[index]!.height >= to || parts[index]!.framesOffset >= limit)
+    const next = firstIndexIn(parts, part => part.height >= to || part.framesOffset >= limit)
 
     return this.#load(parts.slice(first, Math.max(first + 1, next)))
   }
 
   loadBlock (hash: Uint8Array): Promise<void> | undefined {
     let loading = this.#load([this.#pageWith(hash)])
-    for (const part of loading == null ? this.#partsWith(hash) : []) {
-      loading ??= this.#load([part])
+    if (loading == null) {
+      for (const part of this.#partsWith(hash)) {
+        loading ??= this.#load([part])
+      }
     }
 
     return loading?.then(async () => await this.loadBlock(hash))
@@ -149,7 +151,9 @@ export class PackedSegment {
     for (let next = from, total = 0; next < this.place.end;) {
       const { part, bytes } = this.#at(next)
       const piece = framesWithin(bytes, next, to, maxBytes - total, total === 0)
-      pieces.push(...piece.length > 0 ? [piece] : [])
+      if (piece.length > 0) {
+        pieces.push(piece)
+      }
       total += piece.length
       const isWhole = piece.byteOffset + piece.length === bytes.byteOffset + bytes.length
       next = isWhole && part.end < to && total < maxBytes ? part.end : Infinity
@@ -167,7 +171,7 @@ export class PackedSegment {
 
   frameAt (height: Height): FramePlace {
     const { part, bytes } = this.#at(height)
-    const frame = [...headersOf(bytes)].find(({ end }) => end > height)!
+    const frame = frameWith(bytes, height)
     const { end, length, timestamp, kind } = frame
     const offset = part.framesOffset + frame.bytes.byteOffset - bytes.byteOffset
 
@@ -175,7 +179,7 @@ export class PackedSegment {
   }
 
   heightAt (time: Timestamp): Height | undefined {
-    const part = this.#parts[firstIndex(this.#parts.length, index => this.#parts[index]!.timestamp >= time)]
+    const part = this.#parts[firstIndexIn(this.#parts, ({ timestamp }) => timestamp >= time)]
 
     return part && [...headersOf(this.#at(part.height).bytes)].find(({ timestamp }) => timestamp >= time)?.height
   }
@@ -192,7 +196,8 @@ export class PackedSegment {
       return []
     }
     const { baseHeight } = this.place
-    const [index, count] = [leavesBelow(leafEnd, baseHeight) - 1, leavesBelow(receipt.end, baseHeight)]
+    const index = leavesBelow(leafEnd, baseHeight) - 1
+    const count = leavesBelow(receipt.end, baseHeight)
     const row = lowestRowOf(this.#parts)
     const tree = new PartialTree()
     // the path only needs the omitted rows around its leaf, and at the end of the receipt's tree
@@ -216,10 +221,12 @@ export class PackedSegment {
       throw new CorruptSegmentError(file.path, 'the header is not what it was', 0)
     }
     const { parts, pages, tree, checksum } = this.#directory
-    let [number, isIntact] = [0, true]
+    let number = 0
+    let isIntact = true
     for await (const { part, frames } of verifiedParts(file, this.#header)) {
-      if (frames.at(-1)!.kind === BlockKind.seal) {
-        checkSeal(this.#path, frames.at(-1)!, this.place)
+      const last = frames.at(-1)
+      if (last?.kind === BlockKind.seal) {
+        checkSeal(this.#path, last, this.place)
       }
       isIntact &&= part.checksum === parts[number++]?.checksum
       yield { end: part.end, bytes: part.framesBytes }
@@ -247,25 +254,33 @@ export class PackedSegment {
   /** Returns the leaves `[from, to)` of the tree, side by side. */
   async #leaves (from: number, to: number): Promise<Uint8Array> {
     const { baseHeight } = this.place
-    const [first, end] = [from + 1, to].map(leaves => (Math.floor(baseHeight / LEAF_EVERY) + leaves) * LEAF_EVERY)
+    const leavesBefore = Math.floor(baseHeight / LEAF_EVERY)
+    const first = (leavesBefore + from + 1) * LEAF_EVERY
+    const end = (leavesBefore + to) * LEAF_EVERY
     const key = `${this.#path} leaves ${from} ${to}`
     const known = this.#context.unpacked.get(key)
     if (known != null) {
       return known
     }
     const runs: Uint8Array[] = []
-    for (let next = first! - 1; next < end!;) {
-      await this.load(next, end!, 1)
-      const [frame] = this.frames(next)
-      this.#verified([frame!])
-      const skipped = Math.max(0, from - leavesBelow(frame!.height, baseHeight))
-      runs.push(frame!.leaves!.subarray(skipped * HASH_BYTES))
-      next = leafEndAfter(frame!.end) - 1
+    for (let next = first - 1; next < end;) {
+      await this.load(next, end, 1)
+      const frame = this.#verifiedFrameAt(next)
+      const skipped = Math.max(0, from - leavesBelow(frame.height, baseHeight))
+      runs.push(frame.leaves!.subarray(skipped * HASH_BYTES))
+      next = leafEndAfter(frame.end) - 1
     }
     const leaves = Uint8Array.from(concat(runs).subarray(0, (to - from) * HASH_BYTES))
     this.#context.unpacked.set(key, leaves)
 
     return leaves
+  }
+
+  #verifiedFrameAt (height: Height): Frame {
+    const frame = frameWith(this.#at(height).bytes, height)
+    this.#verified([frame])
+
+    return frame
   }
 
   #verified (frames: Frame[]): Frame[] {
@@ -321,7 +336,9 @@ export class PackedSegment {
     const missing = extents.slice(Math.max(0, extents.findIndex(isMissing)), extents.findLastIndex(isMissing) + 1)
 
     return missing.length === 0 ? undefined : readExtents(this.#context.disk, this.#path, missing).then(all => {
-      missing.forEach((extent, index) => directory === this.#directory && this.#keep(extent, all[index]!))
+      if (directory === this.#directory) {
+        all.forEach(({ extent, bytes }) => this.#keep(extent, bytes))
+      }
     }, (err: unknown) => void this.#unlessReplaced(directory, err))
   }
 
@@ -364,24 +381,34 @@ export function readParts (
   const wanted: Part[] = []
   for (let index = indexAt(parts, from), bytes = 0; index < parts.length; index++) {
     const part = parts[index]!
-    if (part.end > to || ((bytes += part.framesBytes) > maxBytes && wanted.length > 0)) {
+    bytes += part.framesBytes
+    if (part.end > to || (bytes > maxBytes && wanted.length > 0)) {
       break
     }
     wanted.push(part)
   }
+  const [first] = wanted
+  if (first == null || from < first.height) {
+    return undefined
+  }
 
-  return wanted.length === 0 || from < wanted[0]!.height
-    ? undefined
-    : readExtents(disk, path, wanted).then(all => all.map(partOf))
+  return readExtents(disk, path, wanted).then(all => all.map(({ bytes }) => partOf(bytes)))
 }
 
 /** Reads adjacent extents, and checks them. */
-async function readExtents (disk: Disk, path: string, extents: readonly Extent[]): Promise<Uint8Array[]> {
+async function readExtents (
+  disk: Disk,
+  path: string,
+  extents: readonly Extent[]
+): Promise<Array<{ readonly extent: Extent, readonly bytes: Uint8Array }>> {
   const { offset } = extents[0]!
-  const memory = Buffer.allocUnsafeSlow(endOf(extents.at(-1)!) - offset)
+  const memory = Buffer.allocUnsafeSlow(extents.reduce((sum, { length }) => sum + length, 0))
   const bytes = memory.subarray(0, await usingFile(disk, path, 'read', async file => await file.read(memory, offset)))
 
-  return extents.map(extent => checked(path, extent, bytes.subarray(extent.offset - offset, endOf(extent) - offset)))
+  return extents.map(extent => ({
+    extent,
+    bytes: checked(path, extent, bytes.subarray(extent.offset - offset, endOf(extent) - offset))
+  }))
 }
 
 function checked (path: string, { offset, length, checksum }: Extent, bytes: Uint8Array): Uint8Array {
@@ -400,5 +427,10 @@ async function rebuild ({ disk, clock }: SegmentContext, path: string, header: S
 
 /** Returns the index of the part with a height. */
 function indexAt (parts: readonly Part[], height: Height): number {
-  return firstIndex(parts.length, index => parts[index]!.end > height)
+  return firstIndexIn(parts, ({ end }) => end > height)
+}
+
+/** Returns the frame that contains a height, among frames that are known to contain it. */
+function frameWith (frames: Uint8Array, height: Height): Frame {
+  return [...headersOf(frames)].find(({ end }) => end > height)!
 }

@@ -314,7 +314,8 @@ export async function usingFile<T> (
 ): Promise<T> {
   let file: DiskFile | undefined
   try {
-    return await use(file = await disk.open(path, mode))
+    file = await disk.open(path, mode)
+    return await use(file)
   } catch (err) {
     throw diskFault(path, err)
   } finally {

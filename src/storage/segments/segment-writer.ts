@@ -283,7 +283,9 @@ export class SegmentWriter {
     this.#checkFailure()
     const frames = this.#staged
     const from = this.#takenEnd
-    const [zeroFrom, zeroTo, cutHeight] = [this.#zeroFrom, this.#zeroTo, this.#cutHeight]
+    const zeroFrom = this.#zeroFrom
+    const zeroTo = this.#zeroTo
+    const cutHeight = this.#cutHeight
     const pieces: Uint8Array[] = []
     let to = from
     for (const frame of frames) {

@@ -54,7 +54,9 @@ export class TokenTableBuilder {
     const count = this.#count
     const inSlices = async (work: (from: number, to: number) => void): Promise<void> => {
       for (let from = 0; from < count; from += ENTRIES_PER_TURN) {
-        await (from === 0 ? undefined : nextTurn(clock))
+        if (from !== 0) {
+          await nextTurn(clock)
+        }
         work(from, Math.min(count, from + ENTRIES_PER_TURN))
       }
     }
@@ -97,7 +99,8 @@ function distribute (
   for (let index = from; index < to; index++) {
     const word = words[index]!
     const entry = fieldOf(word, shift) << FIELD_BITS | chunks[index]!
-    const at = (places[word >>> shift]! += ENTRY_BYTES) - ENTRY_BYTES
+    const at = places[word >>> shift]!
+    places[word >>> shift] = at + ENTRY_BYTES
     table[at] = entry >>> 16
     table[at + 1] = entry >>> 8
     table[at + 2] = entry
@@ -135,7 +138,8 @@ export function tokenPageWith (hash: Uint8Array, blocks: number): number {
 /** Returns the chunks that may have the block with a hash, according to its page, which may be invalid. */
 export function chunksIn (page: Uint8Array, hash: Uint8Array, blocks: number): number[] {
   const view = new DataView(page.buffer, page.byteOffset, page.length)
-  const [word, shift] = [wordOf(hash), bucketShiftOf(blocks)]
+  const word = wordOf(hash)
+  const shift = bucketShiftOf(blocks)
   const bucket = (word >>> shift) % BUCKETS
   const endOf = (bucket: number): number =>
     PAGE_HEADER_BYTES +

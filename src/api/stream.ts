@@ -80,7 +80,9 @@ export class Stream extends CoreStream {
   /** @internal */
   override async checkAlter (settings: ChangeableSettings, signal: AbortSignal | undefined): Promise<void> {
     await super.checkAlter(settings, signal)
-    await (this.#placement.isAskedBy(settings) ? this.#placement.check(signal) : undefined)
+    if (this.#placement.isAskedBy(settings)) {
+      await this.#placement.check(signal)
+    }
   }
 
   override async eraseKey (key: TableData, options?: EraseKeyOptions): Promise<StreamErasure[]> {

@@ -168,11 +168,12 @@ export class CoreStream {
   ): Promise<StreamAppendResult> {
     const isByKey = options.expectTail == null && this.settings.content === 'records'
     checkPlacedKeys(isByKey && given == null ? this.parts.all : [])
-    const index = given != null
-      ? this.parts.indexOf(given)
-      : isByKey
-      ? partitionOfRecord(data, this.parts.count) ?? 0
-      : undefined
+    let index: number | undefined
+    if (given != null) {
+      index = this.parts.indexOf(given)
+    } else if (isByKey) {
+      index = partitionOfRecord(data, this.parts.count) ?? 0
+    }
     const partition = index == null ? this.parts.single('append: expectTail') : this.parts.at(index)
 
     return { ...await writer.addIf(partition, data, options), partition: this.parts.base + (index ?? 0) }
@@ -436,7 +437,9 @@ export class CoreStream {
     }
     const { partition, ...rest } = blocks as ProveOptions & RouteOptions
     const index = partitionNumber.needed.check(partition, 'prove: partition') - parts.base
-    await (index >= parts.count ? this.refresh({ signal: signalOf(rest) }) : undefined)
+    if (index >= parts.count) {
+      await this.refresh({ signal: signalOf(rest) })
+    }
 
     return await parts.at(index).prove(rest)
   }
@@ -485,7 +488,9 @@ export class CoreStream {
     const { writers: _, readers: __, admins: ___, ...own } = others
     await this.parts.eachCurrent(signal, async (stream, signal, partition) => {
       const change = partition === 0 ? others : own
-      await (hasAny(change) ? stream.checkAlter(change, signal) : undefined)
+      if (hasAny(change)) {
+        await stream.checkAlter(change, signal)
+      }
     })
     if (partitions != null) {
       this.checkWhole('alter: partitions')
@@ -518,7 +523,9 @@ export class CoreStream {
       await parts.each(async (stream, index) =>
         stream.trimOrCheck({ before: heights == null ? before as From : heights[index] ?? 0, signal }, dryRun)
       )
-    await (parts.count > 1 ? trimAll(true) : undefined)
+    if (parts.count > 1) {
+      await trimAll(true)
+    }
 
     return parts.positionOf(await trimAll(false))
   }
@@ -541,15 +548,17 @@ export class CoreStream {
     await this.refresh({ signal })
     const bySegment = new Map<string, Partition>()
     const byStream = new Map<Partition, BlockToErase[]>()
-    for (const block of parts.count === 1 ? [] : checked) {
-      if (typeof block === 'number') {
-        throw needsPartition('erase: a height')
+    if (parts.count !== 1) {
+      for (const block of checked) {
+        if (typeof block === 'number') {
+          throw needsPartition('erase: a height')
+        }
+        const token = typeof block === 'string' ? block : block.token
+        const segment = token.slice(0, token.indexOf('.'))
+        const stream = bySegment.get(segment) ?? await this.#partitionOf(token, signal)
+        bySegment.set(segment, stream)
+        byStream.set(stream, byStream.get(stream) ?? []).get(stream)!.push(block)
       }
-      const token = typeof block === 'string' ? block : block.token
-      const segment = token.slice(0, token.indexOf('.'))
-      const stream = bySegment.get(segment) ?? await this.#partitionOf(token, signal)
-      bySegment.set(segment, stream)
-      byStream.set(stream, byStream.get(stream) ?? []).get(stream)!.push(block)
     }
     if (byStream.size === 0) {
       byStream.set(parts.first, [...checked])
@@ -667,7 +676,9 @@ export class CoreStream {
 
   async #grow (partitions: number, signal: AbortSignal | undefined): Promise<void> {
     const { calls, options } = this.parts.context
-    await (partitions > this.parts.count ? this.parts.first.allowPartitions(partitions, signal) : undefined)
+    if (partitions > this.parts.count) {
+      await this.parts.first.allowPartitions(partitions, signal)
+    }
     await this.#addPartitions({ partitions }, signal)
     await calls.run(signal, async signal => {
       await this.parts.refresh(signal, partitions)

@@ -147,7 +147,8 @@ export class MemberTracker implements Network {
         this.#stop.signal,
         async signal => await dialCalls(this, DIRECTORY).lookup(peer, { key: { name: CATALOG_NAME }, limit: 1 }, signal)
       )
-      if (stream !== (this.#cluster ??= stream)) {
+      this.#cluster ??= stream
+      if (stream !== this.#cluster) {
         return false
       }
       this.#learn(peers)

@@ -10,7 +10,8 @@ import type { StreamSettings } from './options.js'
  * @param wanted - the given settings with their defaults
  */
 export function differencesOf (given: StreamSettings, wanted: Settings, existing: Settings): string[] {
-  const [ours, theirs] = [comparable(wanted), comparable(existing)]
+  const ours = comparable(wanted)
+  const theirs = comparable(existing)
   const isGiven = (path: string): boolean => {
     const [name, part] = path.split('.') as [keyof StreamSettings, string?]
     return (part == null ? given[name] : (Object(given[name]) as Record<string, unknown>)[part]) !== undefined

@@ -69,8 +69,10 @@ export async function storedBytesOf ({ metadata, stream }: SizeContext, signal: 
         .catch(() => signal.throwIfAborted()) // try the next node
       for (const { number, storedBytes, shards, archived } of answer?.segments ?? []) {
         stored.set(number, stored.get(number) ?? storedBytes ?? (archived === true ? 0 : undefined))
-        for (const shard of stored.get(number) == null ? shards : []) {
-          peers.add(shard.peerId)
+        if (stored.get(number) == null) {
+          for (const shard of shards) {
+            peers.add(shard.peerId)
+          }
         }
       }
       fromNumber = Math.max(fromNumber, answer?.segments.at(-1)?.number ?? Infinity) + 1

@@ -68,7 +68,8 @@ export class CatalogClient {
               : await this.#confirmed(command, peer.peerId, await connector.command(peer, command, signal), signal)
           }
           try {
-            return await give(metadata.cluster ??= (await connector.status(peer, signal)).cluster)
+            metadata.cluster ??= (await connector.status(peer, signal)).cluster
+            return await give(metadata.cluster)
           } catch (err) {
             // nodes compare a command's time with their own, not with this machine's clock
             const { cluster, nowMicros } = err instanceof InvalidArgumentError || err instanceof InvalidDescriptorError
@@ -152,7 +153,8 @@ export class CatalogClient {
           const known = checkpoint == null || checkpoint.number === 0
             ? this.#newest ?? await this.#first(cluster, signal)
             : await this.#at(cluster, checkpoint, signal)
-          const { segment, descriptor: { number } } = this.#newest = await walk.newestAfter(known, signal) ?? known
+          this.#newest = await walk.newestAfter(known, signal) ?? known
+          const { segment, descriptor: { number } } = this.#newest
 
           return { cluster, number, segment }
         })

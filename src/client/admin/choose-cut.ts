@@ -78,7 +78,9 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
     await verifyOwn(receipt, segment, verify)
   }
   // without a receipt, nothing shows that a shorter log isn't just behind
-  for (const copy of receipt == null && (shard?.end ?? 0) < (backup?.end ?? 0) ? [backup] : [shard, backup]) {
+  const prefersBackup = receipt == null && (shard?.end ?? 0) < (backup?.end ?? 0)
+  const candidates = prefersBackup ? [backup] : [shard, backup]
+  for (const copy of candidates) {
     const remains = await remainsOf(copy)
     if (receipt == null || remains.holds(receipt)) {
       return { ...known, ...branch, isLocked: false, height: remains.log.end, copy, receipt }

@@ -24,7 +24,7 @@ export interface ClusterVersion {
 
 /** Combines the reports of at least one node. The one that has read most of the catalog knows level and members. */
 export function clusterVersionOf (statuses: readonly NodeStatus[]): ClusterVersion {
-  const newest = statuses.toSorted((a, b) => (b.catalogEnd ?? 0) - (a.catalogEnd ?? 0))[0]!
+  const newest = statuses.reduce((best, status) => (status.catalogEnd ?? 0) > (best.catalogEnd ?? 0) ? status : best)
   const { level } = newest
   const nodes = newest.nodes.map(seen => {
     const { version, levelMax = level } = statuses.find(({ peerId }) => peerId === seen.peerId) ?? seen

@@ -174,12 +174,13 @@ export class PartitionErasures {
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
     for (const block of blocksToErase.needed.check(blocks, 'erase: blocks')) {
-      const { height, token } = typeof block === 'number'
-        ? { height: block, token: undefined }
-        : typeof block === 'string'
-        ? { height: await this.heightOf(block, signal), token: block }
-        : block
-      found.set(height, token ?? found.get(height))
+      if (typeof block === 'number') {
+        found.set(block, found.get(block))
+      } else if (typeof block === 'string') {
+        found.set(await this.heightOf(block, signal), block)
+      } else {
+        found.set(block.height, block.token ?? found.get(block.height))
+      }
     }
     const named = [...found.keys()].sort((a, b) => a - b)
     const heights = [...new Set([...named, ...await this.#earlierRecords(named, signal)])].sort((a, b) => a - b)
@@ -244,13 +245,15 @@ export class PartitionErasures {
     const options = { horizon: ANY_HORIZON, signal }
     for (const height of named.filter(height => height >= startHeightOf(descriptor)).reverse()) {
       // the blocks are often all records of one key, which one search finds
-      for await (
-        const { data } of earlier.has(height)
-          ? []
-          : this.#blocks.stream({ ...options, from: height, until: height + 1 })
-      ) {
+      if (earlier.has(height)) {
+        continue
+      }
+      for await (const { data } of this.#blocks.stream({ ...options, from: height, until: height + 1 })) {
         const key = keyOfRecord(data)
-        for await (const block of key == null ? [] : this.#blocks.stream({ ...options, key, until: height })) {
+        if (key == null) {
+          continue
+        }
+        for await (const block of this.#blocks.stream({ ...options, key, until: height })) {
           earlier.add(block.height)
         }
       }

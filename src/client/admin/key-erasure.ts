@@ -52,7 +52,9 @@ export async function eraseKey (
   const erasures = await parts.each(async (partition, index) => {
     const blocks = found[index] ?? []
     const requested: StreamErasure[] = []
-    await (tombstone && blocks.length > 0 ? deleteKey(partition, key, signal) : undefined)
+    if (tombstone && blocks.length > 0) {
+      await deleteKey(partition, key, signal)
+    }
     for (const request of requestsFor(blocks)) {
       requested.push({ ...await partition.erase(request, erase), partition: parts.base + index })
     }

@@ -121,12 +121,19 @@ class PartServer {
   }
 
   async #seals ({ from, limit }: SealsRequest): Promise<CertifiedSeal[]> {
-    for (const source of from < this.#offered.to ? this.#offered.sources : []) {
+    if (from >= this.#offered.to) {
+      return []
+    }
+    for (const source of this.#offered.sources) {
       const seals = await source.seals(from, Math.min(limit, this.#offered.to - from), this.#signal)
       if (seals.length > 0) {
         let bytes = 0
         this.#reach('seals', from)
-        return seals.filter(({ frameBytes }) => (bytes += frameBytes.length) - frameBytes.length < PART_BYTES)
+        return seals.filter(({ frameBytes }) => {
+          const hasRoom = bytes < PART_BYTES
+          bytes += frameBytes.length
+          return hasRoom
+        })
       }
     }
 

@@ -536,11 +536,13 @@ export function recoveredSource (cut: Cut, { recovery, seal, frames }: SignedRec
     certificate: seal.certificate,
     end: recovery.end,
     async *frames (from, signal) {
-      for await (const frame of from < recovery.cut ? cut.copy!.frames(from, signal) : []) {
-        if (frame.height >= recovery.cut) {
-          break
+      if (from < recovery.cut) {
+        for await (const frame of cut.copy!.frames(from, signal)) {
+          if (frame.height >= recovery.cut) {
+            break
+          }
+          yield frame
         }
-        yield frame
       }
       yield* frames.filter(({ height }) => height >= from)
     }

@@ -36,7 +36,8 @@ const SET = new Options(
     signal: abortSignal
   } satisfies OptionTable<UserOptions>
 )
-const [LIST, REMOVE] = ['list', 'remove'].map(call => new Options(`users.${call}`, { signal: abortSignal }))
+const LIST = new Options('users.list', { signal: abortSignal })
+const REMOVE = new Options('users.remove', { signal: abortSignal })
 
 /** Manages passwords and quotas. Grant permissions to `User:NAME`, which may also log in without a password. */
 export class ClusterUsers {
@@ -79,7 +80,8 @@ export class ClusterUsers {
    * @throws {NotAllowedError} as for `set`; {@link InvalidArgumentError} if it has neither
    */
   async remove (name: string, options: CallOptions = {}): Promise<void> {
-    const [user, { signal }] = [NAME.check(name, 'users.remove: name'), REMOVE!.of(options)]
+    const user = NAME.check(name, 'users.remove: name')
+    const { signal } = REMOVE.of(options)
     if (!(await this.list({ signal })).some(({ name }) => name === user)) {
       throw new InvalidArgumentError(
         `User ${user} has no password and no quota. catenary user list shows those who have`
@@ -97,7 +99,7 @@ export class ClusterUsers {
     return await askAnyNode(
       this.#context,
       'list the users',
-      LIST!.of(options).signal,
+      LIST.of(options).signal,
       async (peer, signal) => await connector.listUsers(peer, signal)
     )
   }

@@ -381,7 +381,8 @@ export class StreamWriter {
       }
     }
     const partition = this.#partitionOf(data, sequence, wishes, routes.count)
-    const lane = routes.lanes[partition] ??= this.#openLane(partition, routes.count)
+    routes.lanes[partition] ??= this.#openLane(partition, routes.count)
+    const lane = routes.lanes[partition]
     try {
       lane.writer.writeNumbered(data, sequence, wishes)
     } catch (err) {
@@ -526,11 +527,13 @@ export class StreamWriter {
     await partitions.sealed(count, this.#options.deadlineMs, signal)
     // sealed partitions accept nothing new under former counts, so these answers are final
     const former: FormerRoutes[] = []
-    for (const earlier of this.#options.name == null ? [] : counts.filter(earlier => earlier < count)) {
-      const written = await partitions.each(async (stream, partition) =>
-        partition < earlier ? await stream.lastSequenceOf(this.#producerOf(earlier), signal) : 0
-      )
-      former.push({ count: earlier, lanes: [], written, last: Math.max(...written) })
+    if (this.#options.name != null) {
+      for (const earlier of counts.filter(earlier => earlier < count)) {
+        const written = await partitions.each(async (stream, partition) =>
+          partition < earlier ? await stream.lastSequenceOf(this.#producerOf(earlier), signal) : 0
+        )
+        former.push({ count: earlier, lanes: [], written, last: Math.max(...written) })
+      }
     }
     signal.throwIfAborted()
 
@@ -589,7 +592,8 @@ export class StreamWriter {
   }
 
   async #change (): Promise<void> {
-    await (this.#changed ??= Promise.withResolvers()).promise
+    this.#changed ??= Promise.withResolvers()
+    await this.#changed.promise
   }
 
   #notify (): void {

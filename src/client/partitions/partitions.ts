@@ -200,11 +200,12 @@ export class Partitions {
     if (place === 'end' || place instanceof Date) {
       return await this.each(async stream => await stream.heightOf(place, { signal }))
     }
-    const heights: Heights = place === 'start'
-      ? []
-      : isHeights(place)
-      ? place
-      : [await this.#heightOfOne(place, signal)]
+    let heights: Heights = []
+    if (isHeights(place)) {
+      heights = place
+    } else if (place !== 'start') {
+      heights = [await this.#heightOfOne(place, signal)]
+    }
     const base = isHeights(place) ? this.base : 0
     if (!this.isFixed) {
       this.at(Math.max(0, heights.length - 1))

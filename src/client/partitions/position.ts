@@ -33,8 +33,13 @@ const HEIGHTS = new RegExp(`^${PAIR}(,${PAIR})*$`)
 export const position = custom<Place>(
   "'start', 'end', a token, a height, heights by partition such as 0:120,1:77, or a time since 1970: a Date, or text such as 2030-01-31T12:00 or 24h",
   value => Array.isArray(value) || isPlace(value),
-  given =>
-    typeof given === 'string' ? parseHeights(given) ?? parsePast(given) ?? given : Array.isArray(given) ? null : given
+  given => {
+    if (typeof given === 'string') {
+      return parseHeights(given) ?? parsePast(given) ?? given
+    }
+
+    return Array.isArray(given) ? null : given
+  }
 )
 
 export function isHeights (place: Place | undefined): place is Heights {
@@ -50,7 +55,8 @@ export function parseHeights (text: string): Heights | undefined {
   if (!HEIGHTS.test(text)) {
     return undefined
   }
-  const [heights, horizons]: [Array<Height | undefined>, Array<Height | undefined>] = [[], []]
+  const heights: Array<Height | undefined> = []
+  const horizons: Array<Height | undefined> = []
   for (const pair of text.split(',')) {
     const [partition, height, horizon] = pair.split(/[:@]/).map(Number) as [number, Height, Height?]
     if (

@@ -308,7 +308,11 @@ export class BatchBlocks implements IterableIterator<StreamBlock, undefined> {
 
   /** the height after the last block that was returned */
   get height (): Height {
-    return this.cursor != null ? this.cursor.height + 1 : this.nextFrame === 0 ? this.batch.from : this.batch.to
+    if (this.cursor != null) {
+      return this.cursor.height + 1
+    }
+
+    return this.nextFrame === 0 ? this.batch.from : this.batch.to
   }
 
   next (): IteratorResult<StreamBlock, undefined> {
@@ -346,7 +350,8 @@ export class BatchBlocks implements IterableIterator<StreamBlock, undefined> {
 
 /** Counts a frame's data blocks in `[from, to)`, without erased ones unless `withErased` is set. */
 export function dataBlocksIn (frame: Frame, from: Height, to: Height, withErased = false): number {
-  const [first, end] = [Math.max(frame.height, from), Math.min(frame.end, to)]
+  const first = Math.max(frame.height, from)
+  const end = Math.min(frame.end, to)
   const erased = withErased ? [] : erasedRanges(frame)
 
   return frame.kind === BlockKind.data
@@ -358,7 +363,10 @@ export function dataBlocksIn (frame: Frame, from: Height, to: Height, withErased
 /** Returns the height after the first `count` data blocks of a frame from a height on, which has at least as many. */
 export function endOfCount (frame: Frame, from: Height, count: number, withErased = false): Height {
   let to = Math.max(frame.height, from) + count
-  for (const range of withErased ? [] : erasedRanges(frame)) {
+  if (withErased) {
+    return to
+  }
+  for (const range of erasedRanges(frame)) {
     if (range.to > from && range.from < to) {
       to += range.to - Math.max(range.from, from)
     }

@@ -28,7 +28,8 @@ export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
     }
 
     try {
-      const { signal } = this.#limit ??= this.#begin()
+      this.#limit ??= this.#begin()
+      const { signal } = this.#limit
       signal.throwIfAborted()
       this.#values ??= this.#start(signal)
       const next = await unlessAborted(this.#values.next(), signal)

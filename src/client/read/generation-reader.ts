@@ -92,7 +92,8 @@ export class GenerationReader {
             throw this.#broken(frame.height)
           }
           yield { frames, node, confirmedBy }
-          ;[frames, bytes] = [[], 0]
+          frames = []
+          bytes = 0
           index++
         }
       }
@@ -119,8 +120,10 @@ export class GenerationReader {
   /** Returns the height of the first survivor that isn't older than a time; the horizon if there is none. */
   async heightAt (time: Timestamp, signal: AbortSignal): Promise<Height> {
     const part = (await this.manifest(signal)).parts.find(({ lastTime }) => lastTime >= time)
-    for await (const { frames } of part == null ? [] : this.parts(part.lastHeight, part.lastHeight + 1, signal)) {
-      return survivorsIn(frames, 0, Infinity).find(({ timestamp }) => timestamp >= time)?.height ?? part!.lastHeight
+    if (part != null) {
+      for await (const { frames } of this.parts(part.lastHeight, part.lastHeight + 1, signal)) {
+        return survivorsIn(frames, 0, Infinity).find(({ timestamp }) => timestamp >= time)?.height ?? part.lastHeight
+      }
     }
 
     return this.horizon.height
@@ -184,7 +187,7 @@ export function survivorsIn (frames: readonly Frame[], from: Height, to: Height)
 }
 
 function* bySegment (survivors: readonly Survivor[]): Generator<Survivor[], void, undefined> {
-  for (let [from, to] = [0, 0]; from < survivors.length; from = to) {
+  for (let from = 0, to = 0; from < survivors.length; from = to) {
     // the survivors of a segment follow each other, so a binary search finds their end
     for (let after = survivors.length; to < after;) {
       const middle = (to + after) >>> 1

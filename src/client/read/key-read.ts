@@ -35,11 +35,12 @@ export async function* readByKey (
     await new KeyFinder(context, { key, fresh, trust, node, ...query }).find(signal)
   const until = options.until == null ? Infinity : await source.heightOf(options.until, { signal })
   /** undefined: wherever the stream starts */
-  let next = after != null
-    ? await source.heightOf(after, { signal }) + 1
-    : from === 'start'
-    ? undefined
-    : await source.heightOf(from, { signal })
+  let next: Height | undefined
+  if (after != null) {
+    next = await source.heightOf(after, { signal }) + 1
+  } else if (from !== 'start') {
+    next = await source.heightOf(from, { signal })
+  }
   checkOrder(after == null ? next : undefined, until, 'until')
 
   // a majority confirms the latest record, and so that nothing before this end is hidden

@@ -41,13 +41,12 @@ export async function recoveryToSkip (
     return undefined
   }
 
-  const lost = end == null
-    ? from.type === 'block' && segment != null
-      ? await recoveryOfToken(context, recoveries, segment, has(BlockNotFoundError), signal).catch(unknown)
-      : undefined
-    : lastData == null
-    ? undefined
-    : recoveryThatLost(recoveries, lastData)
+  let lost
+  if (end == null && from.type === 'block' && segment != null) {
+    lost = await recoveryOfToken(context, recoveries, segment, has(BlockNotFoundError), signal).catch(unknown)
+  } else if (end != null && lastData != null) {
+    lost = recoveryThatLost(recoveries, lastData)
+  }
   if (lost != null) {
     throw new LostBlocksError(lost.stream, lost.id, lost.cut, lost.resumeAt)
   }

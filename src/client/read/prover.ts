@@ -134,12 +134,13 @@ export class Prover {
     if (partitionOf == null) {
       return {}
     }
-    const whole = this.#whole ??= new Prover({
+    this.#whole ??= new Prover({
       ...this.#context,
       stream: partitionOf,
       genesisBytes: undefined,
       kept: undefined
     })
+    const whole = this.#whole
     const genesisBytes = await whole.#genesis(signal)
     if (haveSigned(firstSegment(genesisBytes).descriptor, certificates)) {
       return { link: { genesisBytes, seals: [], signatures: [] } }
@@ -179,12 +180,12 @@ export class Prover {
 
   async #genesis (signal: AbortSignal): Promise<Uint8Array> {
     const { metadata, stream } = this.#context
-    const genesisBytes = this.#genesisBytes ??= this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
-    if (genesisBytes == null) {
+    this.#genesisBytes ??= this.#context.genesisBytes ?? await metadata.genesis(stream, signal)
+    if (this.#genesisBytes == null) {
       throw metadata.unavailable(stream)
     }
 
-    return genesisBytes
+    return this.#genesisBytes
   }
 
   /**

@@ -29,7 +29,8 @@ export async function* readNode (
   const arm = (): () => void => {
     const ms = limitMs()
     return new TransferAwareClock(clock, peer.peerId).after(ms, () => {
-      abort.abort(late = new DeadlineError(`${peer.peerId} did not respond within ${ms} ms`))
+      late = new DeadlineError(`${peer.peerId} did not respond within ${ms} ms`)
+      abort.abort(late)
     })
   }
   let disarm = arm()
@@ -40,10 +41,14 @@ export async function* readNode (
     for await (const event of connector.read(peer, request, abort.signal)) {
       disarm()
       answered()
-      wasAtTail ||= event.type === 'tail'
-      if (event.type === 'tail' && clock.nowMs() >= (overdueMs ??= clock.nowMs() + request.waitMs)) {
-        yield { type: 'end', reason: 'timeout' }
-        return
+      if (event.type === 'tail') {
+        wasAtTail = true
+        const nowMs = clock.nowMs()
+        overdueMs ??= clock.nowMs() + request.waitMs
+        if (nowMs >= overdueMs) {
+          yield { type: 'end', reason: 'timeout' }
+          return
+        }
       }
       yield event
       disarm = arm()

@@ -83,7 +83,8 @@ export const FRAMES_OPTIONS = new Options('frames', READ_TABLE)
 export function checkedRange<
   T extends { readonly from?: From | undefined, readonly until?: From | undefined, readonly to?: Height | string }
 > (options: T, end: 'until' | 'to'): T {
-  const [from, to] = [options.from, options[end]]
+  const from = options.from
+  const to = options[end]
   if (typeof from === 'number' && typeof to === 'number') {
     checkOrder(from, to, end)
   }

@@ -36,11 +36,12 @@ export class RecordReads extends StreamReads {
     const until = plan.until == null || typeof plan.until === 'number'
       ? plan.until
       : await this.heightOf(plan.until, signal)
-    let at: From = after ?? (last != null
-      ? await this.heightOfLast(last, until, plan.fresh, signal)
-      : from === 'start'
-      ? this.#context.kept?.height ?? 0
-      : from)
+    let at: From = after ?? from
+    if (after == null && last != null) {
+      at = await this.heightOfLast(last, until, plan.fresh, signal)
+    } else if (after == null && from === 'start') {
+      at = this.#context.kept?.height ?? 0
+    }
     let isAfter = after != null
     /** true as long as the read may move to a later start of the stream */
     let isAtStart = after == null && last == null && from === 'start'
@@ -62,7 +63,9 @@ export class RecordReads extends StreamReads {
         for await (const whole of batches) {
           const batch = left !== Infinity && whole instanceof SurvivorBatch ? whole.first(left) : whole
           began ??= known?.horizon.height ?? 0
-          ;[at, isAfter, isAtStart] = [batch.to, false, false]
+          at = batch.to
+          isAfter = false
+          isAtStart = false
           left -= left === Infinity ? 0 : batch.count
           yield batch
           if (left === 0 && known != null) {
@@ -104,13 +107,11 @@ export class RecordReads extends StreamReads {
   ): AsyncGenerator<ReadBatch, void, undefined> {
     let at = from
     try {
-      for await (
-        const batch of from < (this.#generation?.horizon.height ?? 0)
-          ? []
-          : super.decided(from, until, signal, last)
-      ) {
-        at = batch.to
-        yield batch
+      if (from >= (this.#generation?.horizon.height ?? 0)) {
+        for await (const batch of super.decided(from, until, signal, last)) {
+          at = batch.to
+          yield batch
+        }
       }
       if (at >= (this.#generation?.horizon.height ?? 0)) {
         return
@@ -167,9 +168,10 @@ export class RecordReads extends StreamReads {
       if (generation == null && !(err instanceof TrimmedError)) {
         throw err
       }
-      return generation == null || position === 'start'
-        ? start.height
-        : typeof position === 'number'
+      if (generation == null || position === 'start') {
+        return start.height
+      }
+      return typeof position === 'number'
         ? Math.max(position, start.height)
         : await this.#heightInGeneration(position, err, signal)
     }

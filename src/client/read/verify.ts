@@ -76,7 +76,9 @@ export async function countSurvivors (
   parts: AsyncIterable<{ readonly frames: readonly Frame[] }>
 ): Promise<VerifiedSurvivors> {
   const { producer } = survivorProducerOf(planHash)
-  let [records, intact, bytes] = [0, 0, 0]
+  let records = 0
+  let intact = 0
+  let bytes = 0
   for await (const { frames } of parts) {
     for (const frame of frames.filter(frame => bytesEqual(frame.producer, producer))) {
       records += dataBlocksIn(frame, frame.height, frame.end, true)
@@ -122,7 +124,11 @@ export async function verifyStream (
   const blocks = { data: 0, seal: 0, producers: 0 }
   const segments = new Set<number>()
   const isConfirmed = context.options.trust === 'majority'
-  let [end, bytes, frames, erased, certificates] = [0, 0, 0, 0, 0]
+  let end = 0
+  let bytes = 0
+  let frames = 0
+  let erased = 0
+  let certificates = 0
   let isReached = last == null
 
   for await (const batch of reader.batches()) {

@@ -444,7 +444,9 @@ export class AppendQueue {
   /** Handles an answer after the earlier ones. If it can't be verified, the frames are sent again, to any master. */
   #inTurn (link: Link, handle: () => void | Promise<void>): void {
     const turn = Promise.resolve(link.verifying).then(async () => {
-      await (link.isAbandoned || this.#failure != null ? undefined : handle())
+      if (!link.isAbandoned && this.#failure == null) {
+        await handle()
+      }
     }).catch((cause: Error) => {
       const { peerId } = link.master.peer
       if (isInvalidData(cause)) {
@@ -466,7 +468,9 @@ export class AppendQueue {
     const { peerId } = link.master.peer
     const { signal } = this.#closing
     if (entry.proof !== true) {
-      await (this.#verifier.isPlausible(ack, peerId) ? undefined : this.#verifier.verifySender(ack, peerId, signal))
+      if (!this.#verifier.isPlausible(ack, peerId)) {
+        await this.#verifier.verifySender(ack, peerId, signal)
+      }
       this.#onAck(link, entry, ack)
       return
     }

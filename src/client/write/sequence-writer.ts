@@ -141,7 +141,9 @@ export class SequenceWriter {
     if (this.#builder == null) {
       return
     }
-    const [frame, follows, last] = [this.#builder.finish(), this.#follows, this.#last]
+    const frame = this.#builder.finish()
+    const follows = this.#follows
+    const last = this.#last
     this.#builder = undefined
     frame.codec = this.codec
     this.#frameLength = frame.length

@@ -173,7 +173,8 @@ export class Access {
     const { clock, catalog } = this.#options
     this.#known.clear()
     this.#payers.clear()
-    this.#subjects = this.#writers = undefined
+    this.#subjects = undefined
+    this.#writers = undefined
     this.rates.changed()
     this.#disarm?.()
     this.#disarm = undefined
@@ -218,15 +219,14 @@ export class Access {
     if (!isPattern(credential.pattern)) {
       throw new InvalidArgumentError('The credential must be for a stream name, or a prefix followed by *')
     }
-    const wrong = holder !== peer || credential.cluster !== cluster
-      ? `for ${holder} in cluster ${credential.cluster}`
-      : until <= now
-      ? 'that has ended'
-      : until > now + CREDENTIAL_MS_MAX * 1000
-      ? 'for more than 30 days'
-      : undefined
-    if (wrong != null) {
-      throw new NotAllowedError(peer, 'use', `a credential ${wrong}`)
+    if (holder !== peer || credential.cluster !== cluster) {
+      throw new NotAllowedError(peer, 'use', `a credential for ${holder} in cluster ${credential.cluster}`)
+    }
+    if (until <= now) {
+      throw new NotAllowedError(peer, 'use', 'a credential that has ended')
+    }
+    if (until > now + CREDENTIAL_MS_MAX * 1000) {
+      throw new NotAllowedError(peer, 'use', 'a credential for more than 30 days')
     }
     // by name: permissions of everyone need no credential
     const isGranted = (): boolean => this.#hasAnyRight(issuer, true)
@@ -405,7 +405,8 @@ export class Access {
   /** Returns true if the peer may append to any stream, or consume one. */
   #isWriter (peer: string): boolean {
     const { members, catalog, clock } = this.#options
-    const { isAll, named } = this.#writers ??= subjectsOf(catalog.rules, clock.nowMicros(), NEEDED.transact.granted)
+    this.#writers ??= subjectsOf(catalog.rules, clock.nowMicros(), NEEDED.transact.granted)
+    const { isAll, named } = this.#writers
     const shown = this.#credentialOf(peer)?.credential
 
     return isAll || isAmong(named, peer) || members.has(peer) ||

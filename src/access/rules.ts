@@ -238,10 +238,12 @@ export function findGrant (
 ): Why | undefined {
   const { pattern, stream } = wholeOf(rules, object)
   const lists = stream == null ? undefined : rules.lists.get(stream)
-  for (const list of lists == null ? [] : LISTS[right]) {
-    const subject = lists![list].find(subject => isMeant(rules, subject, peer, options.byName))
-    if (subject != null) {
-      return { list, stream: stream!, subject }
+  if (stream != null && lists != null) {
+    for (const list of LISTS[right]) {
+      const subject = lists[list].find(subject => isMeant(rules, subject, peer, options.byName))
+      if (subject != null) {
+        return { list, stream, subject }
+      }
     }
   }
   const [rule] = rulesFor(rules, peer, right, pattern, options)

@@ -13,7 +13,8 @@ export const USER_NAME_BYTES_MAX = 1024
 /** Finding a key that begins with these 12 bytes takes 2⁹⁶ attempts. */
 const KEY_PREFIX = fromText('catenary/usr')
 const HASH_PART_BYTES = 20
-const [FIRST_ID, LAST_ID] = [0, 0xff].map(byte => idOf(new Uint8Array(HASH_PART_BYTES).fill(byte))) as [string, string]
+const FIRST_ID = idOf(new Uint8Array(HASH_PART_BYTES))
+const LAST_ID = idOf(new Uint8Array(HASH_PART_BYTES).fill(0xff))
 
 /** The mechanisms for which a user can have a password, by Kafka's numbers. */
 export const SCRAM = {
@@ -22,8 +23,10 @@ export const SCRAM = {
 } as const
 export type ScramNumber = keyof typeof SCRAM
 export const SCRAM_NUMBERS: readonly ScramNumber[] = [1, 2]
-/** Kafka's limits for the iterations of a password's hash. */
-export const [ITERATIONS_MIN, ITERATIONS_MAX] = [4096, 16_384]
+/** the fewest iterations of a password's hash that Kafka allows */
+export const ITERATIONS_MIN = 4096
+/** the most iterations of a password's hash that Kafka allows */
+export const ITERATIONS_MAX = 16_384
 
 /** Returns the peer id of the user with this name. */
 export function userId (name: string): string {
@@ -49,8 +52,11 @@ export function userNameIn (subject: string): string | undefined {
 /** Returns a subject as rules have it: the peer id and the name for `User:billing`, and {@link USERS} for `User:*`. */
 export function resolveSubject (subject: string): { readonly subject: string, readonly user?: string } {
   const user = userNameIn(subject)
+  if (user == null) {
+    return { subject }
+  }
 
-  return user == null ? { subject } : user === '*' ? { subject: USERS } : { subject: userId(user), user }
+  return user === '*' ? { subject: USERS } : { subject: userId(user), user }
 }
 
 /**

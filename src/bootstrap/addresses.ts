@@ -22,8 +22,15 @@ export function isAddress (value: unknown): value is string {
 export function dialable (text: string): string | undefined {
   const [, host = '', port] = /^(\[[^\]]+\]|[^:/\s]+):(\d{1,5})$/.exec(text) ?? []
   const name = host.replace(/^\[(.*)\]$/, '$1')
-  const kind = isIPv4(name) ? 'ip4' : isIPv6(name) ? 'ip6' : 'dns'
-  const address = port == null ? text : `/${kind}/${name}/tcp/${port}`
+  const address = port == null ? text : `/${protocolOfHost(name)}/${name}/tcp/${port}`
 
   return isAddress(address) && !(Number(port) > PORT_MAX) && !EVERYWHERE.test(address) ? address : undefined
+}
+
+function protocolOfHost (host: string): 'ip4' | 'ip6' | 'dns' {
+  if (isIPv4(host)) {
+    return 'ip4'
+  }
+
+  return isIPv6(host) ? 'ip6' : 'dns'
 }

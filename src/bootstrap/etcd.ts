@@ -163,7 +163,9 @@ class Registration extends Job {
     }
     this.#lease ??=
       (await this.#etcd.ask<{ ID: string }>('lease/grant', { TTL: this.#options.leaseSeconds }, signal)).ID
-    const [key, value, lease] = [this.#key, this.#value, this.#lease]
+    const key = this.#key
+    const value = this.#value
+    const lease = this.#lease
     // write only if the stored value differs
     await this.#etcd.ask('kv/txn', {
       compare: [{ key, target: 'LEASE', lease }, { key, target: 'VALUE', value }],

@@ -99,7 +99,8 @@ export class KeyedLog {
     const { since = 0 } = options
     const { token = 'empty', height = -1 } = await stream.tail({ signal })
     log.#tail = token
-    log.#from = log.#next = Math.max(since, height + 1)
+    log.#next = Math.max(since, height + 1)
+    log.#from = log.#next
     if (height < since) {
       return log
     }
@@ -202,7 +203,8 @@ export class KeyedLog {
   async checkUpTo (end: Height | undefined): Promise<void> {
     await this.write([])
     if (end != null && end > this.#next) {
-      throw this.#failure ??= new ClosedError('Another node has written to the stream')
+      this.#failure ??= new ClosedError('Another node has written to the stream')
+      throw this.#failure
     }
   }
 
@@ -225,8 +227,11 @@ export class KeyedLog {
   /** Ends the log, and releases its values in the cache. */
   close (): void {
     this.#failure ??= new ClosedError('The log is closed')
-    for (const entry of this.#options.large == null ? [] : this.#entries.values()) {
-      this.#options.large!.cache.delete(entry)
+    const { large } = this.#options
+    if (large != null) {
+      for (const entry of this.#entries.values()) {
+        large.cache.delete(entry)
+      }
     }
   }
 
@@ -289,12 +294,13 @@ export class KeyedLog {
       await this.#append(changes)
     } catch (err) {
       // whether the block was written isn't known in all cases
-      throw this.#failure ??= new ClosedError(
+      this.#failure ??= new ClosedError(
         err instanceof TailMismatchError
           ? 'Another node has written to the stream'
           : 'The stream could not be written to',
         { cause: err }
       )
+      throw this.#failure
     }
 
     return count
@@ -341,10 +347,13 @@ export class KeyedLog {
     this.#from = from
     this.#writtenBytes += block.length
     const { large } = this.#options
-    for (const [key, value] of large == null || this.#failure != null ? [] : changes) {
-      if (value != null && large!.has(key)) {
+    if (large == null || this.#failure != null) {
+      return
+    }
+    for (const [key, value] of changes) {
+      if (value != null && large.has(key)) {
         const entry = this.#entries.get(key)!
-        large!.cache.set(entry, value)
+        large.cache.set(entry, value)
         entry.value = undefined
       }
     }
@@ -367,7 +376,8 @@ export class KeyedLog {
     const { large } = this.#options
     let found: Uint8Array | undefined
     // control blocks may come first
-    for (let from = at, count = 1; found == null; from += count, count *= 2) {
+    let from = at
+    for (let count = 1; found == null; count *= 2) {
       invariant(from < this.#next, () => `the block at height ${at} lacks the value of ${key}`)
       for await (const { data } of this.#stream.stream({ from, until: Math.min(from + count, this.#next), signal })) {
         for (const { key: other, value } of KeyedBlock.decode(data).entries) {
@@ -379,6 +389,7 @@ export class KeyedLog {
         }
         break
       }
+      from += count
     }
 
     return found

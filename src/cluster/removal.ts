@@ -65,7 +65,7 @@ export class Removal extends Job {
   }
 
   protected async run (): Promise<void> {
-    const { cluster, catalog, catalogStream, shards, events, log } = this.#options
+    const { cluster, catalog, shards, events } = this.#options
     await this.#resizeShards()
     if (shards.tail(cluster)?.role === 'master') {
       await this.#purgeDue()
@@ -73,26 +73,35 @@ export class Removal extends Job {
     }
 
     const { purged } = catalog.allStreams
-    for (const stream of purged.size === this.#announced.size ? [] : purged) {
-      if (!this.#announced.has(stream)) {
-        this.#announced.add(stream)
-        events.emit('stream:purged', stream)
-      }
-    }
-    for (const stream of purged.size === 0 ? [] : shards.streams) {
-      if (purged.has(stream) && !this.signal.aborted) {
-        try {
-          // for a node that lags behind, a stream that has returned from a backup looks purged
-          await unlessAborted(catalogStream.catchUp(), this.signal)
-          if (!catalog.allStreams.purged.has(stream)) {
-            continue
-          }
-          await shards.purge(stream)
-          log('deleted stream %s', stream)
-        } catch (err) {
-          log('could not delete stream %s yet: %e', stream, err)
+    if (purged.size !== this.#announced.size) {
+      for (const stream of purged) {
+        if (!this.#announced.has(stream)) {
+          this.#announced.add(stream)
+          events.emit('stream:purged', stream)
         }
       }
+    }
+    if (purged.size > 0) {
+      for (const stream of shards.streams) {
+        if (purged.has(stream) && !this.signal.aborted) {
+          await this.#deleteShards(stream)
+        }
+      }
+    }
+  }
+
+  /** Deletes this node's shards of a purged stream. After a failure, the next run tries again. */
+  async #deleteShards (stream: StreamId): Promise<void> {
+    const { catalog, catalogStream, shards, log } = this.#options
+    try {
+      // for a node that lags behind, a stream that has returned from a backup looks purged
+      await unlessAborted(catalogStream.catchUp(), this.signal)
+      if (catalog.allStreams.purged.has(stream)) {
+        await shards.purge(stream)
+        log('deleted stream %s', stream)
+      }
+    } catch (err) {
+      log('could not delete stream %s yet: %e', stream, err)
     }
   }
 

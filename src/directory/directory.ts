@@ -140,7 +140,8 @@ export class Directory {
     const records = []
     for (const announcement of announcements) {
       // other nodes use the record with the latest time, even after this node's clock was set back
-      const issuedAt = this.#issuedAt = Math.max(this.#issuedAt + 1, clock.nowMicros())
+      const issuedAt = Math.max(this.#issuedAt + 1, clock.nowMicros())
+      this.#issuedAt = issuedAt
       const { tail, record } = await signedToFit({ ...announcement, master: this.self, issuedAt }, signer)
       this.#keep(tail, record)
       this.#put(tail, Uint8Array.from(record)) // it may wait for hours, and a view would keep a whole pool

@@ -66,7 +66,10 @@ export class FeatureList {
   /** Applies a change through the rules of all features, the first of which is the outermost. */
   async change<T> (owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T> {
     return await this.#features.reduceRight(
-      (inner, { rules }) => rules?.change == null ? inner : async () => await rules.change!(owner, change, inner),
+      (inner, { rules }) => {
+        const around = rules?.change?.bind(rules)
+        return around == null ? inner : async () => await around(owner, change, inner)
+      },
       apply
     )()
   }
@@ -87,11 +90,12 @@ export class FeatureList {
 
   /** Appends a frame that has `expectKey`. @throws {InvalidArgumentError} if no feature handles that */
   async appendIf (owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
-    const rules = this.#features.find(({ rules }) => rules?.appendIf != null)?.rules
-    if (rules == null) {
-      throw new InvalidArgumentError("This node can't check conditions on keys. Append without ifHeight and ifAbsent")
+    for (const { rules } of this.#features) {
+      if (rules?.appendIf != null) {
+        return await rules.appendIf(owner, request)
+      }
     }
 
-    return await rules.appendIf!(owner, request)
+    throw new InvalidArgumentError("This node can't check conditions on keys. Append without ifHeight and ifAbsent")
   }
 }

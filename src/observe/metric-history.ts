@@ -176,8 +176,13 @@ function sumOf (reading: Reading): number {
 /** Returns the upper limit of the bucket that contains the quantile; NaN if nothing was counted. */
 function quantileOf (counts: Uint32Array): number {
   let left = counts.reduce((sum, count) => sum + count, 0) * QUANTILE
+  if (left === 0) {
+    return NaN
+  }
+  const bucket = counts.findIndex(count => {
+    left -= count
+    return left <= 0
+  })
 
-  return left === 0
-    ? NaN
-    : BUCKETS.firstSeconds * 2 ** (counts.findIndex(count => (left -= count) <= 0) / BUCKETS.perDoubling)
+  return BUCKETS.firstSeconds * 2 ** (bucket / BUCKETS.perDoubling)
 }

@@ -45,7 +45,8 @@ export class SeriesHistory {
     const to = Math.floor(nowMs / everyMs)
     if (this.#to === 0 || to < this.#to || to >= this.#to + intervals) {
       this.#rings.clear()
-      this.#from = this.#to = to
+      this.#from = to
+      this.#to = to
       read(0)
     }
     if (to === this.#to) {

@@ -109,7 +109,10 @@ async function hasOtherHistory (
   for await (
     const event of copyOf(peer, certificate.segment, store.header.descriptor.baseHeight, { peers, clock, signal })
   ) {
-    for (const frame of event.type === 'frames' ? receivedFrames(event.bytes, FRAME_BYTES_MAX) : []) {
+    if (event.type !== 'frames') {
+      continue
+    }
+    for (const frame of receivedFrames(event.bytes, FRAME_BYTES_MAX)) {
       if (!verifyFrame(frame) || (last != null && follows(frame, last.end, last.lastHash, last.timestamp) != null)) {
         return false
       }

@@ -14,7 +14,15 @@ import { withChange } from '../../protocols/admin/settings-change.js'
 import { rightToChange } from '../../protocols/admin/stream-request.js'
 import { mayTrimBefore } from '../sealed/retention.js'
 import type { CatenaryError } from '../../base/errors.js'
-import type { ChangeKind, CheckedGeneration, EndingSegment, Height, Seal, Timestamp } from '../../chain/index.js'
+import type {
+  ChangeKind,
+  CheckedGeneration,
+  Descriptor,
+  EndingSegment,
+  Height,
+  Seal,
+  Timestamp
+} from '../../chain/index.js'
 import type { PlacementMember } from '../../placement/holders.js'
 import type { SettingsChange, StreamRequest } from '../../protocols/admin/service.js'
 import type { Boundary } from '../sealed/retention.js'
@@ -49,44 +57,65 @@ export interface VoterView {
   readonly allowed: Allowance
 }
 
-type Rule = (sealed: EndingSegment, seal: Seal, view: VoterView) => CatenaryError | undefined
+/** A seal after which the stream continues. */
+type ContinuingSeal = Seal & { readonly successor: Descriptor }
+
+type Rule = (sealed: EndingSegment, seal: ContinuingSeal, view: VoterView) => CatenaryError | undefined
 
 /** Returns why a shard doesn't vote for a seal; undefined if it does. A `BusyError` means that its view may change. */
 export function whyNotChange (sealed: EndingSegment, seal: Seal, view: VoterView): CatenaryError | undefined {
   if (view.isLockOrdered === true && seal.successor == null && seal.request == null) {
     return undefined
   }
+  const changes = changesOf(sealed, seal)
+  const { successor } = seal
+  if (successor != null) {
+    return changes.map(kind => RULES[kind](sealed, { ...seal, successor }, view)).find(err => err != null)
+  }
 
-  return changesOf(sealed, seal).map(kind => RULES[kind](sealed, seal, view)).find(err => err != null)
+  return changes.length === 0 ? undefined : whyNotRequest(sealed, seal, view) ?? whyNotLock(sealed, seal, view)
+}
+
+function whyNotRequest (
+  { descriptor }: EndingSegment,
+  { successor }: Seal,
+  { request, may }: VoterView
+): CatenaryError | undefined {
+  const { settings: { name }, number, requestsFrom = 0, lastRecovery } = descriptor
+  if (request == null || name === CATALOG_NAME || (successor != null && successor.requestsFrom !== number + 1)) {
+    return unasked(name, 'changed')
+  }
+  const { author, lock, trimBefore, change = {} } = request
+  const right = lock === true ? 'lock' : rightToTrimOrAlter(trimBefore, change)
+  if (!may(author, right)) {
+    return new NotAllowedError(author, right, name, 'admin')
+  }
+
+  // a recovery may use the numbers of lost segments again
+  return request.number < requestsFrom || request.number > number || request.gaps !== (lastRecovery?.gaps ?? 0)
+    ? new BusyError(`The request for segment ${request.number} of ${name} was used or overtaken. Sign a new one`)
+    : undefined
+}
+
+/** Returns the right that a request needs if it doesn't lock the stream. */
+function rightToTrimOrAlter (trimBefore: Height | undefined, change: SettingsChange): 'trim' | 'alter' {
+  return trimBefore == null ? rightToChange(change) : 'trim'
+}
+
+function whyNotLock ({ descriptor }: EndingSegment, _: Seal, { request }: VoterView): CatenaryError | undefined {
+  return request?.lock === true ? undefined : unasked(descriptor.settings.name, 'locked')
 }
 
 const RULES: Record<ChangeKind, Rule> = {
-  request ({ descriptor }, { successor }, { request, may }) {
-    const { settings: { name }, number, requestsFrom = 0, lastRecovery } = descriptor
-    if (request == null || name === CATALOG_NAME || (successor != null && successor.requestsFrom !== number + 1)) {
-      return unasked(name, 'changed')
-    }
-    const { author, lock, trimBefore, change = {} } = request
-    const right = lock === true ? 'lock' : trimBefore == null ? rightToChange(change) : 'trim'
-    if (!may(author, right)) {
-      return new NotAllowedError(author, right, name, 'admin')
-    }
-
-    // a recovery may use the numbers of lost segments again
-    return request.number < requestsFrom || request.number > number || request.gaps !== (lastRecovery?.gaps ?? 0)
-      ? new BusyError(`The request for segment ${request.number} of ${name} was used or overtaken. Sign a new one`)
-      : undefined
-  },
-
-  lock: ({ descriptor }, _, { request }) =>
-    request?.lock === true ? undefined : unasked(descriptor.settings.name, 'locked'),
+  request: whyNotRequest,
+  lock: whyNotLock,
 
   shards ({ descriptor: { shards, settings } }, { successor }, { members, wasRemoved, incarnationOf }) {
     // an early state of the catalog has few members, of which one would be enough
     const unknown = shards.find(({ peerId }) => !wasRemoved(peerId) && members.every(one => one.peerId !== peerId))
     const reason = unknown == null
       ? whyNotShards(
-        successor!,
+        successor,
         members,
         peer => [incarnationOf(peer), shards.find(one => one.peerId === peer)?.incarnation]
       )
@@ -96,7 +125,7 @@ const RULES: Record<ChangeKind, Rule> = {
   },
 
   settings ({ descriptor: { settings } }, { successor }, { request, allowed, partitions }) {
-    const next = successor!.settings
+    const next = successor.settings
     const asked = withChange(settings, request?.change ?? allowed.change ?? {})
     if (!areSameSettings(next, { ...asked, partitions: next.partitions })) {
       return unasked(settings.name, 'given these settings')
@@ -109,15 +138,16 @@ const RULES: Record<ChangeKind, Rule> = {
   },
 
   trim ({ descriptor: { settings: { name } } }, { successor, dataEnd }, view) {
-    const { firstKept, number, baseHeight, baseTimestamp, baseBytes = 0, baseFull = 0, settings } = successor!
+    const { firstKept, number, baseHeight, baseTimestamp, baseBytes = 0, baseFull = 0, settings } = successor
     const end = { baseBytes, baseFull, baseTimestamp }
     const isAll = firstKept?.number === number
     const { lastTimestamp, kept, request, allowed, now } = view
-    const boundary = isAll
-      ? lastTimestamp == null || firstKept.height !== baseHeight ? undefined : { ...end, baseTimestamp: lastTimestamp }
-      : kept?.segment === firstKept?.id && kept?.baseHeight === firstKept?.height
-      ? kept
-      : undefined
+    let boundary: Boundary | undefined
+    if (isAll && lastTimestamp != null && firstKept.height === baseHeight) {
+      boundary = { ...end, baseTimestamp: lastTimestamp }
+    } else if (!isAll && kept?.segment === firstKept?.id && kept?.baseHeight === firstKept?.height) {
+      boundary = kept
+    }
     if (firstKept == null || boundary == null) {
       return new BusyError(`This node doesn't know the position to which ${name} would be trimmed`)
     }
@@ -138,7 +168,7 @@ const RULES: Record<ChangeKind, Rule> = {
   },
 
   recoveryKeys: (_, { successor }, { recoveryKeys }) =>
-    areSameKeys(successor!.recoveryKeys, recoveryKeys)
+    areSameKeys(successor.recoveryKeys, recoveryKeys)
       ? undefined
       : new BusyError("The recovery keys are not those in this node's catalog")
 }

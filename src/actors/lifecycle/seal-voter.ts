@@ -15,7 +15,16 @@ import { whyNotChange } from './change-rules.js'
 import { demandLevel, withNeed } from '../../base/level.js'
 import type { Access } from '../../access/access.js'
 import type { Clock } from '../../base/clock.js'
-import type { ChangeKind, Seal, SegmentId, ShardSignature, Signer, VerifySignature } from '../../chain/index.js'
+import type {
+  ChangeKind,
+  Height,
+  Seal,
+  SegmentId,
+  ShardSignature,
+  Signer,
+  Timestamp,
+  VerifySignature
+} from '../../chain/index.js'
 import type { VoteRequest } from '../../protocols/reserve/service.js'
 import type { ShardCatalog, ShardPeers } from '../ports.js'
 import type { SealHistory } from '../sealed/seal-history.js'
@@ -123,18 +132,13 @@ export class SealVoter {
 
   async #view (shard: VotingShard, seal: Seal): Promise<VoterView> {
     const { signer, storage, peers, catalog, access, features, verify, clock } = this.#options
-    const { stream, descriptor, store, commitEnd } = shard
+    const { stream, descriptor } = shard
     const { successor, request, dataEnd = Infinity } = seal
     const changes = changesOf(shard, seal)
     const keptFrom = changes.includes('trim') ? successor?.firstKept?.number ?? Infinity : Infinity
 
     return {
-      // the master could still replace a block that isn't committed
-      lastTimestamp: dataEnd > commitEnd
-        ? undefined
-        : dataEnd > descriptor.baseHeight
-        ? store.frameAt(dataEnd - 1)?.timestamp
-        : descriptor.baseTimestamp,
+      lastTimestamp: committedTimeBelow(shard, dataEnd),
       request: request && await readRequest(request, stream, verify),
       kept: keptFrom > descriptor.number ? undefined : await this.#segment(shard, keptFrom),
       allowed: await features.allowance(shard, changes),
@@ -162,4 +166,13 @@ export class SealVoter {
 /** Returns true for a refusal that no repetition changes. */
 function isVerdict (err: Error): boolean {
   return err instanceof NotAllowedError || err instanceof InvalidArgumentError || err instanceof UpgradeNeededError
+}
+
+/** Returns the time of the block below a height. Undefined if it isn't committed: the master could replace it. */
+function committedTimeBelow ({ descriptor, store, commitEnd }: VotingShard, end: Height): Timestamp | undefined {
+  if (end > commitEnd) {
+    return undefined
+  }
+
+  return end > descriptor.baseHeight ? store.frameAt(end - 1)?.timestamp : descriptor.baseTimestamp
 }

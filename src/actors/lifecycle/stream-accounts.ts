@@ -37,6 +37,7 @@ export interface StreamAccountsOptions {
 }
 
 interface Account {
+  readonly quota: StorageQuota
   /** by coordinator: the bytes of one copy that its transactions haven't written yet */
   readonly staged: Map<StreamId, { readonly bytes: number, readonly untilMs: number }>
   readonly updating: SingleFlight
@@ -117,11 +118,12 @@ export class StreamAccounts {
 
   /** Returns undefined if no quota limits the stream. */
   #accountOf (stream: StreamId): Account | undefined {
-    if (this.#options.quota()?.granted(stream) == null) {
+    const quota = this.#options.quota()
+    if (quota?.granted(stream) == null) {
       this.#accounts.delete(stream)
     } else if (!this.#accounts.has(stream)) {
       const updating = new SingleFlight(async () => await this.#update(stream, account))
-      const account: Account = { staged: new Map(), updating }
+      const account: Account = { quota, staged: new Map(), updating }
       this.#accounts.set(stream, account)
     }
 
@@ -129,7 +131,7 @@ export class StreamAccounts {
   }
 
   async #update (stream: StreamId, account: Account): Promise<void> {
-    const { quota, bytes, tail } = this.#options
+    const { bytes, tail } = this.#options
     const owner = tail(stream)
     if (owner == null) {
       return
@@ -142,14 +144,14 @@ export class StreamAccounts {
     }
     account.limit = undefined
     if (owner.descriptor.firstKept != null) {
-      await quota()!.release(stream, needed + this.#stagedBytes(owner, account))
+      await account.quota.release(stream, needed + this.#stagedBytes(owner, account))
     }
   }
 
   /** Reserves this much storage besides what is staged. Returns the error if the quota refuses it. */
   async #reserve (owner: SegmentOwner, account: Account, bytes: number): Promise<QuotaError | undefined> {
     try {
-      await this.#options.quota()!.reserve(owner.stream, bytes + this.#stagedBytes(owner, account))
+      await account.quota.reserve(owner.stream, bytes + this.#stagedBytes(owner, account))
       return undefined
     } catch (err) {
       if (err instanceof QuotaError) {
@@ -161,11 +163,11 @@ export class StreamAccounts {
 
   /** A tombstone is no larger than its record, so twice the granted storage is enough to delete every key. */
   async #limit (owner: SegmentOwner, account: Account, over: QuotaError): Promise<void> {
-    const { quota, bytes } = this.#options
+    const { bytes } = this.#options
     const { replication } = owner.descriptor.settings
     const from = endOf(owner)
     const used = await bytes.ofCopies(owner, owner.store.usedBytes) + this.#stagedBytes(owner, account)
-    const granted = quota()!.granted(owner.stream) ?? Infinity
+    const granted = account.quota.granted(owner.stream) ?? Infinity
     const end = from + (granted - used) / replication
     account.limit = { over, end, tombstonesEnd: end + granted / replication }
   }

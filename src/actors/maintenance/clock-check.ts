@@ -132,7 +132,11 @@ export class ClockCheck {
     if ((isGood || isWrong) && Math.abs(this.#aheadMs - aheadMs) <= this.#apartMaxMs) {
       this.#agreedAheadMs = aheadMs + othersAheadMs
     }
-    this.#last = { untilMs: isGood ? clock.nowMs() + GOOD_MS : isWrong ? -1 : 0, aheadMs }
+    if (isGood) {
+      this.#last = { untilMs: clock.nowMs() + GOOD_MS, aheadMs }
+    } else {
+      this.#last = { untilMs: isWrong ? -1 : 0, aheadMs }
+    }
 
     return isGood
   }

@@ -128,7 +128,8 @@ export class Trimmer extends Job {
     if (retention == null || catalog.archivedBelow(stream) <= (segments.firstKept(stream)?.number ?? 0)) {
       return undefined
     }
-    const [end, now] = [endOf(owner, SealReason.trimmed), clock.nowMicros()]
+    const end = endOf(owner, SealReason.trimmed)
+    const now = clock.nowMicros()
 
     return sealHistory.findLast(stream, segment => mayTrimBefore(segment, end, retention, now)).then(async found => {
       const from = found?.number ?? segments.firstKept(stream)?.number ?? 0

@@ -106,7 +106,7 @@ export abstract class Job {
     this.#isWoken = false
     try {
       const running = this.mustWait
-        ? this.giveWay().then(async () => await (this.signal.aborted ? undefined : this.run(this.signal)))
+        ? this.giveWay().then(async () => await this.#runUnlessStopped())
         : this.run(this.signal)
       if (running != null) {
         this.#running = running
@@ -122,6 +122,12 @@ export abstract class Job {
       }
     } catch (err) {
       this.#log.error('%s: %e', this.name, err)
+    }
+  }
+
+  async #runUnlessStopped (): Promise<void> {
+    if (!this.signal.aborted) {
+      await this.run(this.signal)
     }
   }
 }

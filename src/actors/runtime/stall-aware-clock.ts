@@ -16,7 +16,8 @@ export class StallAwareClock {
 
   constructor (clock: Clock) {
     this.#clock = clock
-    this.#ms = this.#beforeMs = clock.nowMs()
+    this.#ms = clock.nowMs()
+    this.#beforeMs = this.#ms
   }
 
   /** the time of the last call of `goOn` */

@@ -242,12 +242,7 @@ export class SealHistory {
 
     return await this.findLast(
       stream,
-      ({ number, baseHeight, baseTimestamp }) =>
-        number === first || ('number' in position
-          ? number <= position.number
-          : 'height' in position
-          ? baseHeight <= position.height
-          : baseTimestamp < position.time)
+      segment => segment.number === first || beginsBy(segment, position)
     )
   }
 
@@ -261,7 +256,8 @@ export class SealHistory {
       const middle = Math.floor((low + high) / 2)
       const segment = await this.#unlisted(stream, middle)
       if (segment != null && holds(segment)) {
-        ;[found, low] = [segment, middle + 1]
+        found = segment
+        low = middle + 1
       } else {
         high = middle
       }
@@ -361,7 +357,8 @@ export class SealHistory {
    * read most of them.
    */
   async #lookForEnd (stream: StreamId, before: number): Promise<number> {
-    let [low, high] = [0, before]
+    let low = 0
+    let high = before
     while (low < high) {
       const middle = (low + high) >>> 1
       if ((await this.#options.storage.keptSeals(stream, middle, 1)).length > 0) {
@@ -412,15 +409,16 @@ export class SealHistory {
      */
     let held: Map<number, SegmentId> | undefined
 
-    return number =>
-      this.#openedWith(listed.get(number + 1)) ??
-        this.#openedWith(
-          (held ??= new Map(
-            [...sealedSegments.records].filter(record => record.stream === stream && record.isLastCopy !== true).map((
-              { number, segment }
-            ) => [number, segment])
-          )).get(number + 1)
-        )
+    const heldSegment = (number: number): SegmentId | undefined => {
+      held ??= new Map(
+        [...sealedSegments.records]
+          .filter(record => record.stream === stream && record.isLastCopy !== true)
+          .map(({ number, segment }) => [number, segment])
+      )
+      return held.get(number)
+    }
+
+    return number => this.#openedWith(listed.get(number + 1)) ?? this.#openedWith(heldSegment(number + 1))
   }
 
   #openedWith (segment: SegmentId | undefined): CertifiedSeal | undefined {
@@ -435,4 +433,13 @@ export class SealHistory {
       ? undefined
       : { frameBytes: openProof.sealFrame, certificate: openProof.certificate }
   }
+}
+
+/** Returns true if a position is in this segment or in a later one. */
+function beginsBy (segment: ListedSegment, position: StreamPosition): boolean {
+  if ('number' in position) {
+    return segment.number <= position.number
+  }
+
+  return 'height' in position ? segment.baseHeight <= position.height : segment.baseTimestamp < position.time
 }

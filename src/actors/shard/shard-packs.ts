@@ -85,12 +85,18 @@ export class ShardPacks {
   #pack (frame: Frame): void {
     const { compression, content = 'bytes' } = this.#settings
     const { pack: sent } = frame
-    const codec = compression === 'zstd' ? Codec.zstd : compression === 'none' || !canPack ? undefined : frame.codec
-    frame.codec = codec
-    frame.pack = codec == null
-      ? undefined
-      : sent?.codec === codec && sent.content === content
-      ? placePack(sent, frame)
-      : packFrames(frame.bytes, { content, codec })
+    if (compression === 'zstd') {
+      frame.codec = Codec.zstd
+    } else if (compression === 'none' || !canPack) {
+      frame.codec = undefined
+    }
+    const { codec } = frame
+    if (codec == null) {
+      frame.pack = undefined
+    } else if (sent?.codec === codec && sent.content === content) {
+      frame.pack = placePack(sent, frame)
+    } else {
+      frame.pack = packFrames(frame.bytes, { content, codec })
+    }
   }
 }

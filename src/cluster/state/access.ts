@@ -350,7 +350,8 @@ export function checkAdmins (
   requester: string | undefined,
   { author, timestamp }: ApplyContext
 ): CatenaryError | undefined {
-  for (const peer of requester == null ? [author] : [requester, author]) {
+  const peers = requester == null ? [author] : [requester, author]
+  for (const peer of peers) {
     const scope = new AdminScope(part, resolveSubject(peer).subject, timestamp)
     const beyond = patterns.length === 0 && scope.isEmpty ? ALL : patterns.find(pattern => !scope.covers(pattern))
     if (beyond != null) {

@@ -115,11 +115,12 @@ function progressOf (
 ): Partial<ArchivingRecord> {
   const { author, part } = context
   const { archivedBelow: before = 0, proposed: earlier } = part(streams).byId.get(streamId)!.archiving ?? {}
-  const archivedBelow = !context.isNode(author) || part(members).members.size === 1
-    ? below
-    : earlier == null || earlier.by === author
-    ? before
-    : Math.min(below, earlier.below)
+  let archivedBelow = before
+  if (!context.isNode(author) || part(members).members.size === 1) {
+    archivedBelow = below
+  } else if (earlier != null && earlier.by !== author) {
+    archivedBelow = Math.min(below, earlier.below)
+  }
   const highest = earlier == null || below > earlier.below ? { by: author, below } : earlier
 
   return { archivedBelow, proposed: highest.below > archivedBelow ? highest : undefined }

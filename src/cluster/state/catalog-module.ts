@@ -3,6 +3,7 @@
  * `chain/pb/catalog.proto`, and its entry in `MODULES` (`catalog-state.ts`). It may use the parts of the modules that
  * it imports, but no I/O: the same blocks produce the same state on every node.
  */
+import { compareText } from '../../base/compare-text.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { AnyCatalogChange, Genesis, Height, CatalogChangeName, StreamId, Timestamp } from '../../chain/index.js'
 
@@ -45,5 +46,5 @@ export interface CatalogModule<P> {
 
 /** Returns entries in the order of their keys, for encoding. */
 export function sorted<K extends string, V> (entries: Iterable<readonly [K, V]>): V[] {
-  return [...entries].sort(([a], [b]) => a < b ? -1 : a > b ? 1 : 0).map(([, value]) => value)
+  return [...entries].sort(([a], [b]) => compareText(a, b)).map(([, value]) => value)
 }

@@ -219,7 +219,8 @@ function toDrop (
   isPurged: (stream: StreamId) => boolean
 ): ReadonlySet<StreamId> | CatalogFullError {
   const dropped = new Set<StreamId>()
-  let [count, used] = [all.size + 1, runsBytes + bytes]
+  let count = all.size + 1
+  let used = runsBytes + bytes
   for (const { stream, runs } of all.values()) {
     if (count <= ERASURES_MAX && used <= RUNS_BYTES_MAX) {
       break
@@ -231,9 +232,11 @@ function toDrop (
     }
   }
 
-  return count > ERASURES_MAX
-    ? new CatalogFullError('erasures', ERASURES_MAX)
-    : used > RUNS_BYTES_MAX
+  if (count > ERASURES_MAX) {
+    return new CatalogFullError('erasures', ERASURES_MAX)
+  }
+
+  return used > RUNS_BYTES_MAX
     ? new CatalogFullError('bytes of erased heights', RUNS_BYTES_MAX)
     : dropped
 }

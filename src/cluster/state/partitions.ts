@@ -161,7 +161,8 @@ export function allowedSettings (whole: NamedStream, count: number): Settings | 
 /** Checks that an admin has asked for added partitions. Their entry is unsigned, so any node could have written it. */
 export function checkGrowthAllowed (part: Streams, added: readonly NamedStream[]): CatenaryError | undefined {
   const first = added[0]!
-  const [whole, count] = [firstPartitionOf(part, first), intendedCount(first)]
+  const whole = firstPartitionOf(part, first)
+  const count = intendedCount(first)
   const settings = allowedSettings(whole, count)
 
   return whole === first || (settings != null && added.every(named => hasSettings(named, settings)))

@@ -75,7 +75,8 @@ export function checkMayCreate (
   standing: ApplyContext
 ): CatenaryError | undefined {
   const { name, genesis: { creator } } = named
-  const [rules, at] = [standing.part(access), standing.timestamp]
+  const rules = standing.part(access)
+  const at = standing.timestamp
   const whole = firstPartitionOf(part, named)
   if (whole !== named) {
     return checkMayAddPartitions(part, whole, creator, standing, 'manage')

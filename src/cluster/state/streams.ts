@@ -56,7 +56,7 @@ import {
 } from './stream-checks.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { ArchivingRecord } from '../../chain/pb/catalog.pb.js'
-import type { CatalogModule } from './catalog-module.js'
+import type { ApplyContext, CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
 /** maximum number of streams, including those that can be undeleted, and of purged ids */
@@ -85,12 +85,8 @@ export const streams: CatalogModule<Streams> = {
       if (invalid != null || first == null) {
         return invalid ?? new InvalidArgumentError('The command names no stream')
       }
-      const isCompanion = added.some(({ genesis }) => genesis.companionOf != null)
-      const wrong = checkUnused(part, added) ?? checkConfigsSize(kafkaConfigs) ?? (isCompanion
-        ? checkCompanion(part, added, standing)
-        : kindOf(first.name).writtenBy === 'nodes'
-        ? checkGroups(part, added, standing)
-        : checkMayCreate(part, first, standing) ?? checkNotReserved(part, first) ?? checkNextPartitions(part, added))
+      const wrong = checkUnused(part, added) ?? checkConfigsSize(kafkaConfigs) ??
+        checkByKind(part, first, added, standing)
       if (wrong != null) {
         return wrong
       }
@@ -609,4 +605,21 @@ function namedBy (genesisBytes: Uint8Array, height: Height): NamedStream | Caten
 
 function byHash ({ byId }: Streams, hash: Uint8Array): NamedStream | undefined {
   return hash.length === HASH_BYTES ? byId.get(hashToId(hash)) : undefined
+}
+
+/** Applies the rules for the kind of streams that a command names. `first` is the first of `added`. */
+function checkByKind (
+  part: Streams,
+  first: NamedStream,
+  added: readonly NamedStream[],
+  standing: ApplyContext
+): CatenaryError | undefined {
+  if (added.some(({ genesis }) => genesis.companionOf != null)) {
+    return checkCompanion(part, added, standing)
+  }
+  if (kindOf(first.name).writtenBy === 'nodes') {
+    return checkGroups(part, added, standing)
+  }
+
+  return checkMayCreate(part, first, standing) ?? checkNotReserved(part, first) ?? checkNextPartitions(part, added)
 }

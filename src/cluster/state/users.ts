@@ -29,8 +29,11 @@ export const users: CatalogModule<Users> = {
     usersChanged: (part, { passwords, quotas, requester }, standing) => {
       const refused = checkAdmins(standing.part(access), [ALL], requester, standing)
       const invalid = [...passwords.map(whyNotPassword), ...quotas.map(whyNotQuota)].find(reason => reason != null)
-      if (refused != null || invalid != null) {
-        return refused ?? new InvalidArgumentError(invalid!)
+      if (refused != null) {
+        return refused
+      }
+      if (invalid != null) {
+        return new InvalidArgumentError(invalid)
       }
       const kept = [...part.passwords.values(), ...passwords].filter(({ encrypted }) => encrypted.length > 0)
       const limited = [...part.quotas.keys(), ...quotas.filter(hasRate).map(quotaKey)]

@@ -35,7 +35,8 @@ export class CoordinatorShards {
   /** Returns true if the peer is known as a shard of the producer's coordinator. Otherwise call `check`. */
   has (peer: string, producer: Uint8Array): boolean {
     const { shards, clock } = this.#options
-    const [stream, known] = [this.#streamOf(producer), this.#known.get(coordinatorNumberOf(producer))]
+    const stream = this.#streamOf(producer)
+    const known = this.#known.get(coordinatorNumberOf(producer))
     const isIn = (list: readonly Shard[] = []): boolean => list.some(({ peerId }) => peerId === peer)
 
     return stream != null &&
@@ -46,7 +47,9 @@ export class CoordinatorShards {
   /** Finds the coordinator's present shards. @throws {NotAllowedError} if the peer isn't one of them */
   async check (peer: string, producer: Uint8Array, target: StreamId): Promise<void> {
     const { catalogStream, client, clock } = this.#options
-    await (this.#streamOf(producer) == null ? catalogStream.recheck() : undefined)
+    if (this.#streamOf(producer) == null) {
+      await catalogStream.recheck()
+    }
     const stream = this.#streamOf(producer)
     if (stream != null) {
       const signal = clock.timeout(TIMEOUT_MS)

@@ -255,7 +255,10 @@ export class NodeDirectoryService implements DirectoryService {
     const seals = await this.#options.sealHistory.list(stream, from, limit)
     let bytes = 0
 
-    return seals.filter(({ frameBytes }) => (bytes += frameBytes.length) <= SEALS_BYTES_MAX)
+    return seals.filter(({ frameBytes }) => {
+      bytes += frameBytes.length
+      return bytes <= SEALS_BYTES_MAX
+    })
   }
 
   async certify ({ stream, segment, height }: CertifyRequest, peer: string): Promise<CertifiedHeight> {

@@ -1,6 +1,6 @@
 /** Reads a stream for a part of this node: from its own disk where it can, and otherwise like a client. */
 import { NotAllowedError, ProtocolError, QuotaError } from '../../base/errors.js'
-import { BlockKind, decodeSeal, follows, Frame, headersOf, lastFrameOf } from '../../chain/index.js'
+import { BlockKind, decodeSealFrame, follows, Frame, headersOf, lastFrameOf } from '../../chain/index.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { SurvivorBatch } from '../../client/read/survivor-batch.js'
 import type { Rates } from '../../access/quotas.js'
@@ -101,8 +101,10 @@ export async function* localFrames (
       const part = batch instanceof SurvivorBatch
         ? { frames: [], commitEnd: batch.horizon, survivors: batch }
         : { frames: batch.frames.filter(({ end }) => end > at), commitEnd: batch.commitEnd }
-      for (const { length, count } of reader == null ? [] : part.survivors?.frames ?? part.frames) {
-        reader!.rates.count(reader!.peer, 'read', stream, { bytes: length, blocks: count })
+      if (reader != null) {
+        for (const { length, count } of part.survivors?.frames ?? part.frames) {
+          reader.rates.count(reader.peer, 'read', stream, { bytes: length, blocks: count })
+        }
       }
       last = part.frames.at(-1)
       at = last == null ? Math.max(at, batch.to) : heightAfter(last)
@@ -120,7 +122,7 @@ export async function* localFrames (
 /** Returns the height of the next block, which is beyond a gap if the frame is the seal of a recovery. */
 export function heightAfter (frame: Frame): Height {
   return frame.kind === BlockKind.seal
-    ? decodeSeal(frame.data().next().value!).successor?.baseHeight ?? frame.end
+    ? decodeSealFrame(frame).successor?.baseHeight ?? frame.end
     : frame.end
 }
 
@@ -136,5 +138,5 @@ function checkFollows (last: Frame | undefined, frame: Frame): Frame {
 
 /** Returns true if the stream is locked with this frame. */
 function isEnd (frame: Frame | undefined): boolean {
-  return frame?.kind === BlockKind.seal && decodeSeal(frame.data().next().value!).successor == null
+  return frame?.kind === BlockKind.seal && decodeSealFrame(frame).successor == null
 }

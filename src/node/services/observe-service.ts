@@ -221,7 +221,8 @@ export class NodeObserveService extends Job implements ObserveService {
       progress: `${Math.round(roomBytes / ROOM_STEP_BYTES)} ${sealed}`
     }
     if (hasChanged || rest.state !== this.#rest.state) {
-      this.#stateRevision = this.#revision = revision
+      this.#stateRevision = revision
+      this.#revision = revision
     } else if (hasProgressed || rest.progress !== this.#rest.progress) {
       this.#revision = revision
     }

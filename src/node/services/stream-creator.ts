@@ -66,8 +66,10 @@ const OPEN_TIMEOUT_MS = 15_000
 const MASTER_TIMEOUT_MS = 5_000
 /** A segment's seal contains the next descriptor, which may take up this fraction of the segment. */
 const DESCRIPTOR_PART_OF_SEGMENT = 16
-/** bytes of an entry in the catalog besides its geneses, and bytes that each of them takes besides its own */
-const [ENTRY_BYTES, GENESIS_BYTES] = [40 + KAFKA_CONFIGS_BYTES_MAX, 4]
+/** bytes of an entry in the catalog, besides its geneses */
+const ENTRY_BYTES = 40 + KAFKA_CONFIGS_BYTES_MAX
+/** bytes that each genesis takes in an entry, besides its own length */
+const GENESIS_BYTES = 4
 /** how many partitions are opened or checked concurrently */
 const CONCURRENCY = 32
 /** most new partitions that a request waits for: a thousand could outlast the client's timeout */
@@ -260,11 +262,7 @@ export class StreamCreator {
     const unfinished = unfinishedCount(catalog.allStreams, whole) ?? partitions
     const reason = whole.genesis.partitionOf != null
       ? `it is itself a partition of ${firstPartitionOf(catalog.allStreams, whole).name}`
-      : whyNotPartitions(whole.name, partitions, { withGroups: false }) ?? (partitions < count
-        ? `it has ${count}, and partitions can't be removed`
-        : partitions !== count && partitions !== unfinished
-        ? `it is still getting ${unfinished}. Finish that first, by requesting ${unfinished} again`
-        : undefined)
+      : whyNotPartitions(whole.name, partitions, { withGroups: false }) ?? whyNotGrow(count, partitions, unfinished)
     if (reason != null) {
       throw new InvalidArgumentError(`${whole.name} can't have ${partitions} partitions: ${reason}`)
     }
@@ -366,7 +364,8 @@ export class StreamCreator {
   async #nameAll (drafts: readonly Draft[], kafkaConfigs?: KafkaConfigs): Promise<void> {
     const { placement } = this.#options
     const { settings, assignments } = drafts[0]!
-    const [capacity, names] = [firstCapacity(settings), drafts.map(({ settings }) => settings.name)]
+    const capacity = firstCapacity(settings)
+    const names = drafts.map(({ settings }) => settings.name)
     const shards = await (assignments == null
       ? placement.assignNew(names, { capacity, replication: settings.replication })
       : placement.checkNew(settings.name, drafts.map(one => assignments.get(one.settings.partition ?? 0)!), capacity))
@@ -530,4 +529,16 @@ function checkFits (descriptor: Descriptor): void {
   if (frameBytesMax(descriptor) < FRAME_HEADER_BYTES + 8) {
     throw new InvalidDescriptorError('the segment is too small for a frame')
   }
+}
+
+/** Returns why a stream with `count` partitions can't get `wanted`, given the count of an unfinished change. */
+function whyNotGrow (count: number, wanted: number, unfinished: number): string | undefined {
+  if (wanted < count) {
+    return `it has ${count}, and partitions can't be removed`
+  }
+  if (wanted !== count && wanted !== unfinished) {
+    return `it is still getting ${unfinished}. Finish that first, by requesting ${unfinished} again`
+  }
+
+  return undefined
 }

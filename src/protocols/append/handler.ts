@@ -15,7 +15,7 @@ import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
 import type { Gate } from '../wire/gate.js'
 import type { AppendAnswer } from './codec.js'
-import type { AppendService } from './service.js'
+import type { AppendAck, AppendService } from './service.js'
 import type { ClusterLevel } from '../../base/level.js'
 
 /** maximum libp2p streams per peer: a client uses one for all appends, and a second while the first is closing */
@@ -148,22 +148,22 @@ class AppendServer {
 
     const ofPeer = (this.#inFlight.get(this.#peer) ?? 0) + bytes + REQUEST_BYTES
     this.#inFlight.set(this.#peer, ofPeer)
-    const appended = ofPeer > PEER_IN_FLIGHT_BYTES_MAX
-      ? Promise.reject(
+    let appended: Promise<AppendAck>
+    if (ofPeer > PEER_IN_FLIGHT_BYTES_MAX) {
+      appended = Promise.reject(
         new BusyError(`Peer ${this.#peer} has more than ${PEER_IN_FLIGHT_BYTES_MAX} bytes in flight`, BUSY_MS)
       )
-      : need != null && need.level > this.#cluster.catalog.level
-      ? refuseAbove(need, this.#cluster)
-      : this.#admission.run(
-        this.#lane,
-        {
-          bytes: bytes > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
-          stream: request.stream,
-          timeoutMs: request.timeoutMs,
-          isAbandoned: () => this.#channel.isClosed
-        },
-        () => this.#service.append(request, this.#peer)
-      )
+    } else if (need != null && need.level > this.#cluster.catalog.level) {
+      appended = refuseAbove(need, this.#cluster)
+    } else {
+      const demand = {
+        bytes: bytes > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
+        stream: request.stream,
+        timeoutMs: request.timeoutMs,
+        isAbandoned: () => this.#channel.isClosed
+      }
+      appended = this.#admission.run(this.#lane, demand, () => this.#service.append(request, this.#peer))
+    }
     const answer: Promise<AppendAnswer> = appended.then(
       ack => ({ id, ack, credit: this.#used(bytes) }),
       (failure: unknown) => {

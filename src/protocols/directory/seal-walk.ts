@@ -205,8 +205,11 @@ export class SealWalk {
   async #verified (from: KnownSegment, seals: readonly CertifiedSeal[]): Promise<CheckedSeal[]> {
     const { verify, clock } = this.#options
     const page: CheckedSeal[] = []
-    for (let [at, index]: [KnownSegment | undefined, number] = [from, 0]; at != null && index < seals.length; index++) {
-      const seal = seals[index]!
+    let at: KnownSegment | undefined = from
+    for (const seal of seals) {
+      if (at == null) {
+        break
+      }
       const next: DescribedSegment | undefined = await verifySeal(at, seal, verify)
       page.push({ seal, next })
       at = next

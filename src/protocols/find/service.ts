@@ -41,11 +41,14 @@ export function howToGet (flag: '--key-index' | '--compact', settings: Settings,
   const alter = `catenary stream alter ${name} ${flag}`
   const copy = `catenary stream create NEW ${flag}, and then catenary pipe ${name} NEW --name copy`
 
-  return settings.content !== 'records'
-    ? `It holds bytes, which have no keys. Create a stream for records: catenary stream create NEW ${flag}`
-    : mayAlter == null
-    ? `Copy it into a stream with the setting: ${copy}. Unless it has archived segments or added partitions, it can also get the setting itself: ${alter}`
-    : mayAlter
+  if (settings.content !== 'records') {
+    return `It holds bytes, which have no keys. Create a stream for records: catenary stream create NEW ${flag}`
+  }
+  if (mayAlter == null) {
+    return `Copy it into a stream with the setting: ${copy}. Unless it has archived segments or added partitions, it can also get the setting itself: ${alter}`
+  }
+
+  return mayAlter
     ? `To add the setting: ${alter}`
     : `Copy it into a stream with the setting: ${copy}`
 }

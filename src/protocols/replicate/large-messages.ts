@@ -56,7 +56,8 @@ export class LargeMessages {
     }
     const prefix = lengthPrefix(length)
     this.#queue.push(prefix, ...pieces)
-    this.#ends.set(segment, this.#totalBytes += prefix.length + length)
+    this.#totalBytes += prefix.length + length
+    this.#ends.set(segment, this.#totalBytes)
     this.#queuedBytes += prefix.length + length
     this.grant(0)
 
@@ -75,10 +76,15 @@ export class LargeMessages {
         this.#ends.delete(segment)
       }
     }
-    while (this.#queue.length > 0 && this.#window.bytes > 0) {
-      const piece = this.#queue.shift()!
+    while (this.#window.bytes > 0) {
+      const piece = this.#queue.shift()
+      if (piece == null) {
+        return
+      }
       const part = piece.subarray(0, MESSAGE_PART_BYTES)
-      this.#queue.unshift(...part.length < piece.length ? [piece.subarray(part.length)] : [])
+      if (part.length < piece.length) {
+        this.#queue.unshift(piece.subarray(part.length))
+      }
       this.#queuedBytes -= part.length
       this.#window.take(part.length)
       this.#channel.send(bytesField(PART_FIELD, part.length), part)
@@ -102,7 +108,8 @@ export class LargeMessages {
    * @throws {ProtocolError} if the part exceeds the credit
    */
   receive (part: Uint8Array, emit: (segment: SegmentId, message: InboundMessage) => void): void {
-    if ((this.#receivedBytes += part.length) > PARTS_WINDOW_BYTES + MESSAGE_PART_BYTES) {
+    this.#receivedBytes += part.length
+    if (this.#receivedBytes > PARTS_WINDOW_BYTES + MESSAGE_PART_BYTES) {
       throw new ProtocolError(`${this.#receivedBytes} bytes of parts are in flight, more than their credit`)
     }
     const messages: Uint8Array[] = []

@@ -15,10 +15,12 @@ const GROWTH_MAX = 3
 /** The gap shrinks by this factor with each heartbeat, which halves it in seven seconds. */
 const DECAY = 0.99
 /**
- * Each open shard beyond this number lengthens the expected gap by so many ms: collections and periodic checks stall a
- * node with thousands of shards without warning. The other nodes have about as many as this one.
+ * Each open shard beyond this number lengthens the expected gap, because garbage collections and periodic checks stall
+ * a node with thousands of shards without warning. The other nodes have about as many shards as this node.
  */
-const [FEW_SHARDS, GAP_MS_PER_SHARD] = [1_000, 0.5]
+const FEW_SHARDS = 1_000
+/** by how much each shard beyond `FEW_SHARDS` lengthens the expected gap, in ms */
+const GAP_MS_PER_SHARD = 0.5
 /** least gap that an overloaded node expects, in ms: the others likely have the same load, and stall as suddenly */
 const OVERLOADED_GAP_MS = 1_000
 

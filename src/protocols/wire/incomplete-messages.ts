@@ -24,12 +24,18 @@ export class IncompleteMessages {
       return
     }
     this.#arrived.set(sender, bytes)
-    while (this.#bytes > INCOMPLETE_BYTES_MAX) {
-      const [oldest] = this.#arrived.keys()
-      this.set(oldest!, 0)
-      oldest!.abort(
-        new BusyError(`Incomplete messages take over ${INCOMPLETE_BYTES_MAX} bytes, and this is the oldest`)
-      )
+    if (this.#bytes > INCOMPLETE_BYTES_MAX) {
+      this.#makeRoom()
+    }
+  }
+
+  #makeRoom (): void {
+    for (const oldest of this.#arrived.keys()) {
+      this.set(oldest, 0)
+      oldest.abort(new BusyError(`Incomplete messages take over ${INCOMPLETE_BYTES_MAX} bytes, and this is the oldest`))
+      if (this.#bytes <= INCOMPLETE_BYTES_MAX) {
+        return
+      }
     }
   }
 }

@@ -28,7 +28,7 @@ import { PACK_AT, recordsBytesMax } from '../../src/chain/pack-layout.js'
 import { saltsOf } from '../../src/chain/salts.js'
 import { encryptBlocks as encryptInBrowsers } from '../../src/chain/web-native.js'
 import { convertEach, recodeBatch } from '../../src/features/kafka/wire/batch.js'
-import { decodeAppendRequest, encodeAppendRequest } from '../../src/protocols/append/codec.js'
+import { decodeAppendRequest, encodeAppendRequest, unpackAppend } from '../../src/protocols/append/codec.js'
 import { lacks } from '../needs.js'
 import { someId } from '../protocols/world.js'
 import { producer, unplacedFrame } from './examples.js'
@@ -218,7 +218,7 @@ describe('a pack', () => {
       } as const
       const decoded = decodeAppendRequest(Buffer.concat(encodeAppendRequest(1, request)))
 
-      expect(() => decoded.request.frame).to.throw(InvalidFrameError, 'too many zstd blocks')
+      expect(() => unpackAppend(decoded.pack!)).to.throw(InvalidFrameError, 'too many zstd blocks')
     })
   })
 

@@ -1,7 +1,7 @@
 import { expect } from 'chai'
 import { ClosedError, InvalidFrameError, NotAllowedError } from '../../src/base/errors.js'
 import { Codec, concat, fillFrame, FrameBuilder, idToHash, packFrames } from '../../src/chain/index.js'
-import { decodeAppendRequest, encodeAppendRequest } from '../../src/protocols/append/codec.js'
+import { decodeAppendRequest, encodeAppendRequest, unpackAppend } from '../../src/protocols/append/codec.js'
 import { dialAppend } from '../../src/protocols/append/dialer.js'
 import { serveAppend } from '../../src/protocols/append/handler.js'
 import { READ } from '../../src/protocols/read/calls.js'
@@ -49,10 +49,11 @@ describe('packs on the wire', () => {
   it('stand for the frame of an append, and count with its bytes', () => {
     const frame = frameOf(100 * KiB)
     const message = concat(encodeAppendRequest(1, requestOf(frame, packOf(frame))))
-    const { request, unpackedBytes } = decodeAppendRequest(message)
+    const { request, pack } = decodeAppendRequest(message)
+    const unpacked = unpackAppend(pack!)
 
     expect(message.length).to.be.below(KiB)
-    expect([request.frame.bytes, request.frame.codec, unpackedBytes]).to.deep.equal([
+    expect([unpacked.bytes, unpacked.codec, request.unpackedBytes]).to.deep.equal([
       frame.bytes,
       Codec.lz4,
       frame.length
@@ -63,8 +64,9 @@ describe('packs on the wire', () => {
     const [node, client] = [await world.node(), await world.node()]
     let isAllowed = false
     await serveAppend(node.gate, {
-      append: async (request, peer) => {
-        throw isAllowed ? new Error(`got ${request.frame.length} bytes`) : new NotAllowedError(peer, 'append to', ID)
+      checkHead: (_, peer) => isAllowed ? undefined : Promise.reject(new NotAllowedError(peer, 'append to', ID)),
+      append: async request => {
+        throw new Error(`got ${request.frame.length} bytes`)
       }
     })
     const session = await dialAppend(client.network, node.where, giveUpSignal())

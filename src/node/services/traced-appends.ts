@@ -5,8 +5,9 @@ import type { NodeAppendService } from './append-service.js'
 export function tracedAppends (
   tracer: Tracer | undefined,
   service: NodeAppendService
-): Pick<NodeAppendService, 'append' | 'place'> {
+): Pick<NodeAppendService, 'checkHead' | 'append' | 'place'> {
   return tracer == null ? service : {
+    checkHead: (request, peer) => service.checkHead(request, peer),
     place: async (request, peer) => await service.place(request, peer),
     async append (request, peer) {
       const { traceparent, stream } = request

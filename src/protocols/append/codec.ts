@@ -7,6 +7,7 @@ import {
   isPack,
   isQuickPack,
   LARGE_FRAME_BYTES_MAX,
+  Pack,
   parseFrame,
   parsePack,
   receivedFrames
@@ -18,8 +19,8 @@ import { bytesField } from '../wire/channel.js'
 import { encodeError } from '../wire/errors.js'
 import { AppendAnswer as PbAnswer, AppendRequest as PbRequest } from './append.pb.js'
 import { STORED_SALTS_BYTES_MAX } from './service.js'
-import type { Frame, Pack } from '../../chain/index.js'
-import type { AppendAck, AppendPlace, AppendRequest } from './service.js'
+import type { Frame } from '../../chain/index.js'
+import type { AppendAck, AppendHead, AppendPlace, AppendRequest } from './service.js'
 
 export const APPEND_PROTOCOL = '/catenary/append/1'
 /** a frame and the request's other fields, the longest of which is the name */
@@ -58,27 +59,25 @@ export function encodeAppendRequest (id: number, request: AppendRequest): [Uint8
   return [head, bytesField(FRAME_FIELD, bytes.length), bytes]
 }
 
+/** A request as it has arrived: with its frame, or with a pack that stands for the frame. */
+export type ArrivedAppend =
+  | { readonly id: number, readonly request: AppendRequest, readonly pack?: undefined }
+  | { readonly id: number, readonly request: AppendHead, readonly pack: Pack }
+
 /**
- * `frame` aliases `bytes`. A pack is only unpacked when `frame` is first read, which may then throw: a few bytes must
- * not cost a megabyte of work before the request is admitted and allowed. `unpackedBytes` is the length that it states.
+ * Decodes a request, whose frame or pack aliases `bytes`. It doesn't unpack a pack, because a few bytes must not cost a
+ * megabyte of work before the request is admitted and allowed. Call `unpackAppend` after those checks.
  *
  * @throws {ProtocolError} {@link InvalidFrameError}
  */
-export function decodeAppendRequest (
-  bytes: Uint8Array
-): { id: number, request: AppendRequest, unpackedBytes?: number } {
+export function decodeAppendRequest (bytes: Uint8Array): ArrivedAppend {
   const pb = PbRequest.decode(bytes)
   if (pb.id === 0) {
     throw new ProtocolError('AppendRequest.id is missing: number the requests from 1')
   }
-  const pack = isPack(pb.frame) ? parsePack(pb.frame) : undefined
-  let frame = pack == null ? parseFrame(pb.frame) : undefined
-  const { length } = pack ?? frame!
-  if (length !== pb.frame.length) {
-    throw new ProtocolError(`${pb.frame.length - length} unexpected bytes after the frame`)
-  }
-  if (frame != null) {
-    frame.codec = pb.codec
+  const part = isPack(pb.frame) ? parsePack(pb.frame) : parseFrame(pb.frame)
+  if (part.length !== pb.frame.length) {
+    throw new ProtocolError(`${pb.frame.length - part.length} unexpected bytes after the frame`)
   }
 
   const single = pb.ifAbsent === true ? 'absent' as const : pb.ifHeight
@@ -87,9 +86,9 @@ export function decodeAppendRequest (
   }
   const expectKey = pb.conditions.length > 0 ? pb.conditions : single
 
-  const request: AppendRequest = {
+  const request: AppendHead & { frame?: Frame } = {
     stream: pb.stream,
-    frame: frame!,
+    frame: undefined,
     ack: pb.ack ?? 'quorum',
     follows: pb.follows,
     ...pb.mayBeFrom == null ? {} : { mayBeFrom: pb.mayBeFrom },
@@ -103,18 +102,17 @@ export function decodeAppendRequest (
     // ignore an invalid one
     traceparent: isTraceparent(pb.traceparent) ? pb.traceparent : undefined
   }
-  if (pack == null) {
-    return { id: pb.id, request }
+  if (part instanceof Pack) {
+    return { id: pb.id, request: { ...request, unpackedBytes: part.framesBytes }, pack: part }
   }
-  Object.defineProperties(request, {
-    frame: { get: () => frame ??= onlyFrameOf(pack) },
-    unpackedBytes: { value: pack.framesBytes }
-  })
+  part.codec = pb.codec
+  request.frame = part
 
-  return { id: pb.id, request, unpackedBytes: pack.framesBytes }
+  return { id: pb.id, request: request as AppendRequest }
 }
 
-function onlyFrameOf (pack: Pack): Frame {
+/** Returns the frame in the pack of an append. @throws {InvalidFrameError} */
+export function unpackAppend (pack: Pack): Frame {
   if (!isQuickPack(pack)) {
     throw new InvalidFrameError('the pack of an append has too many zstd blocks: compress it without flushing', 0)
   }

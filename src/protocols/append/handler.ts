@@ -7,15 +7,21 @@ import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
 import { LARGE_COUNTS_AS_BYTES } from '../wire/admission.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
-import { APPEND_PROTOCOL, APPEND_REQUEST_BYTES_MAX, decodeAppendRequest, encodeAppendAnswer } from './codec.js'
+import {
+  APPEND_PROTOCOL,
+  APPEND_REQUEST_BYTES_MAX,
+  decodeAppendRequest,
+  encodeAppendAnswer,
+  unpackAppend
+} from './codec.js'
 import { refuseAbove, withNeed } from '../../base/level.js'
 import { SlowTransfers } from '../../base/slow-transfers.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Pack, StreamId } from '../../chain/index.js'
 import type { Admission, Lane } from '../wire/admission.js'
 import type { Channel } from '../wire/channel.js'
 import type { Gate } from '../wire/gate.js'
 import type { AppendAnswer } from './codec.js'
-import type { AppendAck, AppendService } from './service.js'
+import type { AppendAck, AppendHead, AppendService } from './service.js'
 import type { ClusterLevel } from '../../base/level.js'
 
 /** maximum libp2p streams per peer: a client uses one for all appends, and a second while the first is closing */
@@ -136,8 +142,9 @@ class AppendServer {
   }
 
   receive (message: Uint8Array): void {
-    const [{ id, request, unpackedBytes }, need] = withNeed(() => decodeAppendRequest(message))
-    const bytes = unpackedBytes ?? request.frame.length
+    const [arrived, need] = withNeed(() => decodeAppendRequest(message))
+    const { id, request } = arrived
+    const bytes = arrived.pack == null ? arrived.request.frame.length : arrived.pack.framesBytes
     this.#inFlightBytes += bytes
     if (this.#inFlightBytes > WINDOW_BYTES + Math.max(bytes, FRAME_BYTES_MAX)) {
       throw new ProtocolError(`${this.#peer} has ${this.#inFlightBytes} bytes in flight, more than its credit`)
@@ -162,12 +169,19 @@ class AppendServer {
         timeoutMs: request.timeoutMs,
         isAbandoned: () => this.#channel.isClosed
       }
-      appended = this.#admission.run(this.#lane, demand, () => this.#service.append(request, this.#peer))
+      appended = this.#admission.run(
+        this.#lane,
+        demand,
+        () =>
+          arrived.pack == null
+            ? this.#service.append(arrived.request, this.#peer)
+            : this.#appendPack(request, arrived.pack)
+      )
     }
     const answer: Promise<AppendAnswer> = appended.then(
       ack => ({ id, ack, credit: this.#used(bytes) }),
       (failure: unknown) => {
-        if (unpackedBytes != null && failure instanceof InvalidFrameError) {
+        if (arrived.pack != null && failure instanceof InvalidFrameError) {
           this.#channel.refuse(failure) // as for a frame that can't be parsed
         }
         return { id, failure, credit: this.#used(bytes) }
@@ -187,6 +201,13 @@ class AppendServer {
           this.#last.delete(request.stream)
         }
       })
+  }
+
+  /** Unpacks a pack and appends its frame, unless the request is refused without it. */
+  async #appendPack (request: AppendHead, pack: Pack): Promise<AppendAck> {
+    const refusal = this.#service.checkHead?.(request, this.#peer)
+
+    return await (refusal ?? this.#service.append({ ...request, frame: unpackAppend(pack) }, this.#peer))
   }
 
   #used (bytes: number): number {

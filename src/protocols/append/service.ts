@@ -107,7 +107,15 @@ export interface AppendAck extends AppendPlace {
 }
 
 /** Implements `append/1`, on the node. */
+/** What is known of a request before its pack is unpacked. */
+export type AppendHead = Omit<AppendRequest, 'frame'>
+
 export interface AppendService {
+  /**
+   * Makes the checks of `append` that need no frame, so that a refused pack is never unpacked. Returns undefined if the
+   * request passes them. Otherwise it throws, or returns a promise that rejects once the reason is known.
+   */
+  checkHead?(request: AppendHead, peer: string): Promise<never> | undefined
   /**
    * Appends one frame of `peer`. Frames of one peer are appended in the order of the calls.
    *

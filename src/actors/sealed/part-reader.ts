@@ -1,0 +1,55 @@
+import type { Frame, Height, Pack } from '../../chain/index.js'
+
+/** How a `PartReader` reads one segment. `State` is what the caller has to fetch again after each `await`. */
+export interface PartSource<State> {
+  /** Like `SegmentStore.readPacks`. Returns undefined if no packs are stored from this height on, or none are wanted. */
+  packs(state: State, from: Height): Promise<Array<Pack | Frame>> | undefined
+  /** Returns frames from a height on, up to the frame that reaches `until`; a promise if they must be loaded first. */
+  frames(state: State, from: Height, until: Height): readonly Uint8Array[] | Promise<void>
+}
+
+/**
+ * Reads a segment as its stored packs where that is possible, and as plain frames elsewhere. A pack can only be sent
+ * whole. So a read that begins inside a pack gets frames up to the end of that pack, and packs from there on.
+ */
+export class PartReader<State> {
+  readonly #source: PartSource<State>
+  readonly #until: Height
+  /** set if no pack begins at the next height: the height at which a pack may begin again */
+  #framesUntil: Height | undefined
+
+  /** @param until - the height at which the read ends */
+  constructor (source: PartSource<State>, until: Height) {
+    this.#source = source
+    this.#until = until
+  }
+
+  /**
+   * Returns the next frames immediately, or a promise of the next stored parts. If the promise resolves with undefined,
+   * nothing was read yet: call this again with a fresh state.
+   */
+  read (state: State, from: Height): readonly Uint8Array[] | Promise<Array<Pack | Frame> | undefined> {
+    const stored = this.#framesUntil == null ? this.#source.packs(state, from) : undefined
+    if (stored != null) {
+      return this.#ifBeginningAt(from, stored)
+    }
+    const pieces = this.#source.frames(state, from, Math.min(this.#until, this.#framesUntil ?? Infinity))
+    if (pieces instanceof Promise) {
+      return pieces.then(() => undefined)
+    }
+    this.#framesUntil = undefined
+
+    return pieces
+  }
+
+  async #ifBeginningAt (from: Height, stored: Promise<Array<Pack | Frame>>): Promise<Array<Pack | Frame> | undefined> {
+    const parts = await stored
+    const [first] = parts
+    if (first?.height === from) {
+      return parts
+    }
+    this.#framesUntil = first?.end ?? this.#until
+
+    return undefined
+  }
+}

@@ -4,6 +4,7 @@
  * and 8 bytes of hash per block. That of a sealed segment is a file (`sealed-index.ts`).
  */
 import { crc32c } from '../../base/crc32c.js'
+import { firstIndex } from '../../base/first-index.js'
 import { BlockKind, HashTree, leavesBelow, PREFIX_WORDS } from '../../chain/index.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
 
@@ -43,22 +44,6 @@ export function checksumBefore (index: SegmentIndex, frame: number): number {
 /** Returns true if the last frame holds the segment's seal. */
 export function endsWithSeal (index: SegmentIndex): boolean {
   return index.frames > 0 && index.kindAt(index.frames - 1) === BlockKind.seal
-}
-
-/** Returns the first index for which `test` holds, or else `count`. It must hold for all later ones too. */
-export function firstIndex (count: number, test: (index: number) => boolean): number {
-  let from = 0
-  let to = count
-  while (from < to) {
-    const middle = (from + to) >>> 1
-    if (test(middle)) {
-      to = middle
-    } else {
-      from = middle + 1
-    }
-  }
-
-  return from
 }
 
 const FRAMES_AT_FIRST = 8

@@ -45,11 +45,6 @@ export class RateLimiter {
     return Math.max(0, Math.ceil((this.#usedBy(key) - this.#most) / this.#perMs))
   }
 
-  /** how many keys are remembered */
-  get size (): number {
-    return this.#used.size
-  }
-
   /** Forgets the least recently used buckets that are full again, and so equal to new ones. */
   #forgetRefilled (): void {
     while (this.#used.size > 0 && this.#usedBy(this.#used.rkeys().next().value!) === 0) {

@@ -17,7 +17,7 @@ describe('a rate limiter', () => {
     expect(allowance.use('a')).to.equal(2)
   })
 
-  it('forgets the keys whose buckets are full again', async () => {
+  it('keeps the debt of a key when it forgets the buckets that are full again', async () => {
     const clock = new ManualClock()
     const allowance = new RateLimiter({ clock, perSecond: 1, most: 1 })
     allowance.use('a')
@@ -25,7 +25,7 @@ describe('a rate limiter', () => {
     await clock.advance(1000)
     allowance.use('c')
 
-    expect([allowance.size, allowance.backInMs('b')]).to.deep.equal([2, 1000])
+    expect([allowance.backInMs('a'), allowance.backInMs('b')]).to.deep.equal([0, 1000])
   })
 
   it('evicts the least recently used key first', () => {

@@ -18,6 +18,9 @@ import type { ClientContext } from '../client-context.js'
 import type { Partition } from '../partition.js'
 import type { ExactPosition, Heights, Place } from './position.js'
 
+/** the errors whose message already names a partition */
+const namedErrors = new WeakSet<Error>()
+
 /** most partitions that one call works on concurrently */
 const CALLS_MAX = 16
 /** most failed partitions that an error lists */
@@ -96,8 +99,9 @@ export class Partitions {
 
   /** Adds the partition to the message of an error, in which nodes name it by its id. Returns the error. */
   named<T> (err: T, partition: number): T {
-    if (this.count > 1 && err instanceof CatenaryError && !(err instanceof ClosedError)) {
-      err.message = err.message.startsWith('Partition ') ? err.message : `Partition ${partition}: ${err.message}`
+    if (this.count > 1 && err instanceof CatenaryError && !(err instanceof ClosedError) && !namedErrors.has(err)) {
+      namedErrors.add(err)
+      err.message = `Partition ${partition}: ${err.message}`
     }
 
     return err

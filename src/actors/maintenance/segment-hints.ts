@@ -1,0 +1,167 @@
+/**
+ * Asks other nodes for their lists of a stream's segments, and combines the answers. The result is only a hint: nothing
+ * in it is verified here.
+ */
+import { withTimeout } from '../../base/deadline.js'
+import { decodeDescriptor } from '../../chain/index.js'
+import { StreamNotFoundError, StreamUnavailableError } from '../../base/errors.js'
+import type { Clock } from '../../base/clock.js'
+import type { Descriptor, SegmentId, Shard, StreamId } from '../../chain/index.js'
+import type { LookupAnswer } from '../../protocols/directory/service.js'
+import type { ShardPeers } from '../ports.js'
+
+/**
+ * maximum number of a stream's segments in one answer, and in total: this limits a list to some ten megabytes of memory
+ */
+const PAGE_SEGMENTS = 1024
+const LIST_MAX = 65_536
+/**
+ * maximum number of nodes that are asked for a stream's list: in a larger cluster random ones, followed by those that
+ * they name as holders of its newest segment
+ */
+const ASKED_MAX = 5
+const LOOKUP_TIMEOUT_MS = 5_000
+
+/** A segment in a node's list, with the nodes that can prove its descriptor. */
+export interface Hint {
+  readonly segment: SegmentId
+  /** members of the cluster only */
+  readonly holders: readonly string[]
+}
+
+export interface Hints {
+  /** the segments that different nodes list, by number */
+  readonly byNumber: Map<number, Hint[]>
+  /** first segment that is kept, according to a node */
+  readonly keptFrom: number
+  /** the newest segment that a node has described */
+  readonly newest?: Descriptor | undefined
+  /** number below which the list is complete, according to most of the nodes that answered; undefined if not all did */
+  readonly end?: number
+}
+
+/** The combined lists of all nodes. */
+interface CombinedList {
+  readonly members: readonly string[]
+  readonly byNumber: Map<number, Hint[]>
+  keptFrom: number
+  newest?: Descriptor | undefined
+  /** peer ids of the newest segment's shards, according to the last node that listed it */
+  holders: readonly string[]
+}
+
+export interface SegmentHintsOptions {
+  /** peer id of this node */
+  readonly self: string
+  readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf' | 'isUp' | 'lookup'>
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  /** called for each segment that a node lists as still open */
+  readonly onOpen: (stream: StreamId, segment: SegmentId, shards: readonly Shard[]) => void
+}
+
+export class SegmentHints {
+  readonly #options: SegmentHintsOptions
+
+  constructor (options: SegmentHintsOptions) {
+    this.#options = options
+  }
+
+  /** Collects the lists of connected nodes, from a number on. */
+  async collect (stream: StreamId, from: number): Promise<Hints> {
+    const { self, peers, clock } = this.#options
+    const members = peers.members().map(({ peerId }) => peerId)
+    const others = members.filter(peer => peer !== self)
+    const isMany = others.length > ASKED_MAX
+    // in a large cluster, each check begins with another node
+    const first = isMany ? Math.floor(clock.random() * others.length) : 0
+    const left = new Set([...others.slice(first), ...others.slice(0, first)].filter(peer => peers.isUp(peer)))
+    const listed: CombinedList = { members, byNumber: new Map(), keptFrom: 0, holders: [] }
+    const ends: number[] = []
+    let failure: unknown = new StreamUnavailableError(stream)
+
+    for (let asked = 0; asked < ASKED_MAX && left.size > 0; asked++) {
+      const peer = (isMany && asked % 2 === 1 ? listed.holders.find(peer => left.has(peer)) : undefined) ??
+        [...left][0]!
+      left.delete(peer)
+      try {
+        const end = await this.#list(peer, stream, from, listed)
+        if (end != null) {
+          ends.push(end)
+        }
+      } catch (err) {
+        failure = err
+      }
+    }
+    if (ends.length === 0 && others.length > 0) {
+      throw failure
+    }
+
+    const isWhole = ends.length === Math.min(others.length, ASKED_MAX)
+
+    return { ...listed, end: isWhole ? ends.sort((a, b) => a - b)[(ends.length - 1) >> 1] : undefined }
+  }
+
+  /**
+   * Adds a node's list of a stream; resolves with the number after its last sealed segment, or undefined if the node
+   * has an older members list than this one, and so may not know the current assignment.
+   */
+  async #list (peer: string, stream: StreamId, from: number, listed: CombinedList): Promise<number | undefined> {
+    const { clock, peers } = this.#options
+    const { members, byNumber } = listed
+    const asOf = peers.membersAsOf()
+    let isOlder = false
+    let next = from
+    let count = 0
+
+    while (count < LIST_MAX) {
+      let answer: LookupAnswer
+      try {
+        answer = await withTimeout(
+          clock,
+          LOOKUP_TIMEOUT_MS,
+          this.#options.signal,
+          async signal => await peers.lookup(peer, { key: { stream }, fromNumber: next, limit: PAGE_SEGMENTS }, signal)
+        )
+      } catch (err) {
+        if (err instanceof StreamNotFoundError) {
+          break
+        }
+        throw err
+      }
+
+      isOlder ||= (answer.membersAsOf ?? asOf) < asOf
+      const descriptor = answer.descriptorBytes && decodeDescriptor(answer.descriptorBytes)
+      listed.keptFrom = Math.max(listed.keptFrom, descriptor?.firstKept?.number ?? 0)
+      if (descriptor != null && descriptor.number >= (listed.newest?.number ?? 0)) {
+        listed.newest = descriptor
+      }
+      listed.holders = answer.tail.shards.map(({ peerId }) => peerId)
+      const before = next
+      for (const { segment, number, shards, sealed } of answer.segments) {
+        // a list is in order, so that no node can name more than one segment for a number
+        if (number < next || count === LIST_MAX) {
+          break
+        }
+        count++
+        if (!sealed) {
+          this.#options.onOpen(stream, segment, shards)
+          break
+        }
+        const known = byNumber.get(number) ?? []
+        const same = known.find(hint => hint.segment === segment)
+        const holders = members.filter(member =>
+          same?.holders.includes(member) === true || shards.some(shard => shard.peerId === member)
+        )
+        // a node that knows a segment only from announcements names its original shards, not the current holders
+        byNumber.set(number, [...known.filter(hint => hint !== same), { segment, holders }])
+        next = number + 1
+      }
+      if (next === before || answer.segments.length < PAGE_SEGMENTS) {
+        break
+      }
+    }
+
+    return isOlder ? undefined : next
+  }
+}

@@ -76,36 +76,14 @@ const CONNECT_OPTIONS = new Options(
  * @throws {NotAllowedError} if the options name a cluster in which the client has no permissions
  */
 export async function connect (options: ConnectOptions = {}): Promise<Client> {
-  const {
-    peers: given,
-    cluster,
-    privateKey,
-    keyFile: ownKeyFile,
-    encryption,
-    credential: ownCredential,
-    signal,
-    ...clientOptions
-  } = CONNECT_OPTIONS.of(options)
-  if (privateKey != null && ownKeyFile != null) {
-    throw new InvalidArgumentError("connect: keyFile and privateKey can't be combined")
-  }
-  signal?.throwIfAborted()
-  const surroundings = { env: process.env, cwd: process.cwd() }
-  const found = given == null ? await findCluster({ key: ownKeyFile }, surroundings) : undefined
-  const keyFile = privateKey == null ? ownKeyFile ?? found?.keyFile : undefined
-  const credential = ownCredential ?? found?.credential
-  const peers = (await Promise.all(
-    [given ?? found!.peers].flat().map(async peer =>
-      typeof peer === 'string' ? await parseAddresses([peer], 'connect: peers', surroundings.cwd) : [peer]
-    )
-  )).flat()
+  const checked = CONNECT_OPTIONS.of(options)
+  const { peers: _, cluster, privateKey, keyFile: __, encryption, credential: ___, signal, ...clientOptions } = checked
+  const { peers, keyFile, credential, catalog: foundCatalog } = await findTarget(checked)
   // Loaded here because only `connect` needs it, and one after the other because Jest fails to link modules that are
   // imported concurrently.
   const { createClientHost } = await import('../transport/client-host.js')
   const { Libp2pNetwork } = await import('../protocols/wire/network.js')
-  const key = privateKey ?? (keyFile == null
-    ? await (await import('@libp2p/crypto/keys')).generateKeyPair('Ed25519')
-    : await (await import('../transport/keys.js')).loadKey(keyFile))
+  const key = privateKey ?? await loadOrGenerateKey(keyFile)
   const host = await createClientHost({ privateKey: key, encryption })
   await host.start()
 
@@ -128,7 +106,7 @@ export async function connect (options: ConnectOptions = {}): Promise<Client> {
         deadlineMs: clientOptions.deadlineMs ?? DEADLINE_MS,
         signal
       })
-    const catalog = clientOptions.catalog ?? found?.catalog ??
+    const catalog = clientOptions.catalog ?? foundCatalog ??
       (cluster == null ? undefined : { cluster, number: 0, segment: cluster })
     const tracker = new MemberTracker({
       network,
@@ -162,6 +140,39 @@ export async function connect (options: ConnectOptions = {}): Promise<Client> {
     await (client == null ? host.stop() : client.close({ timeoutMs: 0 }))
     throw err
   }
+}
+
+/** Returns where to connect, and as whom: by the options, or else as the command line finds its cluster. */
+async function findTarget (options: ReturnType<typeof CONNECT_OPTIONS.of>) {
+  const { peers: given, privateKey, keyFile, credential, signal } = options
+  if (privateKey != null && keyFile != null) {
+    throw new InvalidArgumentError("connect: keyFile and privateKey can't be combined")
+  }
+  signal?.throwIfAborted()
+  const surroundings = { env: process.env, cwd: process.cwd() }
+  const found = given == null ? await findCluster({ key: keyFile }, surroundings) : undefined
+  const peers = await Promise.all(
+    [given ?? found!.peers].flat().map(async peer =>
+      typeof peer === 'string' ? await parseAddresses([peer], 'connect: peers', surroundings.cwd) : [peer]
+    )
+  )
+
+  return {
+    peers: peers.flat(),
+    keyFile: keyFile ?? found?.keyFile,
+    credential: credential ?? found?.credential,
+    catalog: found?.catalog
+  }
+}
+
+async function loadOrGenerateKey (keyFile: string | undefined): Promise<PrivateKey> {
+  if (keyFile == null) {
+    const { generateKeyPair } = await import('@libp2p/crypto/keys')
+    return await generateKeyPair('Ed25519')
+  }
+  const { loadKey } = await import('../transport/keys.js')
+
+  return await loadKey(keyFile)
 }
 
 async function checkCluster (client: Client, cluster: StreamId, signal?: AbortSignal): Promise<void> {

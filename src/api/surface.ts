@@ -6,7 +6,7 @@ export { StreamBlock, toBlocks, VerifiedBatch } from '../client/read/block.js'
 export type { BlockJson, PlainBlock } from '../client/read/block.js'
 export { SurvivorBatch } from '../client/read/survivor-batch.js'
 export type { ReadBatch } from '../client/read/survivor-batch.js'
-export type { CompactOptions } from '../client/options.js'
+export type { CompactOptions } from '../client/stream-settings.js'
 export type { CompactionState } from '../client/partition.js'
 export type { CompactionResult } from '../features/tables/protocol/compaction.pb.js'
 export { ClusterArchive } from '../features/archive/client/cluster-archive.js'
@@ -59,34 +59,30 @@ export { json } from '../client/write/block-data.js'
 export type { BlockData, RecordData } from '../client/write/block-data.js'
 export type { NodeReport, ScrubReport } from '../client/admin/node-reports.js'
 export type {
-  Holdings,
-  NeededSegment,
   KafkaDefaultsOptions,
   RemoveOptions,
   StopOptions,
   ReplaceOptions,
-  SignedStatement,
   TicketOptions,
   UpgradeOptions
 } from '../client/admin/cluster.js'
+export type { Holdings, NeededSegment, SignedStatement } from '../client/admin/holdings.js'
 export type { ClusterVersion, NodeVersion } from '../client/admin/cluster-version.js'
 export type { ClusterUsers, UserOptions } from '../client/admin/users.js'
 export type { CloseOptions } from '../client/closing.js'
 export type {
   CallOptions,
   CatalogPlace,
-  ChangeableSettings,
   ClientOptions,
   CreateStreamOptions,
   InfoOptions,
   OpenStreamOptions,
   RecoverOptions,
   RemoveStreamOptions,
-  RetentionOptions,
   ScrubOptions,
-  StreamSettings,
   TrimOptions
 } from '../client/options.js'
+export type { ChangeableSettings, RetentionOptions, StreamSettings } from '../client/stream-settings.js'
 export type { From, Trust } from '../client/validators.js'
 export type { Ack } from '../chain/ack.js'
 export type { GroupOrder, GroupPause } from '../features/groups/rules/types.js'

@@ -40,14 +40,8 @@ import { ConfirmedNames } from './routing/confirmed-names.js'
 import { MajorityVotes } from './routing/majority-votes.js'
 import { currentSettingsOf, MetadataCache } from './routing/metadata-cache.js'
 import { createTimeoutMs, Router } from './routing/router.js'
-import {
-  CALL_OPTIONS,
-  RECOVER_OPTIONS,
-  REMOVE_OPTIONS,
-  resolveOptions,
-  resolveSettings,
-  SCRUB_OPTIONS
-} from './options.js'
+import { CALL_OPTIONS, RECOVER_OPTIONS, REMOVE_OPTIONS, resolveOptions, SCRUB_OPTIONS } from './options.js'
+import { resolveSettings } from './stream-settings.js'
 import { differencesOf } from './settings-differences.js'
 import { ProvenSegments } from './read/proven-segments.js'
 import { FETCH_BLOCK_OPTIONS } from './read/read-options.js'
@@ -76,9 +70,9 @@ import type {
   OpenStreamOptions,
   RecoverOptions,
   RemoveStreamOptions,
-  ScrubOptions,
-  StreamSettings
+  ScrubOptions
 } from './options.js'
+import type { StreamSettings } from './stream-settings.js'
 import type { NodeConnector } from './ports.js'
 import type { StreamLookups } from './core-stream.js'
 

@@ -1,7 +1,7 @@
 /** Compares the settings that a caller wants with those of an existing stream. */
 import { partitionCountOf } from '../chain/index.js'
 import type { Settings } from '../chain/index.js'
-import type { StreamSettings } from './options.js'
+import type { StreamSettings } from './stream-settings.js'
 
 /**
  * Returns a sentence for each setting that was given and differs, such as `partitions is 1, not 4`. The content

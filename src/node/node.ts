@@ -143,24 +143,23 @@ export async function startNode<C> (
           const path = join(data, OPERATOR_KEY_FILE)
           return await exists(path) ? path : undefined
         },
-        beside: runtime => [
-          disk = new DiskWatch({ storage, hub: runtime.hub, clock: systemClock, log }),
-          new IdleMemory(runtime),
-          metricHistory,
-          ...firstPeers == null
-            ? []
-            : [
-              searchForPeers(firstPeers, {
-                libp2p: host.libp2p,
-                cluster,
-                name: () => core?.name ?? '',
-                members,
-                addresses: () => host.addresses(),
-                incarnation: storage.incarnation,
-                log: logger('members')
-              })
-            ]
-        ],
+        beside: runtime => {
+          disk = new DiskWatch({ storage, hub: runtime.hub, clock: systemClock, log })
+          const services = [disk, new IdleMemory(runtime), metricHistory]
+          if (firstPeers == null) {
+            return services
+          }
+          const search = searchForPeers(firstPeers, {
+            libp2p: host.libp2p,
+            cluster,
+            name: () => core?.name ?? '',
+            members,
+            addresses: () => host.addresses(),
+            incarnation: storage.incarnation,
+            log: logger('members')
+          })
+          return [...services, search]
+        },
         meter: metricHistory,
         metricHistory,
         tracer: await openTelemetry(),

@@ -16,7 +16,7 @@ import { MemberDialer } from './member-dialer.js'
 import { LevelDatastore } from './level-datastore.js'
 import type { ServiceFactoryMap } from 'libp2p'
 import type { Identify } from '@libp2p/identify'
-import type { ComponentLogger, Connection, PeerId, PrivateKey, ServiceMap } from '@libp2p/interface'
+import type { ComponentLogger, Connection, Libp2p, PeerId, PrivateKey, ServiceMap } from '@libp2p/interface'
 import type { TransportManager } from '@libp2p/interface-internal'
 import type { Ping } from '@libp2p/ping'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -108,21 +108,7 @@ export async function createNodeHost<S extends ServiceMap> (
     guard.watch(libp2p)
     const debug = libp2p.logger.forComponent('catenary:members')
     const log = options.log ?? Object.assign(debug, { warn: debug })
-    // libp2p would store every client that has ever connected
-    const forget = (peer: PeerId): void => {
-      if (members?.has(peer.toString()) === false && libp2p.getConnections(peer).length === 0) {
-        libp2p.peerStore.delete(peer).catch((err: unknown) => debug('could not forget peer %s: %e', peer, err))
-      }
-    }
-    libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
-      forget(peer)
-    })
-    // identify may store a client's protocols after it has left, and then its versions in a second write
-    libp2p.addEventListener('peer:update', ({ detail: { peer } }) => {
-      if (peer.protocols.length > 0 || peer.metadata.size > 0) {
-        forget(peer.id)
-      }
-    })
+    forgetClients(libp2p, members)
     const dialer = new MemberDialer(libp2p, log)
     await dialer.set(members?.all() ?? [])
     let following = Promise.resolve()
@@ -207,5 +193,24 @@ function asListenFailure (err: unknown): unknown {
 
   return new InvalidArgumentError(`can't listen on ${reasons.length === 0 ? err.message : reasons.join('; ')}`, {
     cause: err
+  })
+}
+
+/** Deletes what libp2p has stored about a client once it has left. libp2p would keep every peer that ever connected. */
+function forgetClients (libp2p: Libp2p, members: NodeHostOptions['members']): void {
+  const debug = libp2p.logger.forComponent('catenary:members')
+  const forget = (peer: PeerId): void => {
+    if (members?.has(peer.toString()) === false && libp2p.getConnections(peer).length === 0) {
+      libp2p.peerStore.delete(peer).catch((err: unknown) => debug('could not forget peer %s: %e', peer, err))
+    }
+  }
+  libp2p.addEventListener('peer:disconnect', ({ detail: peer }) => {
+    forget(peer)
+  })
+  // identify may store a client's protocols after it has left, and then its versions in a second write
+  libp2p.addEventListener('peer:update', ({ detail: { peer } }) => {
+    if (peer.protocols.length > 0 || peer.metadata.size > 0) {
+      forget(peer.id)
+    }
   })
 }

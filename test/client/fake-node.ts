@@ -18,7 +18,7 @@ import {
   StreamUnavailableError,
   UnknownSegmentError
 } from '../../src/base/errors.js'
-import { resolveSettings } from '../../src/client/options.js'
+import { resolveSettings } from '../../src/client/stream-settings.js'
 import { verifySignature } from '../chain/examples.js'
 import { runOf } from '../chain/signed-stream.js'
 import { patientClock } from '../patient-clock.js'

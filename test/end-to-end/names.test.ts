@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
-import { resolveSettings } from '../../src/client/options.js'
+import { resolveSettings } from '../../src/client/stream-settings.js'
 import { InvalidDescriptorError, StreamExistsError } from '../../src/base/errors.js'
 import { ADMIN } from '../../src/protocols/admin/calls.js'
 import { dialCalls } from '../../src/protocols/wire/calls.js'

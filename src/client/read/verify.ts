@@ -121,30 +121,21 @@ export async function verifyStream (
     { ...context, genesisBytes },
     { ...place, until, limit: 0, waitMs: 0, fresh: last == null ? undefined : 'decided', signal, onPlace }
   )
-  const blocks = { data: 0, seal: 0, producers: 0 }
+  const counts: FrameCounts = { frames: 0, bytes: 0, blocks: { data: 0, seal: 0, producers: 0 }, erased: 0 }
   const segments = new Set<number>()
   const isConfirmed = context.options.trust === 'majority'
   let end = 0
-  let bytes = 0
-  let frames = 0
-  let erased = 0
-  let certificates = 0
   let isReached = last == null
 
   for await (const batch of reader.batches()) {
     start = segments.size === 0 ? batch.from : start // a read by time is placed before its first block
     segments.add(batch.number)
     for (const frame of batch.frames) {
-      const wanted = countWithin(frame, batch.from, batch.to)
-      blocks[BlockKind[frame.kind] as keyof typeof blocks] += wanted
-      certificates += frame.kind === BlockKind.seal && isConfirmed ? wanted : 0
-      bytes += frame.length
-      frames++
-      erased += dataBlocksIn(frame, batch.from, batch.to, true) - dataBlocksIn(frame, batch.from, batch.to)
+      countFrame(counts, frame, batch.from, batch.to)
       isReached ||= last != null && hasBlock(frame, last, to as string)
     }
     end = batch.to
-    onProgress?.({ height: end, end: batch.commitEnd, bytes })
+    onProgress?.({ height: end, end: batch.commitEnd, bytes: counts.bytes })
   }
   start = segments.size === 0 && from instanceof Date ? reader.height : start
   checkOrder(start, last ?? until, 'to')
@@ -157,7 +148,6 @@ export async function verifyStream (
       signal,
       async signal => await context.proven.listSeals(context, 0, trimmed.segments, signal)
     )
-    certificates += trimmed.segments
   }
   if (!isReached || (until != null && end < until)) {
     throw notReached(reader, String(to))
@@ -175,17 +165,26 @@ export async function verifyStream (
     genesis: genesisBytes != null,
     locked: reader.verifier.sealedBy != null && reader.verifier.sealedBy.seal.successor == null,
     segments: segments.size,
-    frames,
-    bytes,
-    blocks,
-    erased,
-    certificates,
+    ...counts,
+    certificates: isConfirmed ? counts.blocks.seal + (trimmed?.segments ?? 0) : 0,
     recoveries: recoveries.filter(recovery => recovery.end <= end)
   }
 }
 
-function countWithin (frame: Frame, from: Height, to: Height): number {
-  return Math.max(0, Math.min(frame.end, to) - Math.max(frame.height, from))
+interface FrameCounts {
+  frames: number
+  bytes: number
+  readonly blocks: Record<keyof VerifyResult['blocks'], number>
+  erased: number
+}
+
+/** Adds a frame to the counts. Only its blocks in `[from, to)` count. */
+function countFrame (counts: FrameCounts, frame: Frame, from: Height, to: Height): void {
+  const kind = BlockKind[frame.kind] as keyof FrameCounts['blocks']
+  counts.frames++
+  counts.bytes += frame.length
+  counts.blocks[kind] += Math.max(0, Math.min(frame.end, to) - Math.max(frame.height, from))
+  counts.erased += dataBlocksIn(frame, from, to, true) - dataBlocksIn(frame, from, to)
 }
 
 function hasBlock (frame: Frame, height: Height, token: string): boolean {

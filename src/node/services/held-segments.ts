@@ -2,7 +2,7 @@ import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Members } from '../../base/members.js'
-import type { Shard } from '../../chain/index.js'
+import type { Shard, StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { AskHeld, HeldSegment } from '../../protocols/admin/service.js'
 import type { Storage } from '../../storage/segment-store.js'
@@ -20,16 +20,38 @@ export interface HeldOptions {
   readonly self: string
 }
 
+type Found = Omit<HeldSegment, 'name' | 'bytes' | 'lacks'> & { readonly stream: StreamId }
+
 /** Returns one page of the segments that a node holds or should hold, as far as this node knows, ordered by id. */
 export async function heldBy (
   { peer, after = '' }: AskHeld,
-  { shards: manager, segments, sealedSegments, members, catalog, storage, self }: HeldOptions
+  options: HeldOptions
 ): Promise<HeldSegment[]> {
+  const { catalog, storage, self } = options
+  const listed = listedSegments(peer, options)
+  const planned = await plannedSegments(peer, options)
+  const unlisted = unlistedSegments(peer, options)
+  const page = [...listed, ...planned, ...unlisted].filter(({ segment }) => segment > after).sort((a, b) =>
+    a.segment < b.segment ? -1 : 1
+  ).slice(0, HELD_PAGE)
+
+  return await Promise.all(page.map(async ({ stream, ...held }) => ({
+    ...held,
+    name: catalog.ownNameOf(stream) ?? '',
+    bytes: storage.fileBytes(held.segment) ?? 0,
+    lacks: peer === self && await storage.shard(held.segment) == null
+  })))
+}
+
+/** Returns the peer's segments among those in this node's lists. */
+function listedSegments (
+  peer: string,
+  { shards: manager, segments, sealedSegments, members, self }: HeldOptions
+): Found[] {
   // treat a draining node as if it stayed, to get the segments that it holds now
   const all = members.all().map(member => member.peerId === peer ? { ...member, isDraining: false } : member)
-  const has = (shards: readonly Shard[]): boolean => shards.some(({ peerId }) => peerId === peer)
 
-  const listed = [...segments.all()].flatMap(entry => {
+  return [...segments.all()].flatMap(entry => {
     const { segment, stream, number, shards } = entry
     if (segments.isArchived(stream, number)) {
       return []
@@ -40,7 +62,7 @@ export async function heldBy (
     const isHolder = !isOpen && segments.holdersOf(entry, all).some(({ peerId }) => peerId === peer)
     // a copy that is on its way to other nodes may still be the only one
     const isKeptHere = peer === self && sealedSegments.serves(segment)
-    if (!has(shards) && !isHolder && !isKeptHere) {
+    if (!hasShard(peer, shards) && !isHolder && !isKeptHere) {
       return []
     }
 
@@ -55,15 +77,19 @@ export async function heldBy (
       shards: shards.length
     }]
   })
-  // include segments that are about to open, which will need a majority of their shards
+}
+
+/** Returns the peer's segments that are about to open. They will need a majority of their shards. */
+async function plannedSegments (peer: string, { shards: manager, segments }: HeldOptions): Promise<Found[]> {
   const sealing = await Promise.all(
     [...manager.owners].filter(({ status: { sealAppended } }) => sealAppended).map(async ({ stream, store }) => ({
       stream,
       next: await successorOf(store)
     }))
   )
-  const planned = sealing.flatMap(({ stream, next }) =>
-    next == null || segments.get(next.segment) != null || !has(next.descriptor.shards) ? [] : [{
+
+  return sealing.flatMap(({ stream, next }) =>
+    next == null || segments.get(next.segment) != null || !hasShard(peer, next.descriptor.shards) ? [] : [{
       segment: next.segment,
       stream,
       number: next.descriptor.number,
@@ -74,10 +100,15 @@ export async function heldBy (
       shards: next.descriptor.shards.length
     }]
   )
-  // include streams without any known segment, by their genesis: otherwise no node would report them. They may have
-  // grown or been trimmed since
-  const unlisted = [...catalog.streams].filter(({ stream, genesis: { descriptor } }) =>
-    segments.get(stream) == null && !segments.isArchived(stream, 0) && has(descriptor.shards)
+}
+
+/**
+ * Returns the first segments that the catalog places on the peer, and that this node's lists lack. Otherwise no node
+ * might report their streams. Such a stream may have grown or been trimmed since its genesis.
+ */
+function unlistedSegments (peer: string, { segments, catalog }: HeldOptions): Found[] {
+  return [...catalog.streams].filter(({ stream, genesis: { descriptor } }) =>
+    segments.get(stream) == null && !segments.isArchived(stream, 0) && hasShard(peer, descriptor.shards)
   )
     .map(({ stream, genesis: { descriptor: { settings, shards } } }) => ({
       segment: stream,
@@ -88,15 +119,8 @@ export async function heldBy (
       copies: segments.isTrimmed(stream, 0) ? 0 : settings.replication,
       shards: shards.length
     }))
+}
 
-  const page = [...listed, ...planned, ...unlisted].filter(({ segment }) => segment > after).sort((a, b) =>
-    a.segment < b.segment ? -1 : 1
-  ).slice(0, HELD_PAGE)
-
-  return await Promise.all(page.map(async ({ stream, ...held }) => ({
-    ...held,
-    name: catalog.ownNameOf(stream) ?? '',
-    bytes: storage.fileBytes(held.segment) ?? 0,
-    lacks: peer === self && await storage.shard(held.segment) == null
-  })))
+function hasShard (peer: string, shards: readonly Shard[]): boolean {
+  return shards.some(({ peerId }) => peerId === peer)
 }

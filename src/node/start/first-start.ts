@@ -108,21 +108,9 @@ interface Newcomer extends Pick<FirstStartOptions, 'announce' | 'etcd' | 'source
  * @throws the signal's reason
  */
 export async function startTogether (folder: string, options: FirstStartOptions): Promise<ClusterFile> {
-  const {
-    listen,
-    announce,
-    zone,
-    sources,
-    joinSecret,
-    etcd,
-    name = hostname(),
-    founders,
-    operators,
-    newDirectory,
-    http,
-    signal,
-    onLog
-  } = FIRST_START.of(options)
+  const checked = FIRST_START.of(options)
+  const { listen, announce, zone, sources, joinSecret, etcd, name = hostname(), founders, operators } = checked
+  const { newDirectory, http, signal, onLog } = checked
   const file = join(folder, CLUSTER_FILE)
   if (await exists(file)) {
     return await inZone(folder, await readClusterFile(file), zone)
@@ -154,69 +142,73 @@ export async function startTogether (folder: string, options: FirstStartOptions)
       unstoppable: () => []
     })
 
+  const newcomer = { folder, name, founders, operators, secret, node, announce, sources, etcd, signal, log, waiting }
   try {
     await endpoint?.start()
     for (;;) {
-      const cluster = await findCluster({
-        folder,
-        name,
-        founders,
-        operators,
-        secret,
-        node,
-        announce,
-        sources,
-        etcd,
-        signal,
-        log,
-        waiting
-      })
-      const isMember = cluster.genesis.descriptor.settings.writers.includes(node.peerId)
-      if (isMember) {
-        await claimFolder(folder, cluster.cluster, node.peerId)
-        await writeFresh(
-          file,
-          formatCluster({ ...cluster, nodes: [node, ...cluster.nodes.filter(({ peerId }) => peerId !== node.peerId)] }),
-          0o644
-        )
-        return await readClusterFile(file)
-      }
-
-      if (!newDirectory && isFounder(cluster, founders, name)) {
-        throw new WrongDirectoryError(
-          folder,
-          `has no node, and cluster ${cluster.cluster} began with one called ${name}: its disk may not be mounted. ${NEW_DIRECTORY_HINT}`
-        )
-      }
-
-      const mismatch = secret.mismatch(cluster)
-      if (mismatch != null) {
-        throw new InvalidArgumentError(`${joinSecret}: ${mismatch}`)
-      }
-
-      try {
-        waiting.for = `cluster ${cluster.cluster} to take it in`
-        const addresses = cluster.nodes.flatMap(({ addresses }) => addresses)
-        const { checkpoint, joinKey, trustKeys } = cluster
-        return await joinCluster(folder, makeTicket(cluster.cluster, addresses, secret.seed, { checkpoint }).text, {
-          joinKey,
-          trustKeys,
-          name,
-          listen: listenAddresses(node),
-          announce,
-          zone,
-          signal,
-          onLog
-        })
-      } catch (err) {
-        if (!(err instanceof CatenaryError && err.retryable)) {
-          throw err
-        }
-        log('cluster %s does not take this node in yet: %s', cluster.cluster, err.message)
+      const entered = await enterCluster(await findCluster(newcomer), newcomer, checked)
+      if (entered != null) {
+        return entered
       }
     }
   } finally {
     await endpoint?.stop()
+  }
+}
+
+/**
+ * Connects the data directory with a cluster, as one of its founders or by joining it. Returns undefined if the cluster
+ * doesn't admit the node yet.
+ */
+async function enterCluster (
+  cluster: ClusterFile,
+  { folder, name, founders, secret, node, announce, signal, log, waiting }: Newcomer,
+  { newDirectory, joinSecret, zone, onLog }: ReturnType<typeof FIRST_START.of>
+): Promise<ClusterFile | undefined> {
+  const file = join(folder, CLUSTER_FILE)
+  const isMember = cluster.genesis.descriptor.settings.writers.includes(node.peerId)
+  if (isMember) {
+    await claimFolder(folder, cluster.cluster, node.peerId)
+    await writeFresh(
+      file,
+      formatCluster({ ...cluster, nodes: [node, ...cluster.nodes.filter(({ peerId }) => peerId !== node.peerId)] }),
+      0o644
+    )
+    return await readClusterFile(file)
+  }
+
+  if (!newDirectory && isFounder(cluster, founders, name)) {
+    throw new WrongDirectoryError(
+      folder,
+      `has no node, and cluster ${cluster.cluster} began with one called ${name}: its disk may not be mounted. ${NEW_DIRECTORY_HINT}`
+    )
+  }
+
+  const mismatch = secret.mismatch(cluster)
+  if (mismatch != null) {
+    throw new InvalidArgumentError(`${joinSecret}: ${mismatch}`)
+  }
+
+  try {
+    waiting.for = `cluster ${cluster.cluster} to take it in`
+    const addresses = cluster.nodes.flatMap(({ addresses }) => addresses)
+    const { checkpoint, joinKey, trustKeys } = cluster
+    return await joinCluster(folder, makeTicket(cluster.cluster, addresses, secret.seed, { checkpoint }).text, {
+      joinKey,
+      trustKeys,
+      name,
+      listen: listenAddresses(node),
+      announce,
+      zone,
+      signal,
+      onLog
+    })
+  } catch (err) {
+    if (!(err instanceof CatenaryError && err.retryable)) {
+      throw err
+    }
+    log('cluster %s does not take this node in yet: %s', cluster.cluster, err.message)
+    return undefined
   }
 }
 
@@ -261,18 +253,8 @@ async function inZone (folder: string, cluster: ClusterFile, zone: string | unde
 
 /** Contacts the other nodes until there is a cluster: an existing one, or one that this node creates with them. */
 async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
-  const {
-    folder,
-    name,
-    node,
-    announce = [],
-    secret,
-    sources,
-    etcd,
-    signal = new AbortController().signal,
-    log,
-    waiting
-  } = newcomer
+  const { folder, name, node, announce = [], secret, sources, etcd, log, waiting } = newcomer
+  const { signal = new AbortController().signal } = newcomer
   const privateKey = await loadOrMakeKey(join(folder, KEY_FILE))
   const planFile = join(folder, PLAN_FILE)
   const saved = await exists(planFile) ? parseCluster(await readFile(planFile, 'utf8')) : undefined
@@ -292,7 +274,6 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
     levelMax: LEVEL_MAX
   })
   const dialer = dialCalls(new Libp2pNetwork(host.libp2p), BOOTSTRAP)
-  /** the last error of each node by peer id, so that each is logged once */
   const refusals = new Map<string, string>()
   let complainAtMs = Infinity
   let finder: PeerFinder | undefined
@@ -303,32 +284,7 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
     await host.start()
     for (;;) {
       await finder.find(signal)
-      const others = (await Promise.all(
-        host.connected().map(async peerId => {
-          try {
-            return [
-              await withTimeout(
-                systemClock,
-                ASK_TIMEOUT_MS,
-                signal,
-                async signal => await secret.ask(dialer, node.peerId, { peerId, addresses: [] }, signal)
-              )
-            ]
-          } catch (err) {
-            signal.throwIfAborted()
-            const { message } = err as Error
-            if (refusals.get(peerId) !== message) {
-              refusals.set(peerId, message)
-              if (err instanceof NotAdmittedError) {
-                log.error('%s is reachable, but has a different join secret', peerId)
-              } else {
-                log('could not get the founding state of %s: %s', peerId, message)
-              }
-            }
-            return []
-          }
-        })
-      )).flat()
+      const others = await askStandings(host.connected(), dialer, refusals, newcomer, signal)
       const next = nextStep(standingOf(standing()), others.map(standingOf), newcomer.founders)
       // no other founder could report an existing cluster to a single founder: it has to ask at least all known nodes
       // first
@@ -374,6 +330,44 @@ async function findCluster (newcomer: Newcomer): Promise<ClusterFile> {
     await finder?.stop()
     await host.stop()
   }
+}
+
+/**
+ * Returns the founding states of the peers that answer.
+ *
+ * @param refusals - the last error of each peer, so that an error isn't logged again in every round
+ */
+async function askStandings (
+  peers: readonly string[],
+  dialer: Parameters<JoinSecret['ask']>[0],
+  refusals: Map<string, string>,
+  { secret, node, log }: Newcomer,
+  signal: AbortSignal
+): Promise<NodeStanding[]> {
+  const answers = await Promise.all(peers.map(async peerId => {
+    try {
+      return await withTimeout(
+        systemClock,
+        ASK_TIMEOUT_MS,
+        signal,
+        async signal => await secret.ask(dialer, node.peerId, { peerId, addresses: [] }, signal)
+      )
+    } catch (err) {
+      signal.throwIfAborted()
+      const { message } = err as Error
+      if (refusals.get(peerId) !== message) {
+        refusals.set(peerId, message)
+        if (err instanceof NotAdmittedError) {
+          log.error('%s is reachable, but has a different join secret', peerId)
+        } else {
+          log('could not get the founding state of %s: %s', peerId, message)
+        }
+      }
+      return undefined
+    }
+  }))
+
+  return answers.filter(answer => answer != null)
 }
 
 /** Creates a plan for a cluster of these founders, without any other nodes. */

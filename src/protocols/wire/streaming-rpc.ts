@@ -8,6 +8,7 @@ import { encodeFailed, throwIfFailed } from './errors.js'
 import { IdleStreamPool } from './idle-stream-pool.js'
 import { ReceiveWindow, SendWindow, WINDOW_BYTES } from './window.js'
 import { demandLevel, strictly, withNeed } from '../../base/level.js'
+import type { ClusterLevel } from '../../base/level.js'
 import type { Lane } from './admission.js'
 import type { Use } from '../../access/rights.js'
 import type { Channel } from './channel.js'
@@ -134,7 +135,6 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
   ): Promise<void> {
     const [request, need] = withNeed(() => definition.decodeRequest(message))
     const cluster = gate.levelFor(definition.between)
-    const fitting = <T>(decode: () => T): T => strictly(decode, cluster.catalog.level)
     const window = new SendWindow(windowFor(definition, request))
     const stop = new AbortController()
     // keeps the single listener at the signal for all waits of this run
@@ -147,23 +147,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
         stop.abort()
       }
     })
-    let hear: ((message: ClientMessage) => void) | undefined
-    const early: ClientMessage[] = []
-    let earlyBytes = 0
-    const deaf = channel.onMessage(message => {
-      if ('decodeCredit' in definition) {
-        window.grant(fitting(() => definition.decodeCredit(message)))
-      } else if (hear == null) {
-        earlyBytes += message.length
-        // until there is a listener, the caller has to wait
-        if (earlyBytes > definition.requestBytesMax) {
-          throw new ProtocolError(`${peer} sent more than ${definition.requestBytesMax} bytes before it was answered`)
-        }
-        early.push(fitting(() => definition.decodeClientMessage(message)))
-      } else {
-        hear(fitting(() => definition.decodeClientMessage(message)))
-      }
-    })
+    const caller = listenToCaller(channel, peer, definition, window, cluster)
     const isAbandoned = (): boolean => stop.signal.aborted
     const ofPeer = channels.get(peer) ?? new Set()
     channels.set(peer, ofPeer.add(channel))
@@ -176,10 +160,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
       if (need != null) {
         await demandLevel(need, cluster)
       }
-      const answering = answers(request, peer, stop.signal, listener => {
-        hear = listener
-        early.splice(0).forEach(listener)
-      })
+      const answering = answers(request, peer, stop.signal, caller.listen)
       for await (const event of answering) {
         const bytes = definition.bytesOf(event)
         while (bytes > 0 && window.bytes <= 0 && !stop.signal.aborted) {
@@ -218,9 +199,43 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
       if (ofPeer.size === 0) {
         channels.delete(peer)
       }
-      deaf()
+      caller.stop()
     }
   }
+}
+
+/** Receives the caller's messages during one run: credit goes to the window, and other messages to a listener. */
+function listenToCaller<Request, Event, ClientMessage> (
+  channel: Channel,
+  peer: string,
+  definition: ServerStream<Request, Event> | BidiStream<Request, Event, ClientMessage>,
+  window: SendWindow,
+  cluster: ClusterLevel
+): { readonly listen: Listen<ClientMessage>, readonly stop: () => void } {
+  const fitting = <T>(decode: () => T): T => strictly(decode, cluster.catalog.level)
+  let hear: ((message: ClientMessage) => void) | undefined
+  const early: ClientMessage[] = []
+  let earlyBytes = 0
+  const stop = channel.onMessage(message => {
+    if ('decodeCredit' in definition) {
+      window.grant(fitting(() => definition.decodeCredit(message)))
+    } else if (hear == null) {
+      earlyBytes += message.length
+      // until there is a listener, the caller has to wait
+      if (earlyBytes > definition.requestBytesMax) {
+        throw new ProtocolError(`${peer} sent more than ${definition.requestBytesMax} bytes before it was answered`)
+      }
+      early.push(fitting(() => definition.decodeClientMessage(message)))
+    } else {
+      hear(fitting(() => definition.decodeClientMessage(message)))
+    }
+  })
+  const listen: Listen<ClientMessage> = listener => {
+    hear = listener
+    early.splice(0).forEach(listener)
+  }
+
+  return { listen, stop }
 }
 
 function windowFor<Request> ({ windowOf }: Pick<Answers<Request, never>, 'windowOf'>, request: Request): number {

@@ -9,10 +9,10 @@ import {
 import { checkConfigsSize } from '../../../cluster/state/kafka-configs.js'
 import { CONFIG_TYPE, HEARTBEAT_EVERY_MS, itemsOf, SESSION_MS, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
-import { resolveCompact } from '../../../client/options.js'
+import { resolveCompact } from '../../../client/stream-settings.js'
 import type { Compact, Compression, Settings } from '../../../chain/index.js'
 import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
-import type { RetentionOptions } from '../../../client/options.js'
+import type { RetentionOptions } from '../../../client/stream-settings.js'
 import type { KafkaDefaults } from '../../../protocols/admin/service.js'
 
 export const REPLICATION_DEFAULT = 3

@@ -2,7 +2,7 @@ import { pipelineProducerId, pipelineProducerName, pipelineStreamName } from '..
 import { StreamNotFoundError, TailMismatchError } from '../../../base/errors.js'
 import { signPipelineCheckpoint } from './checkpoint.js'
 import type { Signer, StreamId } from '../../../chain/index.js'
-import type { StreamSettings } from '../../../client/options.js'
+import type { StreamSettings } from '../../../client/stream-settings.js'
 import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
 import type { Producer } from '../../../client/write/sequence-writer.js'
 

@@ -5,7 +5,7 @@ import { partitionOfRecord } from '../../../chain/partitioner.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { howToGet } from '../../../protocols/find/service.js'
 import type { Height } from '../../../chain/index.js'
-import type { ChangeableSettings } from '../../../client/options.js'
+import type { ChangeableSettings } from '../../../client/stream-settings.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 

@@ -1,0 +1,141 @@
+/** Combines the nodes' reports about one node's segments, to find out whether the cluster can do without that node. */
+import { majority } from '../../chain/index.js'
+import type { SegmentId, Statement } from '../../chain/index.js'
+import type { HeldSegment } from '../../protocols/admin/service.js'
+
+/** A segment that still needs a node. */
+export interface NeededSegment {
+  readonly segment: SegmentId
+  /** the stream's name */
+  readonly name: string
+  readonly number: number
+  /** it is written to, and the node has one of its shards */
+  readonly isOpen: boolean
+  /** remaining nodes that have all of it, or a shard of it while it is open, and how many should */
+  readonly copies: number
+  readonly wanted: number
+  /** size of its file, as far as known */
+  readonly bytes: number
+  /** without the node it can't be read, or, if it is open, can't be written to */
+  readonly isLost: boolean
+}
+
+/** A node's statement of the segments that it holds, and its signed form for `readStatement` to verify. */
+export interface SignedStatement {
+  readonly statement: Statement
+  readonly bytes: Uint8Array
+}
+
+/** A node's segments, and those that would have too few copies without it. */
+export interface Holdings {
+  /** number of segments that the node stores or should store */
+  readonly segments: number
+  /** size of their files */
+  readonly bytes: number
+  readonly needed: readonly NeededSegment[]
+  /** signed statements of the other nodes about their copies, if the node drains */
+  readonly statements: readonly SignedStatement[]
+}
+
+/** A segment, with the remaining nodes that report a copy of it. */
+export type HeldCopies = HeldSegment & { readonly holders: Set<string> }
+
+export class HoldingsCount {
+  readonly #peerId: string
+  readonly #remaining: readonly string[]
+  readonly #found = new Map<SegmentId, HeldCopies>()
+  /** the sealed segments that the node lacks. Removing the node doesn't reduce their copies */
+  readonly #lacking = new Set<SegmentId>()
+  readonly #reportedByOthers = new Set<SegmentId>()
+
+  /**
+   * @param peerId - the node whose segments are counted
+   * @param remaining - the other nodes that stay in the cluster
+   */
+  constructor (peerId: string, remaining: readonly string[]) {
+    this.#peerId = peerId
+    this.#remaining = remaining
+  }
+
+  /** Adds what the node `reporter` knows about one of the segments. */
+  add (reporter: string, held: HeldSegment): void {
+    const known = this.#found.get(held.segment) ?? { ...held, holders: new Set<string>() }
+    this.#found.set(held.segment, {
+      ...known,
+      // A node that knows the seal is ahead of the other nodes, so its report wins.
+      isOpen: known.isOpen && held.isOpen,
+      ...copiesNeeded(known, held),
+      bytes: Math.max(known.bytes, held.bytes)
+    })
+    if (held.isHere && this.#remaining.includes(reporter)) {
+      known.holders.add(reporter)
+    }
+    if (held.lacks && reporter === this.#peerId) {
+      this.#lacking.add(held.segment)
+    }
+    if (reporter !== this.#peerId) {
+      this.#reportedByOthers.add(held.segment)
+    }
+  }
+
+  /**
+   * Returns the holdings, after all reports were added.
+   *
+   * @param answering - the remaining nodes that can be asked
+   * @param areSigned - count a copy only if its holder signs a statement about it
+   * @param sign - collects the statements of the holders of these segments
+   */
+  async finish (
+    answering: readonly string[],
+    areSigned: boolean,
+    sign: (segments: readonly HeldCopies[]) => Promise<SignedStatement[]>
+  ): Promise<Holdings> {
+    const found = [...this.#found.values()]
+    // The node may keep a segment only until its new holders have copied it. No other node reports such a segment, so
+    // all of them are asked for a statement about it.
+    const unlisted = found.filter(({ segment, isOpen }) => !isOpen && !this.#reportedByOthers.has(segment))
+    for (const { holders } of unlisted) {
+      answering.forEach(peer => holders.add(peer))
+    }
+    const statements = await sign(areSigned ? found : unlisted)
+
+    return {
+      segments: found.length,
+      bytes: found.reduce((sum, { bytes }) => sum + bytes, 0),
+      statements,
+      needed: found.flatMap(held => this.#asNeeded(held, areSigned, statements) ?? [])
+    }
+  }
+
+  /** Returns undefined if the segment has enough copies without the node. */
+  #asNeeded (held: HeldCopies, areSigned: boolean, statements: readonly SignedStatement[]): NeededSegment | undefined {
+    const { segment, name, number, isOpen, shards, bytes, holders } = held
+    const hasSigned = (holder: string): boolean =>
+      statements.some(({ statement }) => statement.peerId === holder && statement.segments.includes(segment))
+    const isReportEnough = isOpen || (!areSigned && this.#reportedByOthers.has(segment))
+    const copies = isReportEnough ? holders.size : [...holders].filter(hasSigned).length
+    const wanted = Math.min(held.copies, this.#remaining.length)
+    if (!isOpen && (copies >= wanted || this.#lacking.has(segment))) {
+      return undefined
+    }
+
+    return {
+      segment,
+      name,
+      number,
+      isOpen,
+      copies,
+      wanted,
+      bytes,
+      isLost: isOpen ? copies < majority(shards) : copies === 0
+    }
+  }
+}
+
+/** Returns how many copies a segment needs, by the one of two reports that knows more of its stream. */
+function copiesNeeded (one: HeldSegment, other: HeldSegment): Pick<HeldSegment, 'copies' | 'copiesAsOf'> {
+  const isTrimmed = one.copies === 0 || other.copies === 0
+  const { copies, copiesAsOf } = (other.copiesAsOf ?? 0) > (one.copiesAsOf ?? 0) ? other : one
+
+  return { copies: isTrimmed ? 0 : copies, copiesAsOf }
+}

@@ -1,0 +1,255 @@
+/** The settings of a stream as a caller gives them, and their conversion to those in its descriptors. */
+import {
+  COMPACT_LAG_MS_MIN,
+  COMPRESSIONS,
+  FRAME_BYTES_MAX,
+  FRAME_HEADER_BYTES,
+  isStreamName,
+  kindOf,
+  LARGE_BLOCK_BYTES_MAX,
+  PARTITIONS_MAX,
+  SEGMENT_BYTES_DEFAULT,
+  SEGMENT_BYTES_MAX,
+  SEGMENT_BYTES_MIN,
+  SHARDS_MAX,
+  STREAM_NAME_WORDS,
+  whyNotCompact,
+  whyNotKeyIndex,
+  whyNotPartitions
+} from '../chain/index.js'
+import { InvalidArgumentError } from '../base/errors.js'
+import { custom, flag, group, oneOf, Options, whole } from '../base/options.js'
+import { peersOrAll } from './validators.js'
+import type { OptionTable } from '../base/options.js'
+import type { Compact, Compression, Content, Settings } from '../chain/index.js'
+import type { SettingsChange } from '../protocols/admin/service.js'
+
+/** The settings of a new stream. All have defaults. */
+export interface StreamSettings {
+  /**
+   * number of partitions, 1 to 1,024; it can only grow. Each has its own master and all settings, keeps what
+   * `retention` says, and keeps the order of its own records @default 1
+   */
+  readonly partitions?: number | undefined
+  /**
+   * shards of each segment, 1 to 9; a smaller cluster has fewer. Writes and reads of the open segment need a majority
+   * of them, so of two they need both @default 3
+   */
+  readonly replication?: number | undefined
+  /** bytes of a segment, 64 KiB to 1 GiB @default 64 MiB */
+  readonly segmentBytes?: number | undefined
+  /** maximum bytes of a frame, up to 1 MiB and up to an eighth of the segment @default 1 MiB */
+  readonly frameBytesMax?: number | undefined
+  /**
+   * maximum bytes of a block's data, from 1 MiB to 8 MiB + 64 KiB. A block that exceeds a frame gets a larger one of
+   * its own. It can only be increased @default what fits a frame
+   */
+  readonly blockBytesMax?: number | undefined
+  /** `sync`: every acknowledgement waits for the disks; `interval`: disks are synced within 50 ms @default 'sync' */
+  readonly durability?: 'sync' | 'interval' | undefined
+  /**
+   * which data the nodes store and send compressed. `producer`: what its producer has compressed; `zstd`: everything;
+   * `none`: nothing. A change applies to new segments @default 'producer'
+   */
+  readonly compression?: Compression | undefined
+  /**
+   * `bytes`: a block holds arbitrary bytes; `records`: it has a key, headers and a value, which groups and tools
+   * understand. It never changes @default 'bytes', or 'records' with `keyIndex`
+   */
+  readonly content?: Content | undefined
+  /**
+   * whether nodes index the keys of records, for tables and reads by key. The stream isn't archived then, and can't get
+   * more partitions @default false
+   */
+  readonly keyIndex?: boolean | undefined
+  /**
+   * whether a record is refused outside the partition of its key. A table with several partitions can only be viewed
+   * and watched without it. Turning it on reads the whole stream @default true with `keyIndex`
+   */
+  readonly placedKeys?: boolean | undefined
+  /** keep only the latest record of each key. It implies `keyIndex` @default false */
+  readonly compact?: boolean | CompactOptions | undefined
+  /**
+   * whether the data of single blocks may be erased later. A segment keeps what it was created with @default true
+   */
+  readonly erasable?: boolean | undefined
+  /** peer ids that may append, or `*` for everyone, in addition to admins and grants @default none */
+  readonly writers?: readonly string[] | undefined
+  /** peer ids that may read, or `*` for everyone, in addition to admins and grants @default none */
+  readonly readers?: readonly string[] | undefined
+  /** peer ids that have full access and may grant permissions @default the creator */
+  readonly admins?: readonly string[] | undefined
+  /** minimum retention @default everything */
+  readonly retention?: RetentionOptions | undefined
+}
+
+/** When a stream is compacted. A change replaces all three values. */
+export interface CompactOptions {
+  /** younger records aren't compacted, in ms @default 2 minutes, which is also the minimum */
+  readonly minLagMs?: number | undefined
+  /**
+   * a compaction starts at the latest when a record or an expired tombstone has waited this long, in ms
+   * @default 7 days, or `minLagMs` if that is longer
+   */
+  readonly maxLagMs?: number | undefined
+  /** a tombstone stays at least this long after its first compaction, in ms @default 1 day */
+  readonly tombstoneMs?: number | undefined
+}
+
+/** The settings that can change during a stream's life. */
+export type ChangeableSettings = Omit<StreamSettings, 'content'>
+
+/**
+ * How much of a stream is kept: a segment goes when it is wanted by none of what is given. Without any, everything is
+ * kept.
+ */
+export interface RetentionOptions {
+  /** the newest bytes, as segments' files take them */
+  readonly bytes?: number | undefined
+  /** what isn't older, in ms */
+  readonly ageMs?: number | undefined
+  /** the newest segments that were sealed because they were full */
+  readonly segments?: number | undefined
+}
+
+const streamName = custom<string>(STREAM_NAME_WORDS, value => typeof value === 'string' && isStreamName(value)).needed
+
+const DAY_MS = 24 * 3_600_000
+const COMPACT_OPTIONS = new Options(
+  'compact',
+  {
+    minLagMs: whole(COMPACT_LAG_MS_MIN).or(COMPACT_LAG_MS_MIN),
+    maxLagMs: whole(COMPACT_LAG_MS_MIN),
+    tombstoneMs: whole(0).or(DAY_MS)
+  } satisfies OptionTable<CompactOptions>
+)
+
+/** Applies the defaults of the setting `compact`. @throws {InvalidArgumentError} naming the invalid value */
+export function resolveCompact (given: true | CompactOptions): Compact {
+  const { minLagMs, maxLagMs = Math.max(7 * DAY_MS, minLagMs), tombstoneMs } = COMPACT_OPTIONS.of(
+    given === true ? {} : given
+  )
+  if (minLagMs > maxLagMs) {
+    throw new InvalidArgumentError(`compact: minLagMs is ${minLagMs}, which is more than maxLagMs, ${maxLagMs}`)
+  }
+
+  return { minLagMs, maxLagMs, tombstoneMs }
+}
+
+const SETTINGS_TABLE = {
+  replication: whole(1, SHARDS_MAX),
+  segmentBytes: whole(SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX),
+  frameBytesMax: whole(FRAME_HEADER_BYTES + 8, FRAME_BYTES_MAX),
+  blockBytesMax: whole(FRAME_BYTES_MAX, LARGE_BLOCK_BYTES_MAX),
+  durability: oneOf('sync', 'interval'),
+  compression: oneOf(...COMPRESSIONS),
+  erasable: flag,
+  keyIndex: flag,
+  placedKeys: flag,
+  compact: custom<boolean | CompactOptions>(
+    'true, false or an object',
+    value => ['boolean', 'object'].includes(typeof value)
+  ),
+  writers: peersOrAll,
+  readers: peersOrAll,
+  admins: peersOrAll,
+  retention: group<RetentionOptions>({ bytes: whole(1), ageMs: whole(1), segments: whole(1) })
+} satisfies OptionTable<Omit<ChangeableSettings, 'partitions'>>
+
+export const STREAM_SETTINGS = new Options(
+  'createStream',
+  {
+    ...SETTINGS_TABLE,
+    replication: SETTINGS_TABLE.replication.or(3),
+    segmentBytes: SETTINGS_TABLE.segmentBytes.or(SEGMENT_BYTES_DEFAULT),
+    frameBytesMax: SETTINGS_TABLE.frameBytesMax.or(FRAME_BYTES_MAX),
+    durability: SETTINGS_TABLE.durability.or('sync'),
+    erasable: flag.or(true),
+    content: oneOf('bytes', 'records'),
+    writers: peersOrAll.or([]),
+    readers: peersOrAll.or([]),
+    admins: peersOrAll,
+    partitions: whole(1, PARTITIONS_MAX)
+  } satisfies OptionTable<StreamSettings>
+)
+
+const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
+
+/**
+ * Validates the options of a new stream. Its creator is its admin unless others are named. @throws
+ * {InvalidArgumentError} naming what is wrong
+ */
+export function resolveSettings (
+  name: string,
+  settings: StreamSettings,
+  creator: string
+): Settings {
+  const {
+    retention,
+    admins = [creator],
+    erasable,
+    blockBytesMax,
+    compression = 'producer',
+    compact: compacting = false,
+    keyIndex = compacting !== false,
+    placedKeys = keyIndex,
+    partitions = 1,
+    ...resolved
+  } = STREAM_SETTINGS.of(
+    settings
+  )
+  const { content = keyIndex ? 'records' : 'bytes' } = resolved
+  const compact = compacting === false ? undefined : resolveCompact(compacting)
+  streamName.check(name, 'createStream: name')
+  const obstacle = (partitions > 1 ? whyNotPartitions(name, partitions) : undefined) ??
+    whyNotCompact({ name, content, keyIndex, compact, partitions }) ??
+    (keyIndex ? whyNotKeyIndex({ name, content }) : undefined)
+  if (obstacle != null) {
+    throw new InvalidArgumentError(`createStream: ${obstacle}`)
+  }
+  const kept = retention == null || Object.values(retention).every(value => value == null)
+    ? {}
+    : { retention: resolveRetention(retention) }
+
+  return {
+    name,
+    ...resolved,
+    content,
+    ...blockBytesMax == null ? {} : { blockBytesMax },
+    ...compression === 'producer' ? {} : { compression },
+    ...keyIndex ? { keyIndex } : {},
+    ...placedKeys ? { placedKeys } : {},
+    ...compact == null ? {} : { compact },
+    ...partitions > 1 ? { partitions } : {},
+    ...erasable && kindOf(name).holds === 'data' ? { erasable } : {},
+    admins,
+    ...kept
+  }
+}
+
+/**
+ * Validates a change of a stream's settings. @throws {InvalidArgumentError} if a setting is invalid or none is given
+ */
+export function resolveChange (settings: ChangeableSettings): SettingsChange {
+  const { retention, compact, ...others } = CHANGED_SETTINGS.of(settings)
+  let resolved: object = others
+  if (compact === false) {
+    resolved = { ...others, compact: { minLagMs: 0, maxLagMs: 0, tombstoneMs: 0 } }
+  } else if (compact != null) {
+    resolved = { ...others, keyIndex: others.keyIndex ?? true, compact: resolveCompact(compact) }
+  }
+  const change = Object.fromEntries(
+    Object.entries(resolved).filter(([, value]) => value !== undefined)
+  ) as SettingsChange
+  if (retention == null && Object.keys(change).length === 0) {
+    throw new InvalidArgumentError('alter: no settings given')
+  }
+
+  return retention == null ? change : { ...change, retention: resolveRetention(retention) }
+}
+
+function resolveRetention (
+  { bytes = 0, ageMs = 0, segments = 0 }: RetentionOptions
+): NonNullable<Settings['retention']> {
+  return { bytes, ageMs, segments }
+}

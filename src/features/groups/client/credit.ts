@@ -15,7 +15,8 @@ export class Credit {
   #moreMs: number
 
   constructor (least: number, nowMs: number) {
-    this.blocks = this.#least = least
+    this.blocks = least
+    this.#least = least
     this.#moreMs = nowMs
   }
 
@@ -63,6 +64,7 @@ export class Credit {
   }
 
   end (): void {
-    this.blocks = this.#least = 0
+    this.blocks = 0
+    this.#least = 0
   }
 }

@@ -158,7 +158,8 @@ export abstract class GroupConsumer {
     signal?.throwIfAborted()
     const { clock } = this.#context.options
     const lateMs = clock.nowMs() + (waitMs ?? Infinity)
-    const fetching = this.#fetching ??= this.#startFetching(count)
+    this.#fetching ??= this.#startFetching(count)
+    const fetching = this.#fetching
     const member = await joined(fetching.member, { clock, waitMs, signal }).finally(() => {
       if (fetching.hasFailed && this.#fetching === fetching) {
         this.#fetching = undefined // this call reports the failure; the next one tries again
@@ -222,7 +223,10 @@ export abstract class GroupConsumer {
       await members.return()
     }
     const fetching: Fetching = {
-      member: members.next().then(({ value }) => joined = value as Supply),
+      member: members.next().then(({ value }) => {
+        joined = value as Supply
+        return joined
+      }),
       hasFailed: false,
       given: [],
       end

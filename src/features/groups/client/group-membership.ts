@@ -61,11 +61,13 @@ export class GroupMembership implements Membership {
   async create (limits: CallLimits, starts?: readonly Height[]): Promise<GroupReport> {
     const { stream, connector, router } = this.#source.context
     const { order, leaseMs = SESSION_TIMEOUT_MS, sessionTimeoutMs = leaseMs, maxDeliveries = 0, from } = this.#options
-    const start = from === 'start'
-      ? 0
-      : from === 'end'
-      ? undefined
-      : this.#start ??= await this.#source.heightOf(from, { signal: limits.signal })
+    let start: Height | undefined
+    if (from === 'start') {
+      start = 0
+    } else if (from !== 'end') {
+      this.#start ??= await this.#source.heightOf(from, { signal: limits.signal })
+      start = this.#start
+    }
     const request = {
       source: stream,
       name: this.name,

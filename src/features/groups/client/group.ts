@@ -80,12 +80,13 @@ class PoolMembership implements Membership {
   }
 
   #of (partition: number): GroupMembership {
-    return this.#memberships[partition] ??= new GroupMembership(
+    this.#memberships[partition] ??= new GroupMembership(
       this.#partitions.at(partition),
       this.name,
       // partition 0 has already reported settings that differ, and the others take them over
       partition === 0 ? this.#options : GROUP_OPTIONS.of({ from: 'start', deadLetters: this.#options.deadLetters })
     )
+    return this.#memberships[partition]
   }
 }
 

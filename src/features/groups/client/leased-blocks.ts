@@ -57,6 +57,8 @@ export class LeasedBlocks {
   /** blocks of a key are delivered one at a time, each after the decision about the previous one */
   readonly waitsForKeys: boolean
   readonly #order: GroupOrder
+  /** the key of all blocks if the order doesn't depend on their own keys */
+  readonly #sharedKey: number
   readonly #holder: Holder
   /** leased blocks still to be read, in order */
   #parts: Part[] = []
@@ -91,6 +93,7 @@ export class LeasedBlocks {
   constructor (order: GroupOrder, holder: Holder, isKeyTogether = false) {
     this.waitsForKeys = order !== 'any' && !isKeyTogether
     this.#order = order
+    this.#sharedKey = this.waitsForKeys ? ONE_KEY : NO_KEY
     this.#holder = holder
   }
 
@@ -115,6 +118,11 @@ export class LeasedBlocks {
     const waiting = [...this.#next, ...[...this.#keys.values()].flatMap(queue => [...queue ?? []])]
 
     return [...[...this.#handedOut].flat(), ...waiting].filter(isUnsettled)
+  }
+
+  /** Returns the blocks that a caller has received and not settled. */
+  delivered (): Delivery[] {
+    return this.unsettled().filter(({ sinceMs }) => sinceMs !== -1)
   }
 
   take (leased: Lease): void {
@@ -282,7 +290,7 @@ export class LeasedBlocks {
         if (piece.lost.length > 0 && isIn(piece.lost, cursor.height)) {
           continue
         }
-        const key = keys != null ? keys[cursor.index]! : this.waitsForKeys ? ONE_KEY : NO_KEY
+        const key = keys == null ? this.#sharedKey : keys[cursor.index]!
         const delivery = new Delivery(new StreamBlock(segment, cursor, descriptorBytes), lease, key, this.#holder)
         if (key === NO_KEY || this.#isFirst(delivery)) {
           return delivery
@@ -395,7 +403,8 @@ export class LeasedBlocks {
   /** Uses kept frames. In an ordered group it skips none: a later block would be delivered before it. */
   #fillByKept (): void {
     // survivors have a frame each, so there may be thousands
-    const [first, end] = [this.#parts[0]?.from ?? Infinity, this.#parts.at(-1)?.to ?? 0]
+    const first = this.#parts[0]?.from ?? Infinity
+    const end = this.#parts.at(-1)?.to ?? 0
     const near = this.#kept.filter(({ frame }) => frame.height < end && first < frame.end)
     for (const kept of near.sort((a, b) => a.frame.height - b.frame.height)) {
       if (this.#order === 'any' || kept.frame.height <= (this.#parts[0]?.from ?? 0)) {
@@ -417,7 +426,8 @@ export class LeasedBlocks {
     const within = this.#parts.slice(first, end)
     const keys = this.waitsForKeys && this.#order === 'key' ? keysOf(frame) : undefined
     for (const part of within.filter(({ to }) => to > frame.height)) {
-      const [from, to] = [Math.max(part.from, frame.height), Math.min(part.to, frame.end)]
+      const from = Math.max(part.from, frame.height)
+      const to = Math.min(part.to, frame.end)
       const cursor = frame.cursor()
       while (cursor.height + 1 < from) {
         cursor.next()

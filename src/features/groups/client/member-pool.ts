@@ -192,7 +192,11 @@ export class MemberPool implements Supply {
 
   /** Returns up to `most` blocks of the next member that has any, or only of the given one. */
   #poll (most: number, only?: Member): Delivery[] {
-    for (const member of only == null ? this.#ready : this.#ready.has(only) ? [only] : []) {
+    if (only != null && !this.#ready.has(only)) {
+      return []
+    }
+    const members = only == null ? this.#ready : [only]
+    for (const member of members) {
       // it is added again, after the others, if it has delivered any
       this.#ready.delete(member)
       let ready: Delivery[]
@@ -212,7 +216,8 @@ export class MemberPool implements Supply {
   }
 
   async #change (untilMs: number, signal: AbortSignal | undefined): Promise<void> {
-    const changed = this.#changed ??= Promise.withResolvers()
+    this.#changed ??= Promise.withResolvers()
+    const changed = this.#changed
     const disarm = untilMs === Infinity ? undefined : this.#clock.after(untilMs - this.#clock.nowMs(), () => {
       this.#notify()
     })
@@ -348,7 +353,7 @@ export class MemberPool implements Supply {
 
   async #vacate (partition: number, seat: Seat): Promise<void> {
     this.#stopServing(seat)
-    await (seat.leaving ??= seat.joining.then(async () => {
+    seat.leaving ??= seat.joining.then(async () => {
       if (seat.member != null) {
         await seat.membership.leave(seat.member)
       }
@@ -356,7 +361,8 @@ export class MemberPool implements Supply {
       if (!this.hasEnded) {
         this.#onPause(partition, undefined)
       }
-    }))
+    })
+    await seat.leaving
   }
 
   async #leave (): Promise<void> {

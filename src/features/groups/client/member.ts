@@ -1,7 +1,7 @@
 /** A member of a group: receives leases, reads the leased blocks, and delivers them to handlers. */
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
-import { ClosedError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { ClosedError } from '../../../base/errors.js'
 import { joined } from '../../../chain/heights.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { ABANDONED, DEAD_LETTERS_FULL } from '../rules/reasons.js'
@@ -9,10 +9,10 @@ import { CoordinatorLink } from './coordinator-link.js'
 import { Credit } from './credit.js'
 import { ANEW_MS, TURN_MS } from './group-options.js'
 import { Settlements } from './settlements.js'
-import { SourceReader } from './source-reader.js'
 import { LeasedBlocks } from './leased-blocks.js'
 import { nextTurn } from '../../../base/clock.js'
-import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import { HandlerWatch } from './handler-watch.js'
+import { readLeases } from './read-leases.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { GroupPause } from '../rules/types.js'
 import type { GroupReport, Settlement } from '../protocol/service.js'
@@ -20,18 +20,12 @@ import type { ReaderContext } from '../../../client/read/read-plan.js'
 import type { Subscriber, Decision } from './coordinator-link.js'
 import type { Delivery, Holder, SettleOptions } from './delivery.js'
 import type { Part } from './leased-blocks.js'
-import type { ReadBatch } from '../../../client/read/survivor-batch.js'
+import type { LeaseReadingOptions } from './read-leases.js'
 
 const LOOK_EVERY_MS = 1_000
 /** heartbeat interval of a member without blocks, in ms: each costs its coordinator the same */
 const LOOK_IDLE_MS = 5_000
-/** maximum bytes that are read ahead of the handlers */
-const READY_BYTES_MAX = 2 * 1024 * 1024
-/** maximum bytes of blocks that wait for others of their key: blocks of other keys may follow them */
-const WAITING_BYTES_MAX = 32 * 1024 * 1024
 const LEAVE_MS = 5_000
-/** pause after a read of the source has failed at its deadline, in ms */
-const READ_AGAIN_MS = 1_000
 /** longest delay that separates the abandoned blocks of different partitions, in ms */
 const SEPARATE_MS = 1_000
 /** a member returns blocks beyond this multiple of its credit, for others that may be free */
@@ -81,15 +75,7 @@ export interface MemberOptions {
   readonly pool?: Pool | undefined
   /** aborts when the client is closed: no more requests are sent */
   readonly closed?: AbortSignal
-  /**
-   * reads the source's frames from a height up to another one or without end; `last` is the batch that was read before
-   */
-  readonly read: (
-    from: Height,
-    until: Height | undefined,
-    signal: AbortSignal,
-    last?: ReadBatch
-  ) => AsyncIterable<ReadBatch>
+  readonly read: LeaseReadingOptions['read']
 }
 
 /** Joins the group when it is created, and stays until it leaves. */
@@ -120,8 +106,7 @@ export class Member implements Holder {
   #isStuck = false
   /** last known turn of the event loop, in ms */
   #turnedMs = 0
-  /** stops the timer for handlers that take too long */
-  #unwatch: (() => void) | undefined
+  readonly #handlers: HandlerWatch
   /** the source has ended, and all its blocks are done */
   #hasEnded = false
   /** the group's current pause */
@@ -134,7 +119,8 @@ export class Member implements Holder {
     this.#leased = new LeasedBlocks(options.group.order, this, options.isKeyTogether)
     this.#takenMs = clock.nowMs()
     this.#credit = new Credit(options.concurrency, this.#takenMs)
-    const [member, left] = [this.#asSubscriber(), this.#leaving.signal]
+    const member = this.#asSubscriber()
+    const left = this.#leaving.signal
     this.#link = new CoordinatorLink({ context: options.context, member, left, session: options.pool?.session })
     this.#settlements = new Settlements({
       link: this.#link,
@@ -143,6 +129,17 @@ export class Member implements Holder {
       deadlineMs: options.context.options.deadlineMs,
       left,
       closed: options.closed
+    })
+    this.#handlers = new HandlerWatch({
+      leased: this.#leased,
+      clock,
+      maxHandleMs: options.maxHandleMs,
+      fail: (late, reason) => {
+        // The handler may still finish. Its result counts unless another member has the block by then.
+        this.#settlements.settle(partsOf(late), 'failed', { options: { reason }, deliveries: late }).catch(
+          () => {/* another member has the block already */}
+        )
+      }
     })
     this.#ending = new AnySignal(signal)
     const fail = (err: unknown): void => {
@@ -178,7 +175,7 @@ export class Member implements Holder {
 
   /** true while a caller has blocks that it hasn't settled */
   get isBusy (): boolean {
-    return this.#delivered().length > 0
+    return this.#leased.delivered().length > 0
   }
 
   /** resolves when it has left */
@@ -330,7 +327,7 @@ export class Member implements Holder {
    * @param isAlone - false if the consumer abandons blocks of other partitions too
    */
   abandon (isAlone = true): void {
-    const delivered = this.#delivered().sort((a, b) => a.block.height - b.block.height)
+    const delivered = this.#leased.delivered().sort((a, b) => a.block.height - b.block.height)
     if (delivered.length === 1 && !isAlone) {
       // the coordinator would blame a single block. After a random delay, it is probably delivered without the others
       const delayMs = Math.floor(this.#options.context.options.clock.random() * SEPARATE_MS)
@@ -338,11 +335,6 @@ export class Member implements Holder {
     } else {
       void this.settle(delivered, 'failed', { reason: ABANDONED })
     }
-  }
-
-  /** Returns the blocks that a caller has received and not settled. */
-  #delivered (): Delivery[] {
-    return this.#leased.unsettled().filter(({ sinceMs }) => sinceMs !== -1)
   }
 
   /** Accepts no more blocks and returns the unsettled ones. Resolves once the group has confirmed that. */
@@ -464,7 +456,8 @@ export class Member implements Holder {
   /** Waits for a change. Returns false after the time limit or at the end. @throws the signal's reason, if it aborts */
   async #waitForChange (untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock } = this.#options.context.options
-    const news = this.#news ??= Promise.withResolvers()
+    this.#news ??= Promise.withResolvers()
+    const news = this.#news
     const disarm = untilMs === Infinity ? () => {} : clock.after(untilMs - clock.nowMs(), news.resolve)
     const either = new AnySignal(this.#ending.signal, signal)
     try {
@@ -479,101 +472,22 @@ export class Member implements Holder {
     }
   }
 
-  /** Reads the leased blocks, and continues beyond them if the next ones will probably be leased to this member. */
   async #read (signal: AbortSignal): Promise<void> {
-    const leased = this.#leased
-    let reader: SourceReader | undefined
-    let last: ReadBatch | undefined
-    while (true) {
-      const isWanted = leased.hasToRead
-      const hasRoom = isWanted
-        ? leased.readyBytes < READY_BYTES_MAX && leased.waitingBytes < WAITING_BYTES_MAX
-        : leased.isAlone && leased.hasRoomAhead
-      if (!hasRoom || !(isWanted || reader?.hasMore === true)) {
-        await this.#waitForChange(Infinity, signal)
-        continue
-      }
-      const { from, to } = isWanted ? leased.toRead() : { from: reader!.at, to: reader!.at }
-      let isNew = false
-      if (reader == null || !leased.isNear(reader.at, from)) {
-        isNew = true
-        await reader?.end()
-        // nodes send survivors in large parts, which the next leases need as well
-        const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
-        reader = new SourceReader(
-          this.#options.read(from, until === Infinity ? undefined : until, signal, last),
-          from,
-          until
-        )
-      }
-      try {
-        const batch = await reader.next()
-        if (batch == null) {
-          if (isNew) {
-            // a recovery has cut these blocks off, and the coordinator is about to take them back
-            await pause(this.#options.context.options.clock, READ_AGAIN_MS, signal)
-          }
-          reader = undefined
-        } else {
-          last = batch
-          const superseded = batch instanceof SurvivorBatch ? leased.forgetMissing(batch) : []
-          leased.fill(batch)
-          if (superseded.length > 0) {
-            this.#settlements.settle(superseded, 'done').catch(() => {/* another member notices the same */})
-          }
-          this.#notify()
-        }
-      } catch (err) {
-        reader = undefined
-        if (err instanceof TrimmedError) {
-          // these blocks no longer exist: report that, so that the group counts them as done
-          this.#settlements.settle(leased.forgetBelow(err.height), 'trimmed').catch(
-            () => {/* another member notices the same */}
-          )
-        } else if (err instanceof LostBlocksError) {
-          last = undefined
-        } else if (isRetryable(err)) {
-          this.#handBack() // others may reach what this one doesn't
-          await pause(this.#options.context.options.clock, READ_AGAIN_MS, signal)
-        } else {
-          throw err
-        }
-      }
-    }
+    await readLeases({
+      leased: this.#leased,
+      settlements: this.#settlements,
+      clock: this.#options.context.options.clock,
+      read: this.#options.read,
+      waitForChange: async () => await this.#waitForChange(Infinity, signal),
+      notify: () => this.#notify(),
+      handBack: () => this.#handBack()
+    }, signal)
   }
 
-  /** Revokes blocks whose handlers take too long. */
   #watchHandlers (): void {
-    const { maxHandleMs, context: { options: { clock } } } = this.#options
-    if (this.#unwatch != null || this.#options.isDoneFirst) {
-      return
+    if (!this.#options.isDoneFirst) {
+      this.#handlers.start()
     }
-    const look = (): void => {
-      const handedOut = this.#delivered()
-      // one reading of the clock, so that each block is either revoked or watched further
-      const nowMs = clock.nowMs()
-      const isLate = ({ sinceMs }: Delivery): boolean => nowMs - sinceMs >= maxHandleMs
-      const late = handedOut.filter(isLate)
-      if (late.length > 0) {
-        const reason = `it wasn't settled within maxHandleMs, ${maxHandleMs} ms, and working() wasn't called`
-        // a caller that has fetched several blocks may have stopped at any of them
-        const isAbandoned = late.length > 1 && late.every(({ isAtHandler }) => !isAtHandler)
-        const options = { reason: isAbandoned ? ABANDONED : reason }
-        // the handler may still finish, which counts unless another member has the block by then
-        this.#settlements.settle(partsOf(late), 'failed', { options, deliveries: late }).catch(
-          () => {/* another member has it already */}
-        )
-        late.forEach(delivery => {
-          this.#leased.loseOne(delivery, reason)
-        })
-      }
-      const next = handedOut.filter(delivery => !isLate(delivery)).reduce(
-        (next, { sinceMs }) => Math.min(next, sinceMs),
-        Infinity
-      )
-      this.#unwatch = next === Infinity ? undefined : clock.after(Math.max(1, next + maxHandleMs - nowMs), look)
-    }
-    this.#unwatch = clock.after(maxHandleMs, look)
   }
 
   /**
@@ -654,7 +568,7 @@ export class Member implements Holder {
     await this.#settlements.leave(limit).catch(() => {})
     this.#leaving.abort(new ClosedError('the member has left its group'))
     await this.#subscription
-    this.#unwatch?.()
+    this.#handlers.stop()
     this.#settlements.close()
     this.#leased.lose(joined(this.#leased.parts()), 'the member has left its group')
   }

@@ -182,7 +182,9 @@ export class Settlements {
 
   /** Returns as many settlements as fit into one request. */
   #nextSettling (): Settling[] {
-    let [parts, reasons, count] = [0, 0, 0]
+    let parts = 0
+    let reasons = 0
+    let count = 0
     for (const { parts: { length }, options } of this.#settling) {
       parts += length
       reasons += length * reasonBytesOf(options) // each may have its own lease

@@ -3,7 +3,7 @@ import { BlockKind } from '../../../chain/index.js'
 import { TrimmedError } from '../../../base/errors.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Clock } from '../../../base/clock.js'
-import type { Height } from '../../../chain/index.js'
+import type { Frame, Height } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { GroupState } from '../rules/group-state.js'
 import type { GroupLag } from '../protocol/service.js'
@@ -24,31 +24,36 @@ export async function lagOf (
   { countedBytes = COUNTED_BYTES, signal }: LagOptions = {}
 ): Promise<GroupLag> {
   const from = state.floor
-  let [blocks, bytes, read, at] = [0, 0, 0, from]
+  let blocks = 0
+  let bytes = 0
+  let read = 0
+  let at = from
   let oldest: number | undefined
-
-  try {
-    for await (
-      const { frames, to } of from < end
-        ? source.batches({ from, until: end, horizon: ANY_HORIZON, signal })
-        : []
-    ) {
-      for (const frame of frames) {
-        let height = frame.height
-        for (const data of frame.kind === BlockKind.data ? frame.data() : []) {
-          if (height >= from && state.isLeft(height)) {
-            oldest ??= frame.timestamp
-            blocks++
-            bytes += data.length
-          }
-          height++
-        }
-        read += frame.length
-        at = frame.end
+  const count = (frame: Frame): void => {
+    let height = frame.height
+    for (const data of frame.data()) {
+      if (height >= from && state.isLeft(height)) {
+        oldest ??= frame.timestamp
+        blocks++
+        bytes += data.length
       }
-      at = Math.max(at, to)
-      if (read >= countedBytes) {
-        break
+      height++
+    }
+  }
+  try {
+    if (from < end) {
+      for await (const { frames, to } of source.batches({ from, until: end, horizon: ANY_HORIZON, signal })) {
+        for (const frame of frames) {
+          if (frame.kind === BlockKind.data) {
+            count(frame)
+          }
+          read += frame.length
+          at = frame.end
+        }
+        at = Math.max(at, to)
+        if (read >= countedBytes) {
+          break
+        }
       }
     }
   } catch (err) {

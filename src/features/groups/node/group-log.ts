@@ -112,7 +112,8 @@ export async function readHistory (log: GroupLog, stream: StreamId, signal: Abor
 
 /** Computes a group's current state from its history. */
 export function stateOf ({ start, decided }: GroupHistory, clock: Pick<Clock, 'nowMs' | 'nowMicros'>): GroupState {
-  const [nowMs, nowMicros] = [clock.nowMs(), clock.nowMicros()]
+  const nowMs = clock.nowMs()
+  const nowMicros = clock.nowMicros()
   // delays count from the time of their commit
   const then = (timestamp: Timestamp): number => nowMs - Math.max(0, nowMicros - timestamp) / 1000
   const state = new GroupState(start, then(decided[0]!.timestamp))

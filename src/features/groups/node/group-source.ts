@@ -17,7 +17,7 @@ import { InvalidArgumentError, LostBlocksError, TrimmedError } from '../../../ba
 import { isIn, runsOf } from '../../../chain/heights.js'
 import { SourceCutError } from './source-feed.js'
 import { heightAfter, localFrames } from '../../../node/services/local-frames.js'
-import type { GroupSource } from './source-feed.js'
+import type { FoundBlocks, GroupSource, SourcePart } from './source-feed.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
@@ -25,6 +25,8 @@ import type { GroupOrder, SourceBlocks, SourcePosition } from '../rules/types.js
 import type { FramesPart, LocalReaders } from '../../../node/services/local-frames.js'
 import type { Counter, Meter } from '../../../base/meter.js'
 import type { Logger } from '../../../base/log.js'
+import type { Run } from '../../../chain/heights.js'
+import type { Partition } from '../../../client/partition.js'
 
 /**
  * maximum bytes that are combined while more is available: a step of a group costs the same for one frame and for many
@@ -41,133 +43,155 @@ export interface GroupSourceOptions extends LocalReaders {
 }
 
 export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSource {
-  const { client, catalog, meter, logger } = node
-
   return {
     failedBlocks: async (heights, signal) => {
-      const blocks = await failedBlocksOf(await client.openPartition(id, { signal }), heights, signal)
+      const blocks = await failedBlocksOf(await node.client.openPartition(id, { signal }), heights, signal)
       // the node that sent them may not know of an erasure yet
-      const erased = catalog.dueErasures(id) ?? []
+      const erased = node.catalog.dueErasures(id) ?? []
       return new Map([...blocks].filter(([height]) => !isIn(erased, height)))
     },
-    search: async (range, keys, signal) => {
-      const stream = await client.openPartition(id, { signal })
-      const found: Array<{ readonly height: Height, readonly key: number }> = []
-      const recoveries = await stream.recoveries({ signal })
-      /** the group's position can be at the end of a gap, after which no block exists yet */
-      const skipped = (height: Height): Height =>
-        recoveries.reduce((at, each) => recoveryThatLost([each], at)?.resumeAt ?? at, height)
-      let at = skipped(range.from)
-      let bytes = 0
-      try {
-        for await (const { frames, survivors } of at < range.to ? localFrames(node, id, { from: at, signal }) : []) {
-          for (const frame of (survivors?.frames ?? frames).filter(({ end }) => end > at)) {
-            if (frame.kind === BlockKind.data) {
-              keysOf(frame).forEach((key, index) => {
-                if (keys.has(key) && frame.height + index >= at) {
-                  found.push({ height: frame.height + index, key })
-                }
-              })
-            }
-            bytes += frame.length
-            at = skipped(frame.end)
-          }
-          at = Math.max(at, survivors?.to ?? 0)
-          if (at >= range.to || found.length >= FOUND_BLOCKS || bytes >= SEARCHED_BYTES) {
-            break
-          }
-        }
-      } catch (err) {
-        if (!(err instanceof TrimmedError)) {
-          throw err
-        }
-        at = Math.max(at, err.height) // the blocks below were trimmed
-      }
+    search: async (range, keys, signal) => await searchSource(id, node, range, keys, signal),
+    follow: (from, order, signal) => followSource(id, node, from, order, signal)
+  }
+}
 
-      return { runs: runsOf(found.map(({ height }) => height)), keys: Int32Array.from(found, ({ key }) => key), to: at }
-    },
-    async *follow (from, order, signal) {
-      const stream = await client.openPartition(id, { signal })
-      let at = from
-      /** @throws {SourceCutError} if the position is at the cut of a recovery, or between it and the end of its gap */
-      const checkCut = async (): Promise<void> => {
-        const recovery = recoveryThatLost(await stream.recoveries({ signal }), at.height)
-        if (recovery != null) {
-          throw new SourceCutError(recovery)
-        }
-      }
-      await checkCut()
-
-      let blocks: SourceBlocks[] = []
-      let bytes = 0
-      /** the deletes below this height don't concern the group, or were reported */
-      let accountedTo: Height | undefined
-      try {
-        for await (const part of localFrames(node, id, { from: at.height, signal })) {
-          const { frames, commitEnd, survivors } = part
-          if (survivors != null) {
-            const { start, deletesEnd } = decodeDescriptor(survivors.descriptorBytes!).compacted!
-            accountedTo ??= from.horizon ?? (from.height <= start ? survivors.horizon : 0)
-            if (deletesEnd > Math.max(accountedTo, at.height)) {
-              accountedTo = deletesEnd
-              missedDeletes(meter).add()
-              logger('groups').error(
-                'a group of %s may have missed deletes: tombstones after its position, %d, were dropped',
-                stream.name,
-                at.height
-              )
-            }
-            blocks = blocks.concat(survivorRuns(survivors, { ...at, horizon: accountedTo }, order))
-            bytes += survivors.survivors.reduce((sum, { bytes }) => sum + bytes.length, 0)
-            at = { height: survivors.to, hash: blocks.at(-1)!.hash }
+/** Implements `GroupSource.search`. */
+async function searchSource (
+  id: StreamId,
+  node: GroupSourceOptions,
+  range: Run,
+  keys: ReadonlySet<number>,
+  signal: AbortSignal
+): Promise<FoundBlocks> {
+  const stream = await node.client.openPartition(id, { signal })
+  const found: Array<{ readonly height: Height, readonly key: number }> = []
+  const recoveries = await stream.recoveries({ signal })
+  /** the group's position can be at the end of a gap, after which no block exists yet */
+  const skipped = (height: Height): Height =>
+    recoveries.reduce((at, each) => recoveryThatLost([each], at)?.resumeAt ?? at, height)
+  let at = skipped(range.from)
+  let bytes = 0
+  try {
+    if (at < range.to) {
+      for await (const { frames, survivors } of localFrames(node, id, { from: at, signal })) {
+        for (const frame of (survivors?.frames ?? frames).filter(({ end }) => end > at)) {
+          if (frame.kind === BlockKind.data) {
+            keysOf(frame).forEach((key, index) => {
+              if (keys.has(key) && frame.height + index >= at) {
+                found.push({ height: frame.height + index, key })
+              }
+            })
           }
-          accountedTo ??= 0
-          for (const frame of frames.filter(({ end }) => end > at.height)) {
-            if (at.height < frame.height) {
-              await checkCut()
-              // only a seal of a trimmed segment can be missing here
-              blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
-              at = { height: frame.height, hash: toHex(frame.prevHash) }
-            } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
-              await checkCut()
-              throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
-            }
-            const fence = order === 'any' ? undefined : fenceAt(frame, part)
-            if (fence != null && at.height === frame.height) {
-              // the group's position stays before the fence, so that the next coordinator waits here, too
-              yield { blocks, hasMore: false, fence }
-              blocks = []
-            }
-            blocks.push(blocksOf(frame, at.height, order))
-            bytes += frame.length
-            at = { height: blocks.at(-1)!.to, hash: blocks.at(-1)!.hash }
-          }
-          if (at.height < commitEnd && bytes < GATHERED_BYTES) {
-            continue
-          }
-          // the next segment's blocks follow when they arrive
-          yield { blocks, hasMore: at.height < commitEnd }
-          blocks = []
-          bytes = 0
+          bytes += frame.length
+          at = skipped(frame.end)
         }
-      } catch (err) {
-        if (err instanceof LostBlocksError) {
-          await checkCut()
+        at = Math.max(at, survivors?.to ?? 0)
+        if (at >= range.to || found.length >= FOUND_BLOCKS || bytes >= SEARCHED_BYTES) {
+          break
         }
-        if (err instanceof TrimmedError) {
-          // a gap among the trimmed heights doesn't count as lost blocks
-          const gap = (await stream.recoveries({ signal })).find(({ cut, resumeAt }) =>
-            at.height < cut && resumeAt <= err.height
-          )
-          throw gap == null ? err : new TrimmedError(id, gap.cut, gap.segment)
-        }
-        throw err
-      }
-      if (blocks.length > 0) {
-        yield { blocks, hasMore: false }
       }
     }
+  } catch (err) {
+    if (!(err instanceof TrimmedError)) {
+      throw err
+    }
+    at = Math.max(at, err.height) // the blocks below were trimmed
   }
+
+  return { runs: runsOf(found.map(({ height }) => height)), keys: Int32Array.from(found, ({ key }) => key), to: at }
+}
+
+/** Implements `GroupSource.follow`. */
+async function* followSource (
+  id: StreamId,
+  node: GroupSourceOptions,
+  from: SourcePosition,
+  order: GroupOrder,
+  signal: AbortSignal
+): AsyncGenerator<SourcePart, void, undefined> {
+  const stream = await node.client.openPartition(id, { signal })
+  let at = from
+  await checkNotCut(stream, at.height, signal)
+  let blocks: SourceBlocks[] = []
+  let bytes = 0
+  /** the deletes below this height don't concern the group, or were reported */
+  let accountedTo: Height | undefined
+  try {
+    for await (const part of localFrames(node, id, { from: at.height, signal })) {
+      const { frames, commitEnd, survivors } = part
+      if (survivors != null) {
+        const { start, deletesEnd } = decodeDescriptor(survivors.descriptorBytes!).compacted!
+        accountedTo ??= from.horizon ?? (from.height <= start ? survivors.horizon : 0)
+        if (deletesEnd > Math.max(accountedTo, at.height)) {
+          accountedTo = deletesEnd
+          reportMissedDeletes(node, stream, at.height)
+        }
+        blocks = blocks.concat(survivorRuns(survivors, { ...at, horizon: accountedTo }, order))
+        bytes += survivors.survivors.reduce((sum, { bytes }) => sum + bytes.length, 0)
+        at = { height: survivors.to, hash: blocks.at(-1)!.hash }
+      }
+      accountedTo ??= 0
+      for (const frame of frames.filter(({ end }) => end > at.height)) {
+        if (at.height < frame.height) {
+          await checkNotCut(stream, at.height, signal)
+          // only a seal of a trimmed segment can be missing here
+          blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
+          at = { height: frame.height, hash: toHex(frame.prevHash) }
+        } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
+          await checkNotCut(stream, at.height, signal)
+          throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
+        }
+        const fence = order === 'any' ? undefined : fenceAt(frame, part)
+        if (fence != null && at.height === frame.height) {
+          // the group's position stays before the fence, so that the next coordinator waits here, too
+          yield { blocks, hasMore: false, fence }
+          blocks = []
+        }
+        blocks.push(blocksOf(frame, at.height, order))
+        bytes += frame.length
+        at = { height: blocks.at(-1)!.to, hash: blocks.at(-1)!.hash }
+      }
+      if (at.height < commitEnd && bytes < GATHERED_BYTES) {
+        continue
+      }
+      // the next segment's blocks follow when they arrive
+      yield { blocks, hasMore: at.height < commitEnd }
+      blocks = []
+      bytes = 0
+    }
+  } catch (err) {
+    if (err instanceof LostBlocksError) {
+      await checkNotCut(stream, at.height, signal)
+    }
+    if (err instanceof TrimmedError) {
+      // a gap among the trimmed heights doesn't count as lost blocks
+      const gap = (await stream.recoveries({ signal })).find(({ cut, resumeAt }) =>
+        at.height < cut && resumeAt <= err.height
+      )
+      throw gap == null ? err : new TrimmedError(id, gap.cut, gap.segment)
+    }
+    throw err
+  }
+  if (blocks.length > 0) {
+    yield { blocks, hasMore: false }
+  }
+}
+
+/** @throws {SourceCutError} if a height is at the cut of a recovery, or between the cut and the end of its gap */
+async function checkNotCut (stream: Partition, height: Height, signal: AbortSignal): Promise<void> {
+  const recovery = recoveryThatLost(await stream.recoveries({ signal }), height)
+  if (recovery != null) {
+    throw new SourceCutError(recovery)
+  }
+}
+
+function reportMissedDeletes ({ meter, logger }: GroupSourceOptions, { name }: Partition, height: Height): void {
+  missedDeletes(meter).add()
+  logger('groups').error(
+    'a group of %s may have missed deletes: tombstones after its position, %d, were dropped',
+    name,
+    height
+  )
 }
 
 /** Returns the number of partitions that a segment states. */
@@ -208,13 +232,16 @@ function survivorRuns (batch: SurvivorBatch, from: SourcePosition, order: GroupO
     return key == null ? 0 : hashOfKey(key)
   })
   const blocks: SourceBlocks[] = []
-  let [at, index] = [from.height, 0]
+  let at = from.height
+  let index = 0
   for (const run of [...runsOf(survivors.map(({ height }) => height)), { from: end, to: end }]) {
     if (at < run.from) {
       blocks.push({ from: at, to: run.from, isData: false, hash: hashAt(run.from) })
     }
     if (run.from < run.to) {
-      blocks.push({ ...run, isData: true, keys: keys?.subarray(index, index += run.to - run.from), hash: UNKNOWN_HASH })
+      const first = index
+      index += run.to - run.from
+      blocks.push({ ...run, isData: true, keys: keys?.subarray(first, index), hash: UNKNOWN_HASH })
     }
     at = run.to
   }

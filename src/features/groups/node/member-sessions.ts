@@ -107,31 +107,13 @@ export class MemberSessions {
       }
       wake.resolve()
     }
-    const stop = [
-      onAbort(signal, () => {
-        wake.resolve()
-      }),
-      onAbort(ending, () => {
-        wake.resolve()
-      })
-    ]
+    const stop = [signal, ending].map(each => onAbort(each, () => wake.resolve()))
 
     this.#owner.sendLeases(session, send)
     const listener: Subscriber = { peer, send, isCut: false }
     this.#members.set(session, listener)
     this.#owner.happen({ type: 'credit', session, blocks, isFirst: true })
-    let unheard = 0
-    onSaid?.(({ id, ...said }) => {
-      const size = said.leases.reduce((sum, { runs }) => sum + runs.length, 1)
-      unheard += size
-      if (unheard > TOLD_RUNS_MAX) {
-        throw new BusyError(`session ${session} sends more results than the group can process`)
-      }
-      this.#owner.settle({ session, ...said }).then(runs => {
-        unheard -= size
-        send({ type: 'settled', id, runs })
-      }, () => {/* it ends, and the member receives the reason */})
-    })
+    onSaid?.(this.#listenerFor(session, send))
 
     try {
       while (!signal.aborted) {
@@ -156,6 +138,22 @@ export class MemberSessions {
         this.#owner.happen({ type: 'credit', session, blocks: 0 })
         this.#clock.delay(REJOIN_MS, ending).then(leave, () => {})
       }
+    }
+  }
+
+  /** Returns the function that handles a member's messages. It throws if too many of them are still unanswered. */
+  #listenerFor (session: string, send: (message: MemberMessage) => void): (message: SubscriberMessage) => void {
+    let unheard = 0
+    return ({ id, ...said }) => {
+      const size = said.leases.reduce((sum, { runs }) => sum + runs.length, 1)
+      unheard += size
+      if (unheard > TOLD_RUNS_MAX) {
+        throw new BusyError(`session ${session} sends more results than the group can process`)
+      }
+      this.#owner.settle({ session, ...said }).then(runs => {
+        unheard -= size
+        send({ type: 'settled', id, runs })
+      }, () => {/* it ends, and the member receives the reason */})
     }
   }
 }

@@ -43,7 +43,8 @@ export const settledLeaseField: FieldType<Omit<SettledLease, 'runs'> & { runs: U
     return {
       lease,
       get runs () {
-        return runs ??= runsField.decode(bytes, name)
+        runs ??= runsField.decode(bytes, name)
+        return runs
       },
       how,
       delayMs,

@@ -348,7 +348,11 @@ function snapshotFromPb (
         delayMs
       }
       let index = 0
-      return runs.map(({ from, to }) => ({ from, to, keys: keys?.subarray(index, index += to - from), ...alike }))
+      return runs.map(({ from, to }) => {
+        const first = index
+        index += to - from
+        return { from, to, keys: keys?.subarray(first, index), ...alike }
+      })
     }).sort((a, b) => a.from - b.from)
   }
 }

@@ -234,7 +234,8 @@ export class GroupState {
         for (const height of [...this.deadLetters.keys()].filter(height => height >= command.to.height)) {
           this.deadLetters.delete(height)
         }
-        this.leasesBeforeMove = this.leasesAtMove = this.leases
+        this.leasesBeforeMove = this.leases
+        this.leasesAtMove = this.leases
         this.next = command.to
         this.backlog = []
         this.sourceEnded = false
@@ -301,11 +302,13 @@ export class GroupState {
 
   /** Returns how many blocks these would add to the state. */
   sizeOf ({ from, to, isData, keys }: SourceBlocks): number {
-    return !isData
-      ? 0
-      : keys == null || this.deferred.size === 0
-      ? to - from
-      : keys.reduce((sum, key) => sum + (this.deferred.has(key) ? 0 : 1), 0)
+    if (!isData) {
+      return 0
+    }
+    if (keys == null || this.deferred.size === 0) {
+      return to - from
+    }
+    return keys.reduce((sum, key) => sum + (this.deferred.has(key) ? 0 : 1), 0)
   }
 
   /**
@@ -351,7 +354,10 @@ export class GroupState {
 
   /** Returns the key of a block of the span, `NO_KEY` if it has none or needs none. */
   keyOf ({ from, keys }: Span, height: Height): number {
-    return keys != null ? keys[height - from]! : this.settings.order === 'strict' ? ONE_KEY : NO_KEY
+    if (keys != null) {
+      return keys[height - from]!
+    }
+    return this.settings.order === 'strict' ? ONE_KEY : NO_KEY
   }
 
   #take ({ runs, keys, to }: Extract<GroupCommand, { type: 'taken' }>): void {
@@ -534,7 +540,8 @@ export class GroupState {
   #addWhere (runs: readonly Run[], keys: Int32Array, isWanted: (key: number, height: Height) => boolean): void {
     let index = 0
     for (const { from, to } of runs) {
-      const ofRun = keys.subarray(index, index += to - from)
+      const ofRun = keys.subarray(index, index + to - from)
+      index += to - from
       let first = from
       for (let height = this.deferred.size === 0 ? to : from; height < to; height++) {
         if (!isWanted(ofRun[height - from]!, height)) {

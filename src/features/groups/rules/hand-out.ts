@@ -75,9 +75,11 @@ export function handOut (work: Work): void {
         if ((isFull(state) && !defer(work)) || !take(work, session, credit)) {
           break
         }
-      } else if (
-        !(hasOldClaims &&= halve(state, session, CLAIM_MS)) && (isFull(state) || !take(work, session, credit))
-      ) {
+      } else {
+        hasOldClaims &&= halve(state, session, CLAIM_MS)
+        if (hasOldClaims || (!isFull(state) && take(work, session, credit))) {
+          continue
+        }
         if (!isShort(credit, session.held) || (state.hasMore && !isFull(state))) {
           break // it has enough for now, or gets more immediately
         }
@@ -319,7 +321,22 @@ function available (
       most
     )
   }
+  return availableInOrder(state, session, isOpen, most, cursor)
+}
 
+/**
+ * Does the work of `available` for a group with an order. It walks through the free blocks from the cursor on. Once a
+ * block can't go to this session, its key is added to `cursor.waiting`, so that no later block of the key passes it.
+ *
+ * @param isOpen - returns true if nothing but the order could keep these blocks from being leased now
+ */
+function availableInOrder (
+  state: GroupState,
+  session: string,
+  isOpen: (span: Span) => boolean,
+  most: number,
+  cursor: Cursor
+): Span[] {
   const { waiting } = cursor
   const stuck = stuckBlocks(state)
   cursor.at = Math.max(cursor.at, stuck.to)
@@ -412,7 +429,8 @@ function halve (state: GroupState, session: Session, leastMs: number): boolean {
     if (untouched.length === 0) {
       other.claim = undefined
     } else {
-      ;[oldest, left] = [other, untouched]
+      oldest = other
+      left = untouched
     }
   }
   if (oldest?.claim == null) {

@@ -58,16 +58,15 @@ export class SpanList {
 
   /** Iterates over the spans, starting with the one that contains the height, or else the next one after it. */
   *after (height: Height): Generator<Span, void, undefined> {
-    for (
-      let number = this.#chunkAt(height), index = indexIn(this.#chunks[number]?.spans ?? [], height);
-      number < this.#chunks.length;
-      number++, index = 0
-    ) {
+    let number = this.#chunkAt(height)
+    let index = indexIn(this.#chunks[number]?.spans ?? [], height)
+    for (; number < this.#chunks.length; number++) {
       const { spans } = this.#chunks[number]!
       for (; index < spans.length; index++) {
         this.visited++
         yield spans[index]!
       }
+      index = 0
     }
   }
 
@@ -127,11 +126,9 @@ export class SpanList {
   within (runs: readonly Run[]): Span[] {
     const found: Span[] = []
     for (const { from, to } of runs) {
-      for (
-        let number = this.#chunkAt(from), index = indexIn(this.#chunks[number]?.spans ?? [], from);
-        number < this.#chunks.length;
-        number++, index = 0
-      ) {
+      let number = this.#chunkAt(from)
+      let index = indexIn(this.#chunks[number]?.spans ?? [], from)
+      for (; number < this.#chunks.length; number++) {
         const { spans } = this.#chunks[number]!
         for (; index < spans.length && spans[index]!.from < to; index++) {
           found.push(partOf(spans[index]!, from, to))
@@ -139,6 +136,7 @@ export class SpanList {
         if (index < spans.length) {
           break
         }
+        index = 0
       }
     }
     this.visited += runs.length + found.length
@@ -253,7 +251,10 @@ export class SpanList {
 
   #summaryOf (chunk: Chunk): Summary {
     if (chunk.summary == null) {
-      let [hasUntouched, hasSuspects, firstDueMs, lastDueMs] = [false, false, Infinity, -Infinity]
+      let hasUntouched = false
+      let hasSuspects = false
+      let firstDueMs = Infinity
+      let lastDueMs = -Infinity
       for (const { isLeased, lease, most, notBeforeMs } of chunk.spans) {
         if (!isLeased) {
           hasUntouched ||= lease === 0
@@ -308,7 +309,8 @@ export class SpanList {
 
 /** Returns the part of a span between two heights, which must not be empty. */
 export function partOf (span: Span, from: Height, to: Height): Span {
-  const [first, end] = [Math.max(span.from, from), Math.min(span.to, to)]
+  const first = Math.max(span.from, from)
+  const end = Math.min(span.to, to)
 
   if (first === span.from && end === span.to) {
     return span

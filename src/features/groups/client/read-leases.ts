@@ -1,0 +1,102 @@
+import { pause } from '../../../base/deadline.js'
+import { LostBlocksError, TrimmedError } from '../../../base/errors.js'
+import { isRetryable } from '../../../client/routing/attempts.js'
+import { SourceReader } from './source-reader.js'
+import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import type { Height } from '../../../chain/index.js'
+import type { ReadBatch } from '../../../client/read/survivor-batch.js'
+import type { Clock } from '../../../base/clock.js'
+import type { LeasedBlocks } from './leased-blocks.js'
+import type { Settlements } from './settlements.js'
+
+/** the maximum number of bytes that are read ahead of the handlers */
+const READY_BYTES_MAX = 2 * 1024 * 1024
+/** the maximum size of the blocks that wait for earlier blocks of their keys, while other keys are read */
+const WAITING_BYTES_MAX = 32 * 1024 * 1024
+/** pause after a read of the source has failed at its deadline, in ms */
+const READ_AGAIN_MS = 1_000
+
+export interface LeaseReadingOptions {
+  readonly leased: LeasedBlocks
+  readonly settlements: Pick<Settlements, 'settle'>
+  readonly clock: Clock
+  /**
+   * Reads the source's frames from the height `from` up to `until`, or without end. `last` is the batch that was read
+   * before.
+   */
+  readonly read: (
+    from: Height,
+    until: Height | undefined,
+    signal: AbortSignal,
+    last?: ReadBatch
+  ) => AsyncIterable<ReadBatch>
+  /** Resolves when the member may have new leases, or memory for more blocks. */
+  readonly waitForChange: () => Promise<unknown>
+  /** Wakes the callers that wait for blocks. */
+  readonly notify: () => void
+  /** Returns all undelivered blocks to the group. */
+  readonly handBack: () => void
+}
+
+/**
+ * Reads a member's leased blocks from the group's source, until the signal aborts. A lease only names heights, so the
+ * member reads the data like any other reader. If the member seems to be the only one that takes blocks, it also reads
+ * beyond its leases, so that the data is already here when the next lease arrives.
+ */
+export async function readLeases (options: LeaseReadingOptions, signal: AbortSignal): Promise<never> {
+  const { leased, settlements, clock } = options
+  let reader: SourceReader | undefined
+  let last: ReadBatch | undefined
+  while (true) {
+    const isWanted = leased.hasToRead
+    const hasRoom = isWanted
+      ? leased.readyBytes < READY_BYTES_MAX && leased.waitingBytes < WAITING_BYTES_MAX
+      : leased.isAlone && leased.hasRoomAhead
+    if (!hasRoom || !(isWanted || reader?.hasMore === true)) {
+      await options.waitForChange()
+      continue
+    }
+    const { from, to } = isWanted ? leased.toRead() : { from: reader!.at, to: reader!.at }
+    let isNew = false
+    if (reader == null || !leased.isNear(reader.at, from)) {
+      isNew = true
+      await reader?.end()
+      // Nodes send the survivors of a compaction in large parts, which the next leases will need as well.
+      const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
+      reader = new SourceReader(options.read(from, until === Infinity ? undefined : until, signal, last), from, until)
+    }
+    try {
+      const batch = await reader.next()
+      if (batch == null) {
+        if (isNew) {
+          // A recovery has cut these blocks off, and the coordinator is about to take them back.
+          await pause(clock, READ_AGAIN_MS, signal)
+        }
+        reader = undefined
+      } else {
+        last = batch
+        const superseded = batch instanceof SurvivorBatch ? leased.forgetMissing(batch) : []
+        leased.fill(batch)
+        if (superseded.length > 0) {
+          settlements.settle(superseded, 'done').catch(() => {/* the next member with these blocks will report them */})
+        }
+        options.notify()
+      }
+    } catch (err) {
+      reader = undefined
+      if (err instanceof TrimmedError) {
+        // These blocks no longer exist. The group has to know that, or it would lease them again.
+        settlements.settle(leased.forgetBelow(err.height), 'trimmed').catch(
+          () => {/* the next member with these blocks will report them */}
+        )
+      } else if (err instanceof LostBlocksError) {
+        last = undefined
+      } else if (isRetryable(err)) {
+        options.handBack() // Other members may be able to reach the source.
+        await pause(clock, READ_AGAIN_MS, signal)
+      } else {
+        throw err
+      }
+    }
+  }
+}

@@ -25,17 +25,24 @@ export function routeInto (source: Described, target: Described, count: number, 
   const mapBlock = map ?? copyBetween(source, target)
   const { content, placedKeys = false } = target.settings
   const toBytes = bytesFor(content)
+  const partitionOf = (data: Uint8Array, block: StreamBlock): number => {
+    if (count === 1) {
+      return 0
+    }
+    // The count in the block decides, so that a later growth of the source doesn't change where the result belongs.
+    if (map == null && block.partitions === count) {
+      return (placedKeys ? partitionOfRecord(data, count) : undefined) ?? block.partition
+    }
+    return (content === 'records' ? partitionOfRecord(data, count) : undefined) ??
+      partitionOfSequence(block.height, block.partition, count)
+  }
   const route = (mapped: BlockData | null | undefined, block: StreamBlock): Routed | undefined => {
     if (mapped == null) {
       return undefined
     }
     checkMapped(mapped, block, source, target)
     const data = toBytes(mapped)
-    // decided by the block's own count, so that a later growth of the source doesn't change where it belongs
-    const partition = count === 1 ? 0 : map == null && block.partitions === count
-      ? (placedKeys ? partitionOfRecord(data, count) : undefined) ?? block.partition
-      : (content === 'records' ? partitionOfRecord(data, count) : undefined) ??
-        partitionOfSequence(block.height, block.partition, count)
+    const partition = partitionOf(data, block)
 
     return { data, partition }
   }

@@ -53,12 +53,11 @@ export async function derivedFrom (
   pipelines.forEach(pipeline => {
     lookAhead(pipelineProducerName(pipeline, source), 0)
   })
+  if (producers.size === 0) {
+    return []
+  }
   const blocks: DerivedBlock[] = []
-  for await (
-    const { frames, segment } of producers.size === 0
-      ? []
-      : target.batches({ fresh: true, horizon: ANY_HORIZON, signal })
-  ) {
+  for await (const { frames, segment } of target.batches({ fresh: true, horizon: ANY_HORIZON, signal })) {
     for (const frame of frames) {
       const producer = producers.get(toHex(frame.producer))
       if (producer == null) {

@@ -51,7 +51,11 @@ export async function checkLineage (
   const producer = pipelineProducerId(pipelineProducerName(name, source.id))
   const originals = new Originals(source, Math.max(begun, await firstUncompacted(source, signal)), signal)
   const recoveries = await source.recoveries({ signal })
-  let [blocks, leftOut, notCheckable, ofLostBlocks, erased] = [0, 0, 0, 0, 0]
+  let blocks = 0
+  let leftOut = 0
+  let notCheckable = 0
+  let ofLostBlocks = 0
+  let erased = 0
   /** false if the target's first blocks were trimmed, and with them the results of the source's first ones */
   let isWhole = await firstUncompacted(target, signal) === 0
   let last: Sequence = 0
@@ -104,10 +108,7 @@ export async function checkLineage (
           const isErased = block.isErased || cursor.isErased
           erased += isErased ? 1 : 0
           if (made != null && !isErased) {
-            const data = await made(block)
-            if (data == null || !bytesEqual(data, cursor.data)) {
-              throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, at)
-            }
+            checkMade(await made(block), cursor, block, name)
           }
           originals.take()
           blocks++
@@ -120,6 +121,13 @@ export async function checkLineage (
   }
 
   return { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked: made != null }
+}
+
+/** @throws {BrokenChainError} unless the target's block at the cursor has the data that the map returns for `block` */
+function checkMade (made: Uint8Array | undefined, cursor: BlockCursor, block: StreamBlock, name: string): void {
+  if (made == null || !bytesEqual(made, cursor.data)) {
+    throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, cursor.height)
+  }
 }
 
 export async function firstKept (source: Partition, signal: AbortSignal | undefined): Promise<Height> {

@@ -35,7 +35,10 @@ export interface PartitionPipelineOptions {
   /** the pipeline's name for this partition */
   readonly name: string
   readonly source: Partition
+  /** the partitions of the target */
   readonly targets: readonly Partition[]
+  /** the target's first partition, which has the pipeline's own stream */
+  readonly firstTarget: Partition
   /** returns the only partition of the target that it writes to, as long as the blocks keep their partitions */
   readonly onlyTarget: () => number | undefined
   readonly route: RouteBlock
@@ -88,21 +91,23 @@ export class PartitionPipeline {
 
   constructor (options: PartitionPipelineOptions) {
     this.#options = options
-    this.#clock = options.targets[0]!.context.options.clock
+    this.#clock = options.firstTarget.context.options.clock
   }
 
   /** Runs until the source has ended, or the signal aborts. @param closing - aborts when nothing more may be written */
   async run (signal: AbortSignal, closing: AbortSignal): Promise<void> {
-    const { name, source, targets, from, isAdded, targetEnds } = this.#options
-    const target = targets[0]!
+    const { name, source, firstTarget: target, from, isAdded, targetEnds } = this.#options
     const { connector: { signer, verify }, streams } = target.context
     // looked up once: keeps its value if the pipeline is deleted meanwhile and starts again
     let begun: Height | undefined = isAdded ? 0 : undefined
     // blocks that were trimmed before it began don't matter
-    const begin = async (): Promise<Height> =>
-      from === 'start' && !isAdded
-        ? await firstKept(source, signal)
-        : begun ??= await source.heightOf(from, { signal }).catch(afterGap)
+    const begin = async (): Promise<Height> => {
+      if (from === 'start' && !isAdded) {
+        return await firstKept(source, signal)
+      }
+      begun ??= await source.heightOf(from, { signal }).catch(afterGap)
+      return begun
+    }
     const instance = {
       run: this.#clock.randomHex(16),
       signer,
@@ -163,7 +168,7 @@ class Run {
 
   constructor (options: PartitionPipelineOptions, lock: PipelineLock, signal: AbortSignal) {
     this.#options = options
-    this.#clock = options.targets[0]!.context.options.clock
+    this.#clock = options.firstTarget.context.options.clock
     this.#lock = lock
     this.#noted = lock.checkpoint
     this.#stopping = signal
@@ -208,15 +213,15 @@ class Run {
     const deciding = [...targets.keys()].filter(index =>
       (noted[index]?.last ?? 0) > 0 || (onlyTarget == null ? doubted : index === onlyTarget)
     )
-    await inParallel(deciding, ASKED_AT_ONCE, async index => await this.#open(index))
+    const lanes = await inParallel(deciding, ASKED_AT_ONCE, async index => ({ index, lane: await this.#open(index) }))
     const first = doubted ? Math.min(begun, await begin()) : begun
     // for trimmed blocks the checkpoint is the only information
     const floor = doubted ? Math.max(first, Math.min(upTo, await firstKept(source, this.#ending.signal))) : first
     if (doubted) {
       this.#lock.endDoubt(first)
     }
-    const needs = deciding.map(index => {
-      const { last } = this.#lanes.get(index)!.place
+    const needs = lanes.map(({ index, lane }) => {
+      const { last } = lane.place
       // it also processes blocks again that were left out after a block which is no longer in the target
       return Math.max(heightBehind(last), doubted || last < (noted[index]?.last ?? 0) ? floor : upTo)
     })
@@ -254,7 +259,9 @@ class Run {
   /** Continues until the source has ended or the signal aborts. */
   async #pipe (closing: AbortSignal): Promise<void> {
     const { source, targets, name } = this.#options
-    const [clock, lock, { signal }] = [this.#clock, this.#lock, this.#ending]
+    const clock = this.#clock
+    const lock = this.#lock
+    const { signal } = this.#ending
     const unwritten = (): HeightRange[] => [{ from: this.#place.upTo, to: Infinity }]
     const erasures = new ErasureForwarder({ source, targets, name, unwritten, clock }, lock.checkpoint)
     const forwarding = erasures.run(signal)
@@ -348,10 +355,14 @@ class Run {
       const routed = await (tries++ === 0 ? first : route)(block)
       // a block that arrives after the last checkpoint would be mapped again by the next run
       signal.throwIfAborted()
+      if (routed == null) {
+        this.#reached = block.height + 1
+        return undefined
+      }
       isMapping = false
-      const lane = routed == null ? undefined : this.#lanes.get(routed.partition) ?? await this.#open(routed.partition)
+      const lane = this.#lanes.get(routed.partition) ?? await this.#open(routed.partition)
       isMapping = true
-      lane?.writer.write(routed!.data, block.height + 1)
+      lane.writer.write(routed.data, block.height + 1)
       this.#reached = block.height + 1
       return lane
     }, { firstMs: 100, maxMs: 5_000, clock: this.#clock, signal, isFinal: () => !isMapping || tries >= MAP_TRIES })
@@ -364,9 +375,12 @@ class Run {
 
   /** Writes a checkpoint when the position has changed, and regularly as a heartbeat. @throws {HeldElsewhere} */
   async #keepCheckpointing (erasures: ErasureForwarder): Promise<void> {
-    const [clock, lock, { signal }] = [this.#clock, this.#lock, this.#ending]
+    const clock = this.#clock
+    const lock = this.#lock
+    const { signal } = this.#ending
     let looking: Promise<unknown> | undefined
-    for (let [checkpointedMs, pauses] = [clock.nowMs(), 1];; pauses++) {
+    let checkpointedMs = clock.nowMs()
+    for (let pauses = 1;; pauses++) {
       await pause(clock, CHECKPOINT_PAUSE_MS, signal)
       this.#flush() // the next batch of the source may take long
       if (pauses % LOOK_PAUSES === 0) {

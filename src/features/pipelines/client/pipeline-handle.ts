@@ -141,12 +141,11 @@ export class PipelineHandle {
       .filter(({ name }) => name === this.name || wholePipelineName(name) === this.name)
       .map(part => ({ ...part, partition: Number(part.name.slice(this.name.length + 1)) }))
     const results: T[] = []
-    // one that isn't listed reports why it can't be found
-    for (
-      const { name, target: written, partition } of parts.length === 0
-        ? [{ name: this.name, target, partition: 0 }]
-        : parts.sort((a, b) => a.partition - b.partition)
-    ) {
+    if (parts.length === 0) {
+      // The pipeline isn't listed. Trying it anyway produces the error that says why it can't be found.
+      parts.push({ name: this.name, target, partition: 0 })
+    }
+    for (const { name, target: written, partition } of parts.sort((a, b) => a.partition - b.partition)) {
       results.push(await work(new PartHandle(written, name), partition))
     }
 

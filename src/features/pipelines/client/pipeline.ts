@@ -17,6 +17,7 @@ import type { Height } from '../../../chain/index.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { ExactPosition, Place, Position } from '../../../client/partitions/position.js'
 import type { MapBlock } from './copied-data.js'
+import type { From } from '../../../client/validators.js'
 
 /** how often a pipeline looks for added partitions, in ms */
 const LOOK_EVERY_MS = 2_000
@@ -175,19 +176,19 @@ export class Pipeline {
     const route = routeInto(source, first, count, map)
     const keepsPartition = map == null && (first.settings.placedKeys !== true || source.settings.placedKeys === true)
     let passed = this.#source.isFixed ? Infinity : firstCountOf(this.#source.first)
-    const isToken = typeof from === 'string' && from !== 'start'
 
     await new PartitionPipeline({
       name: pairName(name, index),
       source,
       targets,
+      firstTarget: first,
       onlyTarget: () => keepsPartition && this.#source.counts.every(each => each === count) ? index : undefined,
       route: block =>
         block.partitions <= passed ? route(block) : this.#passFence(block.partitions, signal).then(async () => {
           passed = block.partitions
           return await route(block)
         }),
-      from: isHeights(from) ? from[index] ?? 'start' : isToken && index > 0 ? 'start' : from,
+      from: startOfPartition(from, index),
       isAdded: index >= this.#firstCount,
       targetEnds: async () => await this.#endsOfTarget(signal),
       onProgress: upTo => {
@@ -199,10 +200,10 @@ export class Pipeline {
 
   /** The partitions of the source share the answer: earlier heights only make a search longer. */
   async #endsOfTarget (signal: AbortSignal): Promise<Height[]> {
-    return await (this.#targetEnds ??= this.#target.each(async partition => (await partition.tail({ signal })).end)
-      .finally(() => {
-        this.#targetEnds = undefined
-      }))
+    this.#targetEnds ??= this.#target.each(async partition => (await partition.tail({ signal })).end).finally(() => {
+      this.#targetEnds = undefined
+    })
+    return await this.#targetEnds
   }
 
   /** Resolves when the target has everything that the source got before it had this many partitions. */
@@ -226,6 +227,15 @@ export class Pipeline {
     this.#barriers.set(count, waiting)
     await waiting
   }
+}
+
+/** Returns where a new pipeline begins in one partition. A token only names a block of partition 0. */
+function startOfPartition (from: Place, index: number): From {
+  if (isHeights(from)) {
+    return from[index] ?? 'start'
+  }
+  const isToken = typeof from === 'string' && from !== 'start'
+  return isToken && index > 0 ? 'start' : from
 }
 
 async function doneUpTo (part: PartHandle, signal: AbortSignal): Promise<Height> {

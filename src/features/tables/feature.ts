@@ -54,12 +54,15 @@ export const tables: Feature = {
           }
           return result
         },
-        allowance: async (shard, changes) =>
-          kindOf(shard.descriptor.settings.name).holds !== 'survivors'
-            ? { generation: voter.auditedFor(shard) }
-            : changes.includes('trim') || changes.includes('settings')
-            ? await companionAllowance(shard, shard.commitEnd, core)
-            : {},
+        async allowance (shard, changes) {
+          if (kindOf(shard.descriptor.settings.name).holds !== 'survivors') {
+            return { generation: voter.auditedFor(shard) }
+          }
+          if (changes.includes('trim') || changes.includes('settings')) {
+            return await companionAllowance(shard, shard.commitEnd, core)
+          }
+          return {}
+        },
         appendIf: async (owner, request) => await conditions.append(owner, request)
       },
       // the core erases survivors and key indexes together with the segments that have them

@@ -39,6 +39,8 @@ export interface Turn {
 
 /** Consecutive calls of one kind that concern the same key. */
 interface Run {
+  /** the key in hexadecimal, or `ALL_KEYS` */
+  readonly name: string
   readonly kind: TableCall['kind']
   /** resolves when the previous run has finished */
   readonly after: Promise<void> | undefined
@@ -116,14 +118,13 @@ export class TableQueue {
   async #inTurn<T> ({ partition, key, kind, signal }: TableCall, work: (turn: Turn) => Promise<T>): Promise<T> {
     const lane = this.#lanes[partition]!
     const number = this.#next++
-    const names = key == null ? [ALL_KEYS] : kind === 'read' ? [toHex(key)] : [toHex(key), ALL_KEYS]
-    const runs = names.map(name => join(lane, name, kind))
+    const runs = namesOf(key, kind).map(name => join(lane, name, kind))
     const leave = (): void => {
-      runs.splice(0).forEach((run, index) => {
+      runs.splice(0).forEach(run => {
         if (--run.calls === 0) {
           run.finished.resolve()
-          if (lane.runs.get(names[index]!) === run) {
-            lane.runs.delete(names[index]!)
+          if (lane.runs.get(run.name) === run) {
+            lane.runs.delete(run.name)
           }
         }
       })
@@ -201,12 +202,20 @@ export class TableQueue {
   }
 }
 
+/** Returns the names of the runs that a call joins. A write also has to wait for calls that read all keys. */
+function namesOf (key: Uint8Array | undefined, kind: TableCall['kind']): string[] {
+  if (key == null) {
+    return [ALL_KEYS]
+  }
+  return kind === 'read' ? [toHex(key)] : [toHex(key), ALL_KEYS]
+}
+
 /** Adds a call to the last run of a key, or to a new one after it. */
 function join ({ runs }: Lane, name: string, kind: TableCall['kind']): Run {
   const last = runs.get(name)
   const run = last?.kind === kind && kind !== 'alone'
     ? last
-    : { kind, after: last?.finished.promise, finished: Promise.withResolvers<void>(), calls: 0 }
+    : { name, kind, after: last?.finished.promise, finished: Promise.withResolvers<void>(), calls: 0 }
   runs.set(name, run)
   run.calls++
 

@@ -62,7 +62,10 @@ export async function checkCompactable (
 ): Promise<void> {
   const from = firstKept?.number ?? 0
   let { descriptor } = await stream.provenSegment(signal, from)
-  for (const { frameBytes } of from < to ? await stream.seals(from, to, signal) : []) {
+  if (from >= to) {
+    return
+  }
+  for (const { frameBytes } of await stream.seals(from, to, signal)) {
     const { descriptor: next } = namedBySeal(stream.id, frameBytes)!
     if (descriptor.settings.erasable !== true && (next.baseBytes ?? 0) > (descriptor.baseBytes ?? 0)) {
       throw notCompactable(descriptor)

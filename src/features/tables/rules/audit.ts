@@ -24,7 +24,8 @@ import type { EncodedSurvivor, Marks } from './marks.js'
 
 /** Parts have at least 1 MiB at first. That doubles after every so many parts, up to 16 MiB. */
 const PARTS_OF_ONE_SIZE = 1024
-const [PART_BYTES_MIN, DOUBLINGS_MAX] = [1024 * 1024, 4]
+const PART_BYTES_MIN = 1024 * 1024
+const DOUBLINGS_MAX = 4
 
 /** A companion's blocks that are exactly the survivors of a plan. */
 export interface Audit
@@ -44,14 +45,17 @@ export async function audit (marks: Marks, planHash: Uint8Array, companion: Asyn
   const { producer } = survivorProducerOf(planHash)
   const tally = new Tally()
   const expected = marks.encoded()
-  let [pending, at]: [readonly EncodedSurvivor[], number] = [[], 0]
+  let pending: readonly EncodedSurvivor[] = []
+  let at = 0
   /** Returns false if no survivor is left. */
   const refill = async (): Promise<boolean> => {
-    for (let next; at === pending.length; [pending, at] = [next.value, 0]) {
-      next = await expected.next()
+    while (at === pending.length) {
+      const next = await expected.next()
       if (next.done === true) {
         return false
       }
+      pending = next.value
+      at = 0
     }
     return true
   }
@@ -102,7 +106,8 @@ class Tally {
   #last: Survivor | undefined
 
   addSurvivor (survivor: Survivor): void {
-    const { data, height } = this.#last = survivor
+    this.#last = survivor
+    const { data, height } = survivor
     this.#records++
     this.#oldest ??= survivor.timestamp
     this.#firstTombstone ??= isTombstone(data) && keyOfRecord(data) != null ? height : undefined

@@ -1,8 +1,10 @@
 import { HASH_BYTES, sha256Into } from '../../../chain/index.js'
 import { quickBytes } from '../../../chain/native.js'
 
-/** words of a slot: 128 bits of the key's SHA-256, the ordinal plus one, and the size */
-const [HASH_WORDS, SLOT_WORDS] = [4, 6]
+/** the number of 32-bit words of a key's SHA-256 that the table keeps */
+const HASH_WORDS = 4
+/** A slot has the words of the hash, then the record's ordinal plus one (0 in a free slot), and then its size. */
+const SLOT_WORDS = 6
 const SLOTS_MIN = 1024
 const LOAD_MAX = 0.75
 
@@ -51,7 +53,8 @@ export class KeyTable {
 
   /** Sets the last record of the selected key. Returns false if the table is full now. */
   set (ordinal: number, bytes: number): boolean {
-    const [slots, at] = [this.#slots, this.#at]
+    const slots = this.#slots
+    const at = this.#at
     if (this.ordinal === -1) {
       slots.set(this.#words, at)
       this.#count++
@@ -67,7 +70,8 @@ export class KeyTable {
     if (2 * old.byteLength > this.#bytesMax) {
       return false
     }
-    const slots = this.#slots = new Uint32Array(2 * old.length)
+    const slots = new Uint32Array(2 * old.length)
+    this.#slots = slots
     for (let from = 0; from < old.length; from += SLOT_WORDS) {
       const to = old[from + HASH_WORDS] === 0 ? -1 : slotOf(slots, old, from)
       for (let word = 0; to !== -1 && word < SLOT_WORDS; word++) {

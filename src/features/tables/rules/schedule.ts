@@ -4,7 +4,8 @@ import type { CompactionPlan, Descriptor, FirstKept, Height, Timestamp } from '.
 /** A compaction for the sake of space needs more dirty bytes than this, and than the generation has. */
 const DIRTY_BYTES_MIN = 1024 * 1024
 /** These bytes must also fill so many segments, or have waited so long, in ms. */
-const [DIRTY_SEGMENTS, DIRTY_MS] = [4, 3_600_000]
+const DIRTY_SEGMENTS = 4
+const DIRTY_MS = 3_600_000
 
 /** A segment from the horizon on. The last one is open. */
 export interface DirtySegment extends FirstKept {
@@ -32,12 +33,12 @@ export function expiredAt (
   // any other bound of the retention keeps more
   const isAging = retention != null && retention.ageMs > 0 && retention.bytes === 0 && retention.segments === 0
 
+  let dropBelow = 0
+  if (compacted != null && compacted.agedSince <= before) {
+    dropBelow = compacted.time <= before ? firstKept!.height : compacted.agedBelow
+  }
   return {
-    dropBelow: compacted == null || compacted.agedSince > before
-      ? 0
-      : compacted.time <= before
-      ? firstKept!.height
-      : compacted.agedBelow,
+    dropBelow,
     expiredBefore: isAging ? Math.max(0, now - retention.ageMs * 1000) : 0
   }
 }
@@ -48,9 +49,13 @@ export function overdueMs (descriptor: Descriptor, first: DirtyPart['first'], no
   const { maxLagMs, tombstoneMs } = compact!
   const { firstTombstone, oldest, agedBelow = 0, agedSince = 0, time = 0 } = compacted ?? {}
   const ageMs = expiredAt(descriptor, now).expiredBefore > 0 ? retention!.ageMs : Infinity
+  let tombstoneSince = Infinity
+  if (firstTombstone != null) {
+    tombstoneSince = firstTombstone < agedBelow ? agedSince : time
+  }
   const dueMs = Math.min(
     (first?.timestamp ?? Infinity) / 1000 + maxLagMs,
-    (firstTombstone == null ? Infinity : firstTombstone < agedBelow ? agedSince : time) / 1000 + tombstoneMs + maxLagMs,
+    tombstoneSince / 1000 + tombstoneMs + maxLagMs,
     (oldest ?? Infinity) / 1000 + ageMs + Math.min(ageMs, maxLagMs)
   )
 

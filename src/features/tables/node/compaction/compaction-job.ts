@@ -116,7 +116,8 @@ export class CompactionJob {
         if (!bytesEqual(frame.prevHash, last.lastHash)) {
           throw new CompactionError(`the companion's chain is broken at height ${frame.height}`)
         }
-        yield last = frame
+        last = frame
+        yield frame
       }
     }
   }

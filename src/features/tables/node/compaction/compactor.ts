@@ -30,8 +30,9 @@ import type { CompactionOrder, CompactionRunOptions } from './compaction-run.js'
 import type { CompactionResult } from '../../protocol/compaction.pb.js'
 
 const LOOK_EVERY_MS = 10_000
-/** minimum and maximum pause after a failure, in ms; it doubles each time */
-const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [10_000, 24 * 3_600_000]
+/** the pause after the first failure, in ms. It doubles with each further failure, up to the maximum */
+const PAUSE_MS_MIN = 10_000
+const PAUSE_MS_MAX = 24 * 3_600_000
 /** how long a hold lasts unless it is renewed, in ms */
 const HOLD_MS = 3 * 60_000
 /** number of plans that a client's request tries: an erasure at the wrong moment spoils one */
@@ -78,7 +79,8 @@ export class Compactor extends Job {
 
   constructor (options: CompactorOptions) {
     super('compaction', LOOK_EVERY_MS, options)
-    const { meter, events, clock } = this.#options = options
+    this.#options = options
+    const { meter, events, clock } = options
     this.#done = meter.counter('catenary_compactions_total', 'Compactions that this node has committed')
     this.#failed = meter.counter('catenary_compaction_failures_total', 'Compactions that have failed on this node')
     const compacted = (): SegmentOwner[] =>
@@ -349,10 +351,12 @@ export class Compactor extends Job {
     if ((progress.first?.height ?? -1) < from) {
       progress.first = undefined
       const source = await this.#options.client.openPartition(owner.stream, { signal })
-      for await (const batch of from < until ? source.frames({ from, until, limit: 1, fresh: true, signal }) : []) {
-        const [block] = batch.blocks()
-        progress.first ??= block && { height: block.height, timestamp: block.timestamp }
-        progress.cleanTo = progress.first?.height ?? batch.to
+      if (from < until) {
+        for await (const batch of source.frames({ from, until, limit: 1, fresh: true, signal })) {
+          const [block] = batch.blocks()
+          progress.first ??= block && { height: block.height, timestamp: block.timestamp }
+          progress.cleanTo = progress.first?.height ?? batch.to
+        }
       }
     }
 

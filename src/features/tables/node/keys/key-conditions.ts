@@ -134,9 +134,8 @@ export class KeyConditions {
 /** @throws {InvalidArgumentError} unless each condition names a record with a key */
 function conditionsOf ({ frame, expectKey }: AppendRequest): Condition[] {
   const records = [...frame.data()]
-  const given = typeof expectKey === 'object'
-    ? expectKey
-    : [{ index: undefined, height: expectKey === 'absent' ? undefined : expectKey }]
+  const onlyHeight = typeof expectKey === 'number' ? expectKey : undefined
+  const given = typeof expectKey === 'object' ? expectKey : [{ index: undefined, height: onlyHeight }]
 
   return given.map(({ index, height }) => {
     const record = index == null && records.length > 1 ? undefined : records[index ?? 0]
@@ -151,7 +150,7 @@ function conditionsOf ({ frame, expectKey }: AppendRequest): Condition[] {
 function conflictOf ({ expected, index }: Condition, latest: Latest): KeyConflict | undefined {
   const height = latest == null || decodeRecord(latest.data).value == null ? undefined : latest.height
 
-  return (expected == null ? height == null : expected === latest?.height)
-    ? undefined
-    : { reason: 'keyConflict', height, expected, index }
+  const isMet = expected == null ? height == null : expected === latest?.height
+
+  return isMet ? undefined : { reason: 'keyConflict', height, expected, index }
 }

@@ -159,7 +159,8 @@ export class KeySearch {
     const { segments, clock } = this.#options
     const { stream, from, newestFirst, isForwarded } = query
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const [newest, kept] = [segments.newest(stream), segments.firstKept(stream)]
+      const newest = segments.newest(stream)
+      const kept = segments.firstKept(stream)
       if (newest == null) {
         throw new UnknownSegmentError(`of stream ${stream}`)
       }
@@ -170,10 +171,15 @@ export class KeySearch {
         async () => await this.#inSegments(query, { first: kept?.number ?? 0, last: newest.number }, results),
         ...hasGeneration ? [async () => await this.#inGeneration(query, newest, results)] : []
       ]
+      if (!newestFirst) {
+        steps.reverse()
+      }
       const isCurrent = (): boolean => segments.firstKept(stream) === kept
       try {
-        for (const step of newestFirst ? steps : steps.reverse()) {
-          await (results.left > 0 ? step() : undefined)
+        for (const step of steps) {
+          if (results.left > 0) {
+            await step()
+          }
         }
         if (isCurrent()) {
           return { records: results.records, hasMore: results.left === 0, horizon }
@@ -270,12 +276,17 @@ export class KeySearch {
     const at = async (number: number): Promise<ListedSegment> => await this.#listed(stream, number)
     const start = newestFirst ? to - 1 : from
     // the last segment that begins at the start or below it, which is mostly the newest or the first one
-    let [low, high] = [first, last]
+    let low = first
+    let high = last
     if (from >= to) {
       return
     }
     for (let probe = newestFirst ? last : first + 1; low < high; probe = (low + high + 1) >>> 1) {
-      ;[low, high] = (await at(probe)).baseHeight <= start ? [probe, high] : [low, probe - 1]
+      if ((await at(probe)).baseHeight <= start) {
+        low = probe
+      } else {
+        high = probe - 1
+      }
     }
 
     for (let number = low; number >= first && number <= last; number += newestFirst ? -1 : 1) {

@@ -32,7 +32,8 @@ class KeyTable {
 
   constructor ({ store, descriptor: { baseHeight } }: OpenShard) {
     this.store = store
-    this.#base = this.end = baseHeight
+    this.#base = baseHeight
+    this.end = baseHeight
   }
 
   add (hashes: Int32Array): void {

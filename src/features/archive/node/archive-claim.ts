@@ -53,11 +53,13 @@ export class ArchiveClaim {
     // afterwards, because a claim is in the catalog before it is in the store
     await unlessAborted(catalogStream.catchUp(), signal)
     const unknown = ids.find(id => !catalog.archive.claims.includes(id))
-    const problem = ids.length === 0
-      ? 'it has no claim of this cluster. Check the location, and that all nodes share it'
-      : unknown == null
-      ? undefined
-      : `another cluster, or a copy of this one, has claimed it (${CLAIMS}${unknown}). If that one is gone, run: catenary archive enable --take-over`
+    let problem: string | undefined
+    if (ids.length === 0) {
+      problem = 'it has no claim of this cluster. Check the location, and that all nodes share it'
+    } else if (unknown != null) {
+      problem =
+        `another cluster, or a copy of this one, has claimed it (${CLAIMS}${unknown}). If that one is gone, run: catenary archive enable --take-over`
+    }
     if (problem != null && problem !== this.problem && catalog.archive.enabled) {
       log.error('could not use the archive %s: %s', this.#store.location, problem)
     }

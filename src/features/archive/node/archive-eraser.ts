@@ -155,8 +155,13 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   /** Returns the streams with erasures that this node has yet to check, and the height at which the last became due. */
   async #unchecked (): Promise<Array<[StreamId, Height]>> {
     const { catalog, segments, storage } = this.#runtime
+    if (catalog.archive.claims.length === 0) {
+      return []
+    }
     const unchecked: Array<[StreamId, Height]> = []
-    for (const [stream, lastDue] of catalog.archive.claims.length === 0 ? [] : [...catalog.lastDue]) {
+    // The map is copied, because it may change during the loop.
+    const lastDues = [...catalog.lastDue]
+    for (const [stream, lastDue] of lastDues) {
       // the nodes of other partitions know which of their objects are cut off
       const isKnown = segments.has(stream) ||
         catalog.partitionsOf(stream).some(other => this.#isRecoveredHere(other.stream))
@@ -302,7 +307,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     let checkedBelow = 0
     for (const range of catalog.dueErasures(stream, this.#checkedTo.get(stream)) ?? []) {
       for (let height = Math.max(range.from, checkedBelow); height < range.to; height = checkedBelow) {
-        let [number, high] = [0, end]
+        let number = 0
+        let high = end
         while (high - number > 1) {
           const middle = (number + high) >>> 1
           if ((await sealHistory.segment(stream, middle, this.signal)).descriptor.baseHeight <= height) {

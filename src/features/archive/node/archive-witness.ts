@@ -50,10 +50,14 @@ export class ArchiveWitness extends Job {
     const { catalog, peers, self, clock } = this.#runtime
     const up = peers.members().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))
       .sort()
-    const [before, nowMs] = [this.#waiting, clock.nowMs()]
+    const before = this.#waiting
+    const nowMs = clock.nowMs()
     this.#waiting = new Map()
+    if (!catalog.archive.enabled) {
+      return []
+    }
     const due: StreamId[] = []
-    for (const { stream, archiving } of catalog.archive.enabled ? catalog.allStreams.byId.values() : []) {
+    for (const { stream, archiving } of catalog.allStreams.byId.values()) {
       const { archivedBelow = 0, proposed } = archiving ?? {}
       if (proposed != null && proposed.by !== self && this.#isOn(stream)) {
         const last = before.get(stream)

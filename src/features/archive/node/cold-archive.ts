@@ -16,7 +16,8 @@ export class ColdArchive implements ColdStorage {
   readonly #cache: ArchiveCache
 
   constructor (runtime: ArchiveRuntime, store: ObjectStore) {
-    const { catalog, catalogStream, cluster, events, verify, clock, nodeOptions } = this.#runtime = runtime
+    this.#runtime = runtime
+    const { catalog, catalogStream, cluster, events, verify, clock, nodeOptions } = runtime
     this.#store = store
     this.#cache = new ArchiveCache({
       store,

@@ -77,9 +77,13 @@ export class CutOffObjects {
 
   /** Judges an object whose segment this node doesn't know to be sealed: it may also be one of the current history. */
   async #isBeforeRecovery (object: SegmentObject, signal: AbortSignal): Promise<boolean> {
-    const { recovery, seal } = this.#runtime.catalog.lastRecoveryOf(object.stream) ?? {}
-    if (recovery == null || object.number <= recovery.number) {
-      return object.number === recovery?.number && object.seal !== sealNameOf(seal!.certificate.hash)
+    const last = this.#runtime.catalog.lastRecoveryOf(object.stream)
+    if (last == null) {
+      return false
+    }
+    const { recovery, seal } = last
+    if (object.number <= recovery.number) {
+      return object.number === recovery.number && object.seal !== sealNameOf(seal.certificate.hash)
     }
     const place = await unlessDamaged(ArchivedSegment.placeIn(this.#store, object, { signal }))
 

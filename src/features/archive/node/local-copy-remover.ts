@@ -130,7 +130,9 @@ export class LocalCopyRemover extends Job {
           copies.push({ record, endedAt, isDue: endedAt <= keptFrom || record.state !== 'sealed' })
         }
       } catch (err) {
-        signal.aborted || log('could not find the seals of the archived segments of %s: %e', stream, err)
+        if (!signal.aborted) {
+          log('could not find the seals of the archived segments of %s: %e', stream, err)
+        }
       }
     }
 
@@ -180,7 +182,11 @@ export class LocalCopyRemover extends Job {
         oldest.set(stream, Math.min(number, oldest.get(stream) ?? Infinity))
       }
     }
-    for (const stream of shards.unopened.size > 0 ? [] : [...segments.streams]) {
+    if (shards.unopened.size > 0) {
+      return
+    }
+    const streams = [...segments.streams]
+    for (const stream of streams) {
       const list = segments.of(stream)
       // the segment before a copy has the descriptor that verifies it
       const before = Math.min(catalog.archivedBelow(stream), oldest.get(stream) ?? Infinity, list.at(-1)?.number ?? 0) -
@@ -190,7 +196,9 @@ export class LocalCopyRemover extends Job {
           await sealHistory.fill(stream, before + 1, signal)
           await segments.forgetArchived(stream, before)
         } catch (err) {
-          signal.aborted || log('could not shorten the list of segments of %s, will retry: %e', stream, err)
+          if (!signal.aborted) {
+            log('could not shorten the list of segments of %s, will retry: %e', stream, err)
+          }
         }
       }
     }

@@ -188,7 +188,8 @@ export class NodeArchive {
       )
     const local = groupBy(sealedSegments.records, ({ stream }) => stream)
     const untilMs = clock.nowMs() + PAGE_MS
-    for (const stream of withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()) {
+    const listed = withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()
+    for (const stream of listed) {
       const name = catalog.ownNameOf(stream)
       const isAsked = only == null || only === stream || only === catalog.byStream(stream)?.genesis.partitionOf
       if (name == null || !kindOf(name).isArchived || !isAsked) {

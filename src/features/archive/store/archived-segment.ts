@@ -274,10 +274,15 @@ export class ArchivedSegment {
   /** Returns how many chunks from an index on a request for `count` MiB reads. That is at least one. */
   runOf (from: number, count: number): number {
     let bytes = 0
-    const fitting = this.chunks.slice(from, from + count)
-      .filter(({ framesBytes }) => (bytes += framesBytes) <= count * FRAME_BYTES_MAX)
-
-    return Math.max(1, fitting.length)
+    let fitting = 0
+    for (const { framesBytes } of this.chunks.slice(from, from + count)) {
+      bytes += framesBytes
+      if (bytes > count * FRAME_BYTES_MAX) {
+        break
+      }
+      fitting++
+    }
+    return Math.max(1, fitting)
   }
 
   /** Reads the chunks `[from, to)` with one request, and verifies them. They may share their memory. */
@@ -302,8 +307,10 @@ export class ArchivedSegment {
         const frames = await verifiedFramesOf(bytes)
         this.#checkChunk(place, frames, options.due)
         const parts = bytes === stored ? frames : [...partsOf(stored)]
-        for (const frame of bytes === stored ? [] : frames) {
-          frame.codec = parts.find(({ end }) => end > frame.height)?.codec
+        if (bytes !== stored) {
+          for (const frame of frames) {
+            frame.codec = parts.find(({ end }) => end > frame.height)?.codec
+          }
         }
         const leaves = concat(frames.map(({ leaves }) => leaves!))
         chunks.push({ index: from + chunks.length, bytes, frames, parts, leaves })

@@ -105,14 +105,9 @@ export class BucketClient {
   }
 
   /** Returns the error for an answer. It leaves out the server's message, which may repeat keys or signatures. */
-  refused (purpose: string, { status, code }: BucketAnswer): ArchiveUnavailableError {
-    const remedy = Object.hasOwn(REMEDIES, code ?? '')
-      ? REMEDIES[code!]
-      : status === 403
-      ? "Check the credentials, and that the bucket's policy allows this request"
-      : status >= 300 && status < 400
-      ? CHECK_REGION
-      : undefined
+  refused (purpose: string, answer: BucketAnswer): ArchiveUnavailableError {
+    const { status, code } = answer
+    const remedy = remedyFor(answer)
     const parts = [`the server answered with status ${status}`, code == null ? '' : ` (${code})`]
 
     return this.failed(purpose, `${parts.join('')}${remedy == null ? '' : `. ${remedy}`}`)
@@ -169,6 +164,17 @@ export class BucketClient {
       stop.abort(new Error('the request has ended'))
     }
   }
+}
+
+/** Returns what an operator should do about an error of the server; undefined if there is no advice. */
+function remedyFor ({ status, code = '' }: BucketAnswer): string | undefined {
+  if (Object.hasOwn(REMEDIES, code)) {
+    return REMEDIES[code]
+  }
+  if (status === 403) {
+    return "Check the credentials, and that the bucket's policy allows this request"
+  }
+  return status >= 300 && status < 400 ? CHECK_REGION : undefined
 }
 
 function isTransient ({ status, code }: BucketAnswer): boolean {

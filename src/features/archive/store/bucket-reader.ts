@@ -43,7 +43,8 @@ export class BucketReader {
   }
 
   async get (key: string, { range, into, signal }: GetOptions = {}): Promise<Uint8Array | undefined> {
-    const [purpose, url] = [`read ${key}`, this.urlOf(key)]
+    const purpose = `read ${key}`
+    const url = this.urlOf(key)
     if (range != null && range.from === range.to) {
       return new Uint8Array(0)
     }
@@ -125,7 +126,8 @@ export class BucketReader {
   #entriesOf (page: string, name: string, prefix: string): Array<{ object: ListedObject, xml: string }> {
     return elementsOf(page, name).flatMap(xml => {
       const key = textOf(xml, 'Key') ?? ''
-      const [bytes, modifiedMs] = [Number(textOf(xml, 'Size') ?? 0), Date.parse(textOf(xml, 'LastModified') ?? '')]
+      const bytes = Number(textOf(xml, 'Size') ?? 0)
+      const modifiedMs = Date.parse(textOf(xml, 'LastModified') ?? '')
       if (!Number.isSafeInteger(bytes) || bytes < 0 || Number.isNaN(modifiedMs)) {
         throw this.#client.failed(`list the objects of ${prefix}`, 'the listing has an invalid size or time')
       }

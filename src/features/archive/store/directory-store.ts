@@ -43,8 +43,10 @@ export class DirectoryStore implements ObjectStore {
     const file = await io(this.#create(temporary))
     try {
       try {
-        let [bytes, untilSyncBytes] = [0, SYNC_BYTES]
-        for await (const chunk of body instanceof Uint8Array ? [body] : body.chunks) {
+        let bytes = 0
+        let untilSyncBytes = SYNC_BYTES
+        const chunks = body instanceof Uint8Array ? [body] : body.chunks
+        for await (const chunk of chunks) {
           signal?.throwIfAborted()
           for (let at = 0; at < chunk.length;) {
             const part = chunk.subarray(at, at + untilSyncBytes)

@@ -245,7 +245,10 @@ function greatestFirst (a: SegmentObject, b: SegmentObject): number {
 
 /** Compares objects or pages by the times in their ids. */
 export function newestFirst (a: { readonly id: string }, b: { readonly id: string }): number {
-  return a.id === b.id ? 0 : a.id > b.id ? -1 : 1
+  if (a.id === b.id) {
+    return 0
+  }
+  return a.id > b.id ? -1 : 1
 }
 
 /** Lists the objects of one segment. @throws {ArchiveDamagedError} if there are more than 64 */

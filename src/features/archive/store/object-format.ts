@@ -231,8 +231,10 @@ export class ObjectEnding {
       this.#addToAnchor(frame)
       this.#tree.append(frame.leaves!)
       this.#table.add(frame.prefixes!, this.#chunks.length - 1)
-      for (const range of frame.hasErased ? erasedRanges(frame) : []) {
-        this.#erased.push(range)
+      if (frame.hasErased) {
+        for (const range of erasedRanges(frame)) {
+          this.#erased.push(range)
+        }
       }
       this.#dataEnd = frame.kind === BlockKind.data ? frame.end : this.#dataEnd
       this.#sealFrame = frame.kind === BlockKind.seal ? Uint8Array.from(frame.bytes) : undefined

@@ -43,7 +43,10 @@ export function harmfulRulesIn (xml: string, prefix: string): string[] {
 }
 
 function whenOf (action: string): string | undefined {
-  const [days, date] = [Number(textOf(action, 'Days') ?? 0), textOf(action, 'Date')]
-
-  return days > 0 ? `after ${days} days` : date == null ? undefined : `from ${date.slice(0, 10)} on`
+  const days = Number(textOf(action, 'Days') ?? 0)
+  if (days > 0) {
+    return `after ${days} days`
+  }
+  const date = textOf(action, 'Date')
+  return date == null ? undefined : `from ${date.slice(0, 10)} on`
 }

@@ -196,8 +196,11 @@ export class ArchiveSource implements RecoverySource {
   async #followPages (accepts: (seal: CertifiedSeal) => boolean | Promise<boolean>): Promise<void> {
     const { store, onFork, signal } = this.#options
     const open = this.#open
-    const from = open && { ...open, number: open.descriptor.number }
-    for await (const seals of from == null ? [] : readSealPages(store, from, { onFork, signal })) {
+    if (open == null) {
+      return
+    }
+    const from = { ...open, number: open.descriptor.number }
+    for await (const seals of readSealPages(store, from, { onFork, signal })) {
       for (const seal of seals) {
         if (!await accepts(seal)) {
           return
@@ -228,14 +231,19 @@ export class ArchiveSource implements RecoverySource {
 
   /** Drops the seals from the first segment with a transaction's record at `end` or above, by a binary search. */
   async #endBeforeTransactions (end: Height, backedUp: number): Promise<void> {
-    let [low, high] = [backedUp, this.#seals.length]
+    let low = backedUp
+    let high = this.#seals.length
     for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
       // a stream never ends with a segment that can't be read, so the one before it decides
       let number = middle - 1
       while (number >= low && await this.#valid(number) == null) {
         number--
       }
-      ;[low, high] = number >= low && await this.#hasTransaction(number, end, backedUp) ? [low, number] : [middle, high]
+      if (number >= low && await this.#hasTransaction(number, end, backedUp)) {
+        high = number
+      } else {
+        low = middle
+      }
     }
     if (low < this.#seals.length) {
       this.cutOffEnd = this.#seals.at(-1)!.certificate.end
@@ -248,7 +256,10 @@ export class ArchiveSource implements RecoverySource {
   /** Returns true if a segment, or one before it, may have a transaction's record at `end` or above. */
   async #hasTransaction (number: number, end: Height, backedUp: number): Promise<boolean> {
     const opened = await this.#valid(number)
-    for await (const frame of opened == null ? [] : framesOf(opened, 0, this.#options.signal)) {
+    if (opened == null) {
+      return true
+    }
+    for await (const frame of framesOf(opened, 0, this.#options.signal)) {
       const producers = frame.kind === BlockKind.producers
         ? [...frame.data()].flatMap(data => decodeProducers(data).producers)
         : [{ id: toHex(frame.producer), height: frame.end - 1 }]
@@ -258,8 +269,7 @@ export class ArchiveSource implements RecoverySource {
     }
 
     // a lock hands over no producers
-    return opened == null ||
-      (opened.next == null && number > backedUp && await this.#hasTransaction(number - 1, end, backedUp))
+    return opened.next == null && number > backedUp && await this.#hasTransaction(number - 1, end, backedUp)
   }
 
   /** Drops the last seals until a valid object opens the newest segment, but none that the backup has. */

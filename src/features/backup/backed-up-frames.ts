@@ -192,7 +192,10 @@ export async function* blocksWithin (
   ranges: readonly HeightRange[]
 ): AsyncGenerator<{ readonly segment: DescribedSegment, readonly cursor: BlockCursor }, void, undefined> {
   const files = await folder.files(stream.id)
-  for (const segment of ranges.length === 0 ? [] : await segmentsOf(folder, stream)) {
+  if (ranges.length === 0) {
+    return
+  }
+  for (const segment of await segmentsOf(folder, stream)) {
     if (segment.isLost || rangesWithin(ranges, segment.descriptor.baseHeight, segment.end).length === 0) {
       continue
     }

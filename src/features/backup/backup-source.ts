@@ -103,11 +103,13 @@ class BackupSource implements RecoverySource {
   /** Finds out whether the last segment is sealed, in which case the run's receipt is the certificate of its seal. */
   async readEnd (): Promise<void> {
     const last = this.#segments.length - 1
-    const { sealFrame } = last < 0
-      ? {}
-      : this.#segments[last]!.isLost
-      ? await this.#openProofAt(last + 1)
-      : await this.#endOf(last)
+    const segment = this.#segments[last]
+    let sealFrame: Uint8Array | undefined
+    if (segment?.isLost === true) {
+      sealFrame = (await this.#openProofAt(last + 1)).sealFrame
+    } else if (segment != null) {
+      sealFrame = (await this.#endOf(last)).sealFrame
+    }
     if (sealFrame != null) {
       this.#seals.push({ frameBytes: sealFrame, certificate: this.#receipt! })
     }

@@ -44,7 +44,10 @@ export async function replayCatalog (
 ): Promise<void> {
   const files = await folder.files(catalog.id)
   for (const segment of await segmentsOf(folder, catalog)) {
-    for await (const frame of segment.end > state.end ? framesOfSegment(folder, files, segment, catalog) : []) {
+    if (segment.end <= state.end) {
+      continue
+    }
+    for await (const frame of framesOfSegment(folder, files, segment, catalog)) {
       signal.throwIfAborted()
       await applyFrame(state, frame, onApplied)
     }

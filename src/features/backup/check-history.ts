@@ -4,7 +4,7 @@
  */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { firstSegment, namedBySeal } from '../../chain/index.js'
-import { hasLastBlock } from './copy-stream.js'
+import { hasLastBlock } from './stream-cut.js'
 import { lostBlocks } from './lost-blocks.js'
 import type { DescribedSegment, Recovery } from '../../chain/index.js'
 import type { Partition } from '../../client/partition.js'

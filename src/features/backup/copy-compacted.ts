@@ -7,7 +7,7 @@ import { hasGeneration } from './backed-up-survivors.js'
 import { holdCompaction } from '../tables/client/compaction.js'
 import type { Compacted, Descriptor, StreamId } from '../../chain/index.js'
 import type { Partition } from '../../client/partition.js'
-import type { StreamEnd } from './copy-stream.js'
+import type { StreamEnd } from './stream-cut.js'
 import type { BackedUpStream } from './manifest.js'
 
 /** how often the master's hold on compaction is renewed, in ms */

@@ -1,14 +1,8 @@
 /** Copies the new blocks of a stream into a backup. */
 import { equals } from 'uint8arrays/equals'
 import {
-  BlockKind,
-  bytesEqual,
-  decodeCertificate,
-  decodeGenesis,
-  decodeSeal,
   encodeCertificate,
   firstSegment as firstSegmentOf,
-  fromBase64,
   hashToId,
   namedBySeal,
   restOfFrame,
@@ -16,251 +10,26 @@ import {
 } from '../../chain/index.js'
 import { ArchiveDamagedError, BrokenChainError, StreamUnavailableError, TrimmedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
-import { hashAt } from '../../client/read/hash-at.js'
-import { WITHOUT_GAP_BLOCKS } from '../../client/partition.js'
 import { encodeOpenProof } from '../../protocols/open/codec.js'
 import { lostBlocks } from './lost-blocks.js'
 import { holesField, isInHole, lastBlockOf, timelineOf } from './manifest.js'
 import { hashBelow } from './open-parts.js'
 import { SegmentWriter } from './segment-writer.js'
-import type { StreamLists } from '../../access/rules.js'
-import type {
-  CertifiedSeal,
-  Descriptor,
-  Height,
-  HeightRange,
-  Receipt,
-  Recovery,
-  Settings,
-  StreamId
-} from '../../chain/index.js'
+import { completeCut, isRecoveredSince, provenStart, sealsBefore } from './stream-cut.js'
+import type { CertifiedSeal, Height, HeightRange, StreamId } from '../../chain/index.js'
 import type { WantedSegment } from '../../client/admin/recover.js'
-import type { Partition } from '../../client/partition.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 import type { Pace } from './pace.js'
 import type { OpenPart, StreamFiles } from './stream-files.js'
+import type { StreamCut, StreamEnd, StreamStart } from './stream-cut.js'
 
 /** open proofs of one stream that are requested concurrently */
 const PROOFS_AT_ONCE = 2
 
-/** The settings that descriptors decide. The catalog decides the others. */
-type SegmentSettings = Omit<Settings, keyof StreamLists>
-
-/** Where a stream begins in this run, and its settings. */
-interface StreamStart {
-  readonly firstSegment: number
-  readonly from: Height
-  readonly settings: SegmentSettings
-}
-
-/** What is known of a stream before its end. */
-export interface BegunCut extends StreamStart {
-  readonly stream: Partition
-  readonly genesis: Uint8Array
-  /** the newest segment as one node reports it, which only tells what to look for */
-  readonly reported: { readonly number: number, readonly baseHeight: Height }
-}
-
-/** Where a stream ends in this run. */
-export interface StreamEnd extends BegunCut {
-  readonly end: Height
-  /** those below the end, the oldest first */
-  readonly recoveries: readonly Recovery[]
-  /** certifies the end; absent if there are no blocks */
-  readonly receipt?: Receipt | undefined
-  /** the last block, if that is a seal with a successor */
-  readonly lastSeal?: CertifiedSeal | undefined
-}
-
-/** An end that is known to continue the previous run. */
-interface StreamCut extends StreamEnd {
-  readonly isLocked: boolean
-  /** all seals up to the receipt's segment; absent if the backup has them already */
-  readonly seals?: readonly CertifiedSeal[] | undefined
-}
-
 /** A stream's part of the manifest, without what the catalog decides. */
 export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> & Pick<StreamStart, 'settings'>
-
-/**
- * Determines the start of a stream. A single node can't invent a trim or other settings. It comes before the end, so
- * that the run contains the seal that has trimmed the stream.
- *
- * @param before - the stream in the previous run
- */
-export async function beginCut (
-  stream: Partition,
-  before: BackedUpStream | undefined,
-  signal: AbortSignal
-): Promise<BegunCut> {
-  const { genesis } = stream
-  if (genesis == null) {
-    throw new StreamUnavailableError(stream.name)
-  }
-  const { segments, settings } = await stream.info({ signal })
-  const [first, { number, baseHeight }] = [segments[0], segments.at(-1)!]
-  const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
-  const known = before == null
-    ? startIn(decodeGenesis(genesis).descriptor)
-    : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
-  // only a change has to be proven, which takes all seals
-  const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
-
-  return { ...start, stream, genesis, reported: { number, baseHeight } }
-}
-
-/**
- * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
- * shards has signed it. A single node can't shorten the stream. Commits may be waiting, so it asks for nothing else.
- *
- * @throws {InvalidBackupError} if the cluster has lost blocks of the previous run, and no recovery has cut them off
- */
-export async function endCut (
-  begun: BegunCut,
-  previous: BackedUpStream | undefined,
-  signal: AbortSignal
-): Promise<StreamEnd> {
-  const { stream, from, reported: { number, baseHeight } } = begun
-  const { end, recoveries } = await endOfBlocks(stream, signal)
-  const before = previous != null && isRecoveredSince(previous, { recoveries }) ? undefined : previous
-  if (before != null && Math.max(end, from) < before.end) {
-    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`, before)
-  }
-  if (end <= from) {
-    return { ...begun, recoveries, end: from }
-  }
-
-  try {
-    // its certificate needs no block of its segment, which may be lost
-    const lastSeal = number === 0 || baseHeight < end
-      ? undefined
-      : (await stream.seals(number - 1, number, signal)).find(seal => seal.certificate.end === end)
-    const receipt = endsAt(before, end)
-      ? decodeCertificate(fromBase64(before!.receipt!))
-      : lastSeal?.certificate ?? await stream.receipt(end - 1, signal)
-    return { ...begun, recoveries, end: receipt.end, receipt, lastSeal }
-  } catch (err) {
-    if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > from) {
-      return await endCut(await beginCut(stream, before, signal), before, signal) // it was trimmed meanwhile
-    }
-    throw err
-  }
-}
-
-/** Returns true if a run has a receipt for this end. */
-function endsAt (before: BackedUpStream | undefined, end: Height): boolean {
-  return before?.receipt != null && before.unsigned == null && before.end === end
-}
-
-/**
- * Adds the seals and the lock to an end. A single node can't invent a lock.
- *
- * @throws {InvalidBackupError} if the stream doesn't continue the previous run
- */
-async function completeCut (
-  at: StreamEnd,
-  before: BackedUpStream | undefined,
-  signal: AbortSignal
-): Promise<StreamCut> {
-  const { stream, from, end, receipt, lastSeal } = at
-  if (receipt == null) {
-    return { ...at, isLocked: false }
-  }
-  const seals = endsAt(before, end) ? undefined : await sealsBefore(stream, receipt, signal)
-  const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
-  if (before != null && before.end > from && !await continues(stream, before, all, signal)) {
-    throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`, before)
-  }
-  const isLocked = before?.isLocked === true ||
-    (seals != null && await stream.refresh(signal) && await endsWithLock(stream, receipt, signal))
-
-  return { ...at, isLocked, seals }
-}
-
-/** Returns true if the stream has had a recovery since a run, which may have cut off blocks of that run. */
-function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCut, 'recoveries'>): boolean {
-  const last = recoveries.at(-1)
-
-  return last != null && last.id !== timelineOf(before) && last.resumeAt > before.end
-}
-
-/**
- * Like `hasLastBlock`, but doesn't read a segment that was sealed since, which may be lost. The rest of that segment is
- * compared with the run's last block when it is copied.
- */
-async function continues (
-  stream: Partition,
-  before: BackedUpStream,
-  seals: readonly CertifiedSeal[],
-  signal: AbortSignal
-): Promise<boolean> {
-  const last = lastBlockOf(before)
-  const sealed = seals.find(({ certificate }) => certificate.segment === last?.segment)?.certificate
-
-  return sealed == null
-    ? await hasLastBlock(stream, before, signal)
-    : sealed.end > before.end || bytesEqual(sealed.hash, last!.hash)
-}
-
-/** Returns true if a stream has the last block that a run has of it, or if the run has none. */
-export async function hasLastBlock (
-  stream: Partition,
-  before: BackedUpStream,
-  signal: AbortSignal
-): Promise<boolean> {
-  const last = lastBlockOf(before)
-
-  return last == null || bytesEqual(await hashAt(stream, before.end - 1, signal) ?? new Uint8Array(0), last.hash)
-}
-
-/** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
-async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
-  const end = Math.max(...await Promise.all([stream.witnessedEnd(signal), stream.heightOf('end', { signal })]))
-  const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
-  const recoveries = all.filter(({ resumeAt }) => resumeAt <= end)
-  const last = recoveries.at(-1)
-
-  return { end: last?.resumeAt === end ? last.end : end, recoveries }
-}
-
-/** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
-async function sealsBefore (stream: Partition, { segment }: Receipt, signal: AbortSignal): Promise<CertifiedSeal[]> {
-  const seals = await stream.seals(0, undefined, signal)
-  const count = 1 + seals.findIndex(({ certificate }) => hashToId(certificate.hash) === segment)
-  if (count === 0 && segment !== stream.id) {
-    throw new StreamUnavailableError(stream.name)
-  }
-
-  return seals.slice(0, count)
-}
-
-async function provenStart (stream: Partition, signal: AbortSignal): Promise<StreamStart> {
-  return startIn(await stream.provenDescriptor(signal))
-}
-
-function startIn ({ firstKept, settings }: Descriptor): StreamStart {
-  return { firstSegment: firstKept?.number ?? 0, from: firstKept?.height ?? 0, settings: segmentSettingsOf(settings) }
-}
-
-export function segmentSettingsOf (settings: BackedUpStream['settings'] & Partial<Settings>): SegmentSettings {
-  const { name: _name, writers: _writers, readers: _readers, admins: _admins, ...others } = settings
-
-  return others
-}
-
-/** Returns true if the block that the shards have signed last is a seal that ends the stream. */
-async function endsWithLock (stream: Partition, { end, hash }: Receipt, signal: AbortSignal): Promise<boolean> {
-  for await (const { frames } of stream.frames({ from: end - 1, until: end, signal })) {
-    const seal = frames.find(({ kind, lastHash }) => kind === BlockKind.seal && bytesEqual(lastHash, hash))
-    if (seal != null) {
-      return decodeSeal(seal.data().next().value!).successor == null
-    }
-  }
-
-  return false
-}
 
 export interface CopyContext {
   readonly folder: BackupFolder
@@ -360,12 +129,12 @@ async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Prom
   if (stored != null) {
     return stored
   }
-  const seals = cut.seals ??
-    (receipt != null
-      ? await sealsBefore(stream, receipt, signal)
-      : firstSegment === 0
-      ? []
-      : await stream.seals(0, firstSegment, signal))
+  let seals = cut.seals
+  if (receipt != null) {
+    seals ??= await sealsBefore(stream, receipt, signal)
+  } else {
+    seals ??= firstSegment === 0 ? [] : await stream.seals(0, firstSegment, signal)
+  }
   await folder.writeSeals(stream.id, seals)
 
   return seals
@@ -418,24 +187,30 @@ async function copyMissing (
   return lost
 }
 
+/** A segment whose files in the backup are incomplete, or that has no stored open proof. */
+interface WantedCopy extends MissingRange {
+  readonly number: number
+  /** true if the backup has all blocks of the segment */
+  readonly isComplete: boolean
+  /** true if no node has the segment */
+  readonly isLost: boolean
+}
+
 /**
- * Finds the segments whose files are incomplete, and stores their open proofs, which also shows whether a node has
- * them.
+ * Finds the segments whose files are incomplete, and stores their open proofs. The request for an open proof also shows
+ * whether any node has the segment.
  *
- * @throws {StreamUnavailableError} if no node has the newest segment or one of the catalog, or the stream was trimmed
+ * @param last - the number of the segment with the run's last block
  */
-async function findMissing (
+async function findIncomplete (
   cut: StreamCut,
   files: StreamFiles,
   before: BackedUpStream | undefined,
-  damaged: ReadonlySet<Height>,
-  context: CopyContext
-): Promise<{ readonly ranges: readonly MissingRange[], readonly lost: readonly HeightRange[] }> {
+  { last, archivedBelow }: { readonly last: number, readonly archivedBelow: number },
+  { folder, openProofOf }: CopyContext
+): Promise<WantedCopy[]> {
   const { stream, firstSegment, seals, receipt } = cut
-  const { folder, openProofOf, signal } = context
-  const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
   const proofs = files.openProofs.filter(({ number, timeline }) => timeline === timelineOf(cut, number))
-  const archivedBelow = await context.archivedBelow(stream.id)
   const proven = new Set([0, ...proofs.map(({ number }) => number)])
   const incomplete = Array.from({ length: last + 1 - firstSegment }, (_, index) => firstSegment + index).flatMap(
     number => {
@@ -474,7 +249,26 @@ async function findMissing (
     }
   )
 
-  const wanted = found.filter(({ isComplete }) => !isComplete)
+  return found.filter(({ isComplete }) => !isComplete)
+}
+
+/**
+ * Returns the heights that have to be copied, and the heights that neither a node nor the archive has.
+ *
+ * @throws {StreamUnavailableError} if no node has the newest segment or one of the catalog, or the stream was trimmed
+ */
+async function findMissing (
+  cut: StreamCut,
+  files: StreamFiles,
+  before: BackedUpStream | undefined,
+  damaged: ReadonlySet<Height>,
+  context: CopyContext
+): Promise<{ readonly ranges: readonly MissingRange[], readonly lost: readonly HeightRange[] }> {
+  const { stream, seals, receipt } = cut
+  const { folder, signal } = context
+  const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
+  const archivedBelow = await context.archivedBelow(stream.id)
+  const wanted = await findIncomplete(cut, files, before, { last, archivedBelow }, context)
   // the nodes may have archived and deleted a segment since the run began
   const readableBelow = wanted.some(({ number, isLost }) => isLost && number >= archivedBelow)
     ? await context.archivedBelow(stream.id, 'now')

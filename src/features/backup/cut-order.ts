@@ -82,8 +82,10 @@ async function cutRound<Cut> (
     await Promise.all(coordinators.map(async (coordinator, index) => {
       const before = first?.[index]
       const answer = before instanceof Error ? before : await steps.pauseCommits(coordinator, isPause, before?.count)
-      for (const stream of answer instanceof Error ? [] : answer.touched) {
-        touched.add(stream)
+      if (!(answer instanceof Error)) {
+        for (const stream of answer.touched) {
+          touched.add(stream)
+        }
       }
       return answer
     }))
@@ -92,9 +94,10 @@ async function cutRound<Cut> (
   const streams = (await steps.list())
     .filter(({ name }) => kindOf(name).backup !== 'omit' && kindOf(name).holds !== 'survivors')
   steps.onRound?.(streams)
-  const busy = new Set(
-    first.some(answer => answer instanceof Error) ? [] : areAllBusy ? streams : touchedIn(streams, touched)
-  )
+  let busy = new Set<Listed>()
+  if (!first.some(answer => answer instanceof Error)) {
+    busy = new Set(areAllBusy ? streams : touchedIn(streams, touched))
+  }
   const each = async <T, R>(all: readonly T[], work: (one: T) => Promise<R[]>): Promise<R[]> =>
     (await inParallel(all, CUTS_CONCURRENTLY, work)).flat()
   const chosen = (isInternal: boolean, isBusy: boolean): Listed[] =>
@@ -109,7 +112,8 @@ async function cutRound<Cut> (
     })
 
   const cuts = [await cutIdle(true)]
-  let [paused, resumed] = [first, first]
+  let paused = first
+  let resumed = first
   if (busy.size > 0) {
     const prepared = await Promise.all([prepareBusy(true), prepareBusy(false)])
     try {

@@ -30,6 +30,7 @@ import type { CopiedStream } from './copy-stream.js'
 import type { DataDirectory, DataSource } from './data-source.js'
 import type { BackedUpStream, BackupHole, Manifest } from './manifest.js'
 import type { SalvageContext } from './salvage-stream.js'
+import type { DueErasures } from './due-erasures.js'
 
 export interface FromDataOptions {
   /** as for a client: the new keys with which the cluster was restored @default none */
@@ -128,17 +129,8 @@ async function addRun (
       momentMs = Math.max(momentMs, Math.floor(timestamp / 1000))
     }
   }
-  const salvage = async (id: StreamId, genesisBytes: Uint8Array): Promise<CopiedStream> => {
-    const sources: DataSource[] = []
-    try {
-      for (const node of nodes) {
-        sources.push(await dataSource(node, id))
-      }
-      return await salvageStream(genesisBytes, sources, known.get(id), context)
-    } finally {
-      await Promise.all(sources.map(async source => await source.close()))
-    }
-  }
+  const salvage: Salvage = async (id, genesisBytes) =>
+    await salvageFrom(nodes, id, genesisBytes, known.get(id), context)
 
   const genesisBytes = genesisOfCatalog(cluster, known.get(cluster), nodes)
   const first = foundCatalog(genesisBytes)
@@ -151,31 +143,7 @@ async function addRun (
   // from the first state, because a node may not have destroyed data whose erasure was due at an earlier run
   const erasures = await dueErasures(folder, catalog, first, signal)
 
-  const streams: BackedUpStream[] = []
-  const missing: Array<FromDataReport['missing'][number]> = []
-  for (const { stream: id, name, genesisBytes } of streamsToBackUp(erasures.state)) {
-    if (!nodes.some(({ shards }) => shards.has(id))) {
-      missing.push({ name, reason: 'these nodes have nothing of it' })
-      continue
-    }
-    try {
-      const stream = await salvage(id, genesisBytes)
-      const { writers, readers, admins } = partOf(erasures.state, access).lists.get(id)!
-      const erased = (erasures.due.get(id) ?? []).map(({ from, to }) => [from, to] as const)
-      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased }
-      await verifyEnd(folder, backedUp)
-      streams.push(backedUp)
-    } catch (err) {
-      // one damaged stream must not keep the others out of the backup
-      if (
-        signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError ||
-        err instanceof ArchiveUnavailableError
-      ) {
-        throw err
-      }
-      missing.push({ name, reason: err.message })
-    }
-  }
+  const { streams, missing } = await salvageAll(nodes, erasures, salvage, context)
 
   const manifest: Manifest = {
     version: BACKUP_VERSION,
@@ -208,6 +176,62 @@ async function addRun (
     isCatalogBehind: Math.max(...followed) > erasures.state.end,
     isTorn: manifest.torn != null
   }
+}
+
+type Salvage = (id: StreamId, genesisBytes: Uint8Array) => Promise<CopiedStream>
+
+/** Adds what the nodes have of one stream to the backup. @param before - the stream in the previous run */
+async function salvageFrom (
+  nodes: readonly DataDirectory[],
+  id: StreamId,
+  genesisBytes: Uint8Array,
+  before: BackedUpStream | undefined,
+  context: SalvageContext
+): Promise<CopiedStream> {
+  const sources: DataSource[] = []
+  try {
+    for (const node of nodes) {
+      sources.push(await dataSource(node, id))
+    }
+    return await salvageStream(genesisBytes, sources, before, context)
+  } finally {
+    await Promise.all(sources.map(async source => await source.close()))
+  }
+}
+
+/** Adds all streams that the salvaged catalog names. Returns them, and why the others are missing. */
+async function salvageAll (
+  nodes: readonly DataDirectory[],
+  erasures: DueErasures,
+  salvage: Salvage,
+  { folder, signal }: SalvageContext
+): Promise<{ readonly streams: BackedUpStream[], readonly missing: FromDataReport['missing'] }> {
+  const streams: BackedUpStream[] = []
+  const missing: Array<FromDataReport['missing'][number]> = []
+  for (const { stream: id, name, genesisBytes } of streamsToBackUp(erasures.state)) {
+    if (!nodes.some(({ shards }) => shards.has(id))) {
+      missing.push({ name, reason: 'these nodes have nothing of it' })
+      continue
+    }
+    try {
+      const stream = await salvage(id, genesisBytes)
+      const { writers, readers, admins } = partOf(erasures.state, access).lists.get(id)!
+      const erased = (erasures.due.get(id) ?? []).map(({ from, to }) => [from, to] as const)
+      const backedUp = { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased }
+      await verifyEnd(folder, backedUp)
+      streams.push(backedUp)
+    } catch (err) {
+      // one damaged stream must not keep the others out of the backup
+      if (
+        signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError ||
+        err instanceof ArchiveUnavailableError
+      ) {
+        throw err
+      }
+      missing.push({ name, reason: err.message })
+    }
+  }
+  return { streams, missing }
 }
 
 /** @throws {InvalidArgumentError} if neither the backup nor a node has the catalog's first segment */

@@ -20,7 +20,7 @@ import { encodeOpenProof } from '../../protocols/open/codec.js'
 import { sealsOf } from './backed-up-frames.js'
 import { backupSource } from './backup-source.js'
 import { checkRecoveries } from './check-history.js'
-import { segmentSettingsOf } from './copy-stream.js'
+import { segmentSettingsOf } from './stream-cut.js'
 import { lostBlocks } from './lost-blocks.js'
 import { holesField, timelineOf } from './manifest.js'
 import { hashBelow } from './open-parts.js'
@@ -56,20 +56,10 @@ export async function salvageStream (
   const sources = before == null ? nodes : [await backupSource(folder, before), ...nodes]
   const cut = await chooseCut({ genesisBytes, sources, verify: folder.verify, clock: systemClock }, signal)
   const seals = await sealsBefore(cut, sources, signal)
-  const segments = [firstSegment(genesisBytes)]
-  for (const seal of seals) {
-    segments.push((await verifySeal(segments.at(-1)!, seal, folder.verify))!)
-  }
+  const segments = await segmentsNamedBy(genesisBytes, seals, folder)
   const { stream: id, descriptor } = cut.segment
   const lock = cut.isLocked ? cut.copy!.certificate : undefined
-  const all = seals.flatMap(seal => recoveryOf(seal) ?? [])
-  if (id === folder.cluster && before != null) {
-    await checkRecoveries(all, before, async number => segments[number]!)
-  }
-  const recoveries = all.map(({ id, number }) => ({ id, number }))
-  if (before != null && timelineOf(before) === timelineOf({ recoveries })) {
-    checkExtends(await sealsOf(folder, before), seals, descriptor.settings.name)
-  }
+  const recoveries = await checkedRecoveries(cut, { seals, segments }, before, folder)
   await folder.writeSeals(id, seals)
 
   const kept = firstKeptBy(descriptor, cut.segment.segment)?.number ?? 0
@@ -125,6 +115,41 @@ export async function salvageStream (
   }
 }
 
+/** Verifies a stream's seals, and returns its first segment and the segment after each seal. */
+async function segmentsNamedBy (
+  genesisBytes: Uint8Array,
+  seals: readonly CertifiedSeal[],
+  folder: BackupFolder
+): Promise<DescribedSegment[]> {
+  const segments = [firstSegment(genesisBytes)]
+  for (const seal of seals) {
+    segments.push((await verifySeal(segments.at(-1)!, seal, folder.verify))!)
+  }
+  return segments
+}
+
+/**
+ * Returns the recoveries among the seals that lead to a cut.
+ *
+ * @throws {InvalidBackupError} if the seals belong to another history than the previous run
+ */
+async function checkedRecoveries (
+  { segment: { stream: id, descriptor } }: Cut,
+  { seals, segments }: { readonly seals: readonly CertifiedSeal[], readonly segments: readonly DescribedSegment[] },
+  before: BackedUpStream | undefined,
+  folder: BackupFolder
+): Promise<NonNullable<BackedUpStream['recoveries']>> {
+  const all = seals.flatMap(seal => recoveryOf(seal) ?? [])
+  if (id === folder.cluster && before != null) {
+    await checkRecoveries(all, before, async number => segments[number]!)
+  }
+  const recoveries = all.map(({ id, number }) => ({ id, number }))
+  if (before != null && timelineOf(before) === timelineOf({ recoveries })) {
+    checkExtends(await sealsOf(folder, before), seals, descriptor.settings.name)
+  }
+  return recoveries
+}
+
 /** Returns the seals that lead to the cut's segment. Their hashes identify them: a source may have another history. */
 async function sealsBefore (
   { segment: last }: Cut,
@@ -132,7 +157,8 @@ async function sealsBefore (
   signal: AbortSignal
 ): Promise<CertifiedSeal[]> {
   const seals: CertifiedSeal[] = []
-  for (let [number, next] = [last.descriptor.number - 1, last.segment]; number >= 0; number--) {
+  let next = last.segment
+  for (let number = last.descriptor.number - 1; number >= 0; number--) {
     let found: CertifiedSeal | undefined
     for (const source of sources) {
       found ??= (await source.seals(number, 1, signal)).find(({ certificate }) => hashToId(certificate.hash) === next)

@@ -42,7 +42,8 @@ export async function trimmedRecords (
         found.set(height, token)
       )
     }
-    const [from, to] = [Math.max(searched, backedUp.from), Math.min(below, backedUp.end)]
+    const from = Math.max(searched, backedUp.from)
+    const to = Math.min(below, backedUp.end)
     for await (const { segment, cursor } of blocksWithin(folder, backedUp, from < to ? [{ from, to }] : [])) {
       signal.throwIfAborted()
       if (!cursor.isErased && hasKey(cursor.data)) {
@@ -61,8 +62,11 @@ export async function runsWithBlocksBelow (
   stream: StreamId,
   below: Height
 ): Promise<Array<{ readonly run: number, readonly backedUp: BackedUpStream }>> {
+  if (below === 0) {
+    return []
+  }
   const runs = []
-  for (const run of below === 0 ? [] : await folder.runs()) {
+  for (const run of await folder.runs()) {
     const { streams } = await folder.manifest(run)
     const backedUp = streams.find(({ id }) => id === stream)
     if (

@@ -15,9 +15,6 @@ import {
   anchorEndOf,
   BlockKind,
   bytesEqual,
-  confirmStream,
-  decodeGenesis,
-  decodePartitionLink,
   erasedRanges,
   firstKeptBy,
   firstSegment,
@@ -25,7 +22,6 @@ import {
   majority,
   namedBySeal,
   parseToken,
-  readErasureFile,
   recoveryOf,
   streamIdOf,
   verifyProof
@@ -38,9 +34,8 @@ import { countSurvivors } from '../../../client/read/verify.js'
 import { height, pastTime, place, token } from '../../../client/validators.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
 import { openSegment, sealedSegment } from './stored-segment.js'
-import { unlessInvalid } from '../archive-source.js'
+import { findPartitionLink, readSignedErasures } from './stored-evidence.js'
 import type { ArchiveCache } from '../../archive/store/archive-cache.js'
-import type { EvidenceKind } from '../../archive/store/layout.js'
 import type { Clock } from '../../../base/clock.js'
 import type { OptionTable } from '../../../base/options.js'
 import type {
@@ -52,12 +47,10 @@ import type {
   Frame,
   Height,
   HeightRange,
-  PartitionLink,
   Proof,
   Settings,
   StreamId,
-  Timestamp,
-  VerifySignature
+  Timestamp
 } from '../../../chain/index.js'
 import type { SegmentCopy, StreamSource } from '../../../client/admin/stream-source.js'
 import type { CallOptions } from '../../../client/options.js'
@@ -67,6 +60,7 @@ import type { VerifyResult } from '../../../client/read/verify.js'
 import type { From } from '../../../client/validators.js'
 import type { CheckedSeal } from '../../../protocols/directory/seal-walk.js'
 import type { StoredSegment } from './stored-segment.js'
+import type { StoredEvidence } from './stored-evidence.js'
 
 export type ArchivedReadOptions = Pick<ReadOptions, 'from' | 'after' | 'until' | 'limit' | 'signal'>
 export type ArchivedProveOptions = Pick<ProveOptions, 'height' | 'count' | 'signal'>
@@ -99,19 +93,13 @@ const VERIFY_OPTIONS = new Options(
 const NEVER = new AbortController().signal
 
 /** @internal */
-export interface ArchivedStreamParts {
-  /** its hash is the stream's id */
-  readonly genesisBytes: Uint8Array
+export interface ArchivedStreamParts extends StoredEvidence {
   /** the signatures of its seals may be false, but it has verified the receipt of an open segment */
   readonly source: StreamSource<SegmentCopy>
   readonly cache: ArchiveCache
-  readonly verify: VerifySignature
   readonly clock: Clock
   /** opens the companion of a compacted stream */
   readonly open: (stream: StreamId, options: CallOptions) => Promise<ArchivedStream>
-  readonly genesisOf: (stream: StreamId) => Promise<Uint8Array | undefined>
-  /** yields the stream's files of a kind, which may be forged */
-  readonly evidence: (kind: EvidenceKind) => AsyncIterable<Uint8Array>
   readonly acceptErased: boolean
   /** is called with accepted blocks that lack their data */
   readonly onErased: (heights: HeightRange) => void
@@ -145,9 +133,12 @@ export class ArchivedStream {
   #signedErasures: Map<string, HeightRange[]> | undefined
 
   private constructor (parts: ArchivedStreamParts, seals: readonly CertifiedSeal[]) {
-    const { genesisBytes, verify, clock } = this.#parts = parts
+    this.#parts = parts
+    const { genesisBytes, verify, clock } = parts
     this.#seals = seals
-    this.#first = this.#newest = this.#proven = firstSegment(genesisBytes)
+    this.#first = firstSegment(genesisBytes)
+    this.#newest = this.#first
+    this.#proven = this.#first
     this.id = this.#first.stream
     this.name = this.#first.descriptor.settings.name
     this.#walk = new SealWalk({
@@ -266,29 +257,9 @@ export class ArchivedStream {
       ...receipt.recovered === true ? { recoveryFrame: stored.seal!.frameBytes } : {}
     }
     await verifyProof(proof, verify, { recoveries: 'any' })
-    const link = await this.#link(proof)
+    const link = await findPartitionLink(this.#parts, proof)
 
     return link == null ? proof : { ...proof, link }
-  }
-
-  /** Returns the first link that ties a later partition's verified chain to its stream. */
-  async #link (chain: Pick<Proof, 'seals'> & Partial<Pick<Proof, 'receipt'>>): Promise<PartitionLink | undefined> {
-    const { genesisBytes, evidence, genesisOf, verify } = this.#parts
-    const { partitionOf } = decodeGenesis(genesisBytes)
-    const ifValid = async (link: PartitionLink | undefined): Promise<PartitionLink | undefined> =>
-      await confirmStream(partitionOf, { ...chain, genesisBytes, link }, verify).then(() => link)
-    if (partitionOf == null) {
-      return undefined
-    }
-    for await (const file of evidence('links')) {
-      const link = await Promise.resolve(file).then(decodePartitionLink).then(ifValid).catch(unlessInvalid)
-      if (link != null) {
-        return link
-      }
-    }
-    const whole = await genesisOf(partitionOf)
-
-    return whole && await ifValid({ genesisBytes: whole, seals: [], signatures: [] }).catch(unlessInvalid)
   }
 
   /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
@@ -308,7 +279,8 @@ export class ArchivedStream {
       const before = tally
       let erased: HeightRange[] = []
       await stored.verify(() => {
-        ;[tally, erased] = [{ ...before }, []]
+        tally = { ...before }
+        erased = []
         return frames => {
           addTo(tally, frames, stored.described)
           erased = erased.concat(frames.flatMap(frame => erasedRanges(frame)))
@@ -323,7 +295,7 @@ export class ArchivedStream {
     }
     const { frames, bytes, erased, last, ...blocks } = tally
     const { compacted } = this.#newest.descriptor
-    const link = await this.#link({ seals, receipt: this.#last?.receipt })
+    const link = await findPartitionLink(this.#parts, { seals, receipt: this.#last?.receipt })
 
     return {
       ...link && { partitionOf: streamIdOf(link.genesisBytes) },
@@ -441,7 +413,10 @@ export class ArchivedStream {
 
   /** Returns the first of these blocks without data that may have been stripped, unless all are accepted. */
   async #firstRefused (ranges: readonly HeightRange[]): Promise<HeightRange | undefined> {
-    for (const range of this.#parts.acceptErased ? [] : ranges) {
+    if (this.#parts.acceptErased) {
+      return undefined
+    }
+    for (const range of ranges) {
       if (!await this.#isErasureSigned(range)) {
         return range
       }
@@ -452,7 +427,8 @@ export class ArchivedStream {
 
   /** Returns true if a majority of the shards of the blocks' segment, or of a later one, has signed their erasure. */
   async #isErasureSigned ({ from, to }: HeightRange): Promise<boolean> {
-    const signed = this.#signedErasures ??= await this.#readErasures()
+    this.#signedErasures ??= await readSignedErasures(this.#parts, this.id)
+    const signed = this.#signedErasures
     const hasSigned = (peerId: string): boolean =>
       signed.get(peerId)?.some(run => run.from <= from && to <= run.to) === true
     const isSignedBy = ({ shards }: Descriptor): boolean =>
@@ -467,25 +443,6 @@ export class ArchivedStream {
     }
 
     return false
-  }
-
-  async #readErasures (): Promise<Map<string, HeightRange[]>> {
-    const { evidence, verify } = this.#parts
-    const signed = new Map<string, HeightRange[]>()
-    for await (const file of evidence('erasures')) {
-      for (const { erasures, statements } of await readErasureFile(file, verify).catch(unlessInvalid) ?? []) {
-        for (const { peerId } of statements.filter(({ stream }) => stream === this.id)) {
-          signed.set(
-            peerId,
-            joined(
-              [...signed.get(peerId) ?? [], ...erasures.flatMap(({ ranges }) => ranges)].sort((a, b) => a.from - b.from)
-            )
-          )
-        }
-      }
-    }
-
-    return signed
   }
 
   async #heightOf (position: From): Promise<Height> {
@@ -546,7 +503,11 @@ export class ArchivedStream {
     let low = this.#kept.number
     for (let high = this.#count - 1; low < high;) {
       const middle = Math.ceil((low + high) / 2)
-      ;[low, high] = holds(this.#claimed(middle)) ? [middle, high] : [low, middle - 1]
+      if (holds(this.#claimed(middle))) {
+        low = middle
+      } else {
+        high = middle - 1
+      }
     }
 
     return low

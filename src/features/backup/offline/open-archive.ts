@@ -112,7 +112,8 @@ export class Archive implements AsyncDisposable {
 
   /** @internal */
   constructor (parts: ArchiveParts) {
-    const { store, marker, verify } = this.#parts = parts
+    this.#parts = parts
+    const { store, marker, verify } = parts
     this.format = marker.format
     this.cluster = marker.cluster
     this.#cache = new ArchiveCache({
@@ -129,7 +130,7 @@ export class Archive implements AsyncDisposable {
     return (await this.#parts.streams.geneses(signal)).map(bytes => {
       const { partitionOf, descriptor: { settings } } = decodeGenesis(bytes)
       return { stream: streamIdOf(bytes), name: ownNameOf(settings), ...partitionOf == null ? {} : { partitionOf } }
-    }).sort((a, b) => a.name === b.name ? 0 : a.name < b.name ? -1 : 1)
+    }).sort(byName)
   }
 
   /**
@@ -258,6 +259,13 @@ export class Archive implements AsyncDisposable {
 
     return found[0]?.stream
   }
+}
+
+function byName (a: ArchivedStreamSummary, b: ArchivedStreamSummary): number {
+  if (a.name === b.name) {
+    return 0
+  }
+  return a.name < b.name ? -1 : 1
 }
 
 function checkOnlyOne (name: string, ids: readonly StreamId[]): void {

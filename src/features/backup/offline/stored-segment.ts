@@ -81,7 +81,8 @@ export async function openSegment (
     pendingBytes += last.length
     if (pendingBytes >= FRAME_BYTES_MAX || last.end >= receipt.end) {
       pieces.push({ bytes: concat(pending), end: last.end, timestamp: last.timestamp })
-      ;[pending, pendingBytes] = [[], 0]
+      pending = []
+      pendingBytes = 0
     }
     if (last.end >= receipt.end) {
       break

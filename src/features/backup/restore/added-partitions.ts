@@ -33,6 +33,8 @@ const STREAMS_AT_ONCE = 8
 /** A stream that the catalog doesn't name. */
 export type Unnamed = Omit<NamedStream, 'height'>
 
+type RestoringWithArchive = Restoring & { readonly archive: NonNullable<Restoring['archive']> }
+
 export interface Additions {
   /** the partitions to name, each stream's in their order */
   readonly added: readonly Unnamed[]
@@ -67,7 +69,7 @@ export async function findAdditions (restoring: Restoring, state: CatalogState):
   const added = (await inParallel(
     wholes,
     STREAMS_AT_ONCE,
-    async whole => await addedTo(whole, byWhole.get(whole.stream) ?? [], restoring, state)
+    async whole => await addedTo(whole, byWhole.get(whole.stream) ?? [], { ...restoring, archive: store }, state)
   )).flat()
   const known = new Set(added.map(({ stream }) => stream))
 
@@ -78,7 +80,7 @@ export async function findAdditions (restoring: Restoring, state: CatalogState):
 async function addedTo (
   whole: NamedStream,
   candidates: readonly Unnamed[],
-  restoring: Restoring,
+  restoring: RestoringWithArchive,
   state: CatalogState
 ): Promise<Unnamed[]> {
   const part = partOf(state, streams)
@@ -101,12 +103,12 @@ async function addedTo (
     }
   }
   const partitions = Math.max(...newest.map(({ settings }) => partitionCountOf(settings)))
-
+  const first = newest[0]!
   return Array.from({ length: Math.max(0, partitions - named.length) }, (_, index) => {
     const partition = named.length + index
     const name = partitionName(whole.name, partition)
-    const settings = { ...newest[0]!.settings, name, partition, partitions, writers: [], readers: [], admins: [] }
-    const { recoveryKeys } = newest[0]!
+    const settings = { ...first.settings, name, partition, partitions, writers: [], readers: [], admins: [] }
+    const { recoveryKeys } = first
     const descriptor = { ...whole.genesis.descriptor, settings, capacity: firstCapacity(settings), recoveryKeys }
     // nothing is random, so that concurrent restores name the same stream
     return trusted.get(name) ?? unnamedBy(encodeGenesis({ ...whole.genesis, partitionOf: whole.stream, descriptor }))
@@ -116,12 +118,12 @@ async function addedTo (
 /** Returns the seals in the backup, and the certified ones in the archive that continue them. */
 async function sealsOf (
   { stream, genesisBytes }: Unnamed,
-  { runs, archive, signal }: Restoring
+  { runs, archive, signal }: RestoringWithArchive
 ): Promise<readonly CertifiedSeal[]> {
   const found = await runs.newest(stream)
   try {
     const backup = found && await backupToRead(runs.folder, found.backedUp)
-    return await ArchiveSource.sealsAfter(backup, { store: archive!, genesisBytes, verify: runs.folder.verify, signal })
+    return await ArchiveSource.sealsAfter(backup, { store: archive, genesisBytes, verify: runs.folder.verify, signal })
   } catch (err) {
     if (!(err instanceof InvalidBackupError)) {
       throw err

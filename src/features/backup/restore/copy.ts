@@ -79,7 +79,9 @@ export async function copyStreams (
     }, signal)
     for (const count of counts.filter(count => count >= whole.parts.count)) {
       // also with the same count, because an interrupted restore may have left partitions unsealed
-      await (counts.length > 1 && count > counts[0]! ? grow(whole, count, partitions, signal) : undefined)
+      if (counts.length > 1 && count > counts[0]!) {
+        await grow(whole, count, partitions, signal)
+      }
       await inParallel(whole.parts.all, STREAMS_AT_ONCE, async target => {
         const found = partitions[target.settings.partition ?? 0]!
         await copyBlocks(restoring, found, { target, count }, erasedOf(found.backedUp, state))
@@ -155,8 +157,10 @@ async function grow (
   originals: readonly Found[],
   signal: AbortSignal
 ): Promise<void> {
-  for (const [index, target] of whole.parts.count < count ? whole.parts.all.entries() : []) {
-    await deleteCheckpoint(target, copierOf(originals[index]!.manifest), signal)
+  if (whole.parts.count < count) {
+    for (const [index, target] of whole.parts.all.entries()) {
+      await deleteCheckpoint(target, copierOf(originals[index]!.manifest), signal)
+    }
   }
   await whole.alter({ partitions: count }, { signal })
 }
@@ -226,12 +230,14 @@ async function copyBlocks (
       )
     }
     const generation = await generationIn(folder, manifest, backedUp)
-    for await (const survivors of generation == null ? [] : survivorsOf(folder, generation)) {
-      for (const { height, data, bytes } of survivors) {
-        if (height >= next && !isIn(erased, height)) {
-          writer.write(data, height + 1)
-          await writer.drained(IN_FLIGHT_BYTES, signal)
-          await onRead(bytes.length)
+    if (generation != null) {
+      for await (const survivors of survivorsOf(folder, generation)) {
+        for (const { height, data, bytes } of survivors) {
+          if (height >= next && !isIn(erased, height)) {
+            writer.write(data, height + 1)
+            await writer.drained(IN_FLIGHT_BYTES, signal)
+            await onRead(bytes.length)
+          }
         }
       }
     }

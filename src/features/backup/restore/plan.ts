@@ -32,6 +32,7 @@ import type { ArchiveSourceOptions } from '../archive-source.js'
 import type { Additions, Unnamed } from './added-partitions.js'
 import type { Found } from './runs.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
+import type { NamedStream } from '../../../cluster/state/streams.js'
 
 /** A node answers 16 calls of a client at a time. */
 export const STREAMS_AT_ONCE = 8
@@ -98,7 +99,8 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
   const purged = new Set<string>()
 
   // each family is a named stream with those that belong to it; without names, all streams are one
-  for (const name of names == null ? [undefined] : new Set(names)) {
+  const familyNames = names == null ? [undefined] : [...new Set(names)]
+  for (const name of familyNames) {
     const family = name == null ? await candidates(restoring, state) : familyOf(await runs.named(name), state)
     if (typeof family === 'string') {
       skipped.push({ name: name!, reason: family })
@@ -139,17 +141,7 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
   }
 
   const unique = [...new Map(steps.map(step => [step.planned.stream, step])).values()]
-  for (const { plan, signer } of unique.filter(({ plan }) => plan.needs === 'signing')) {
-    recoverer.checkKey(plan, { signer })
-  }
-  const erased = unique.map(({ planned }) => planned).filter(({ erased }) => erased.length > 0)
-  if (erased.length > 0 && restoring.options.acceptErased !== true) {
-    throw new InvalidArgumentError(
-      `The archive lacks data that the catalog has no erasure of, and nothing was restored: ${
-        erased.map(({ name, erased }) => `${name} at the heights ${describeHeights(erased)}`).join('; ')
-      }. If it was erased after the backup, pass acceptErased (--accept-erased on the command line), which requests its erasure again. Otherwise the archive was tampered with: restore without it`
-    )
-  }
+  checkSteps(restoring, unique)
 
   return {
     steps: unique.sort((a, b) => compareNames(a.planned.name, b.planned.name)),
@@ -158,6 +150,21 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
     purged,
     added,
     unknown
+  }
+}
+
+/** @throws {InvalidArgumentError} if no key may sign a recovery, or the archive lacks data and that isn't accepted */
+function checkSteps ({ client: { recoverer }, options }: Restoring, steps: readonly Step[]): void {
+  for (const { plan, signer } of steps.filter(({ plan }) => plan.needs === 'signing')) {
+    recoverer.checkKey(plan, { signer })
+  }
+  const erased = steps.map(({ planned }) => planned).filter(({ erased }) => erased.length > 0)
+  if (erased.length > 0 && options.acceptErased !== true) {
+    throw new InvalidArgumentError(
+      `The archive lacks data that the catalog has no erasure of, and nothing was restored: ${
+        erased.map(({ name, erased }) => `${name} at the heights ${describeHeights(erased)}`).join('; ')
+      }. If it was erased after the backup, pass acceptErased (--accept-erased on the command line), which requests its erasure again. Otherwise the archive was tampered with: restore without it`
+    )
   }
 }
 
@@ -232,13 +239,13 @@ async function stepOf (
   const survey = added == null
     ? await client.recoverer.survey(stream, signal, isPurged ? fromBase64(found!.backedUp.genesis) : undefined)
     : { name, stream, genesisBytes: added.genesisBytes, members: [], listed: undefined, archivedBelow: 0 }
-  const part = partOf(state, streams)
-  const listed = part.byId.get(stream)
+  const listed = partOf(state, streams).byId.get(stream)
   const whole = (added ?? listed)?.genesis.partitionOf ?? stream
-  const last = allAdded.findLast(({ genesis }) => genesis.partitionOf === whole)
-  const partitions = last == null
-    ? listed == null ? 0 : partitionCount(part, listed)
-    : last.genesis.descriptor.settings.partition! + 1
+  const partitions = partitionsAfterRestore(
+    state,
+    listed,
+    allAdded.findLast(({ genesis }) => genesis.partitionOf === whole)
+  )
   // in a living cluster, the groups are current. An interrupted restore must end the stream as it has before
   const isRolledBack = listed == null ? !isPurged : awaitsRestore(state, listed) ||
     ((found != null || listed.hasReturned === true) &&
@@ -260,7 +267,7 @@ async function stepOf (
   const { keyIndex: _, placedKeys: __, compact: ___, ...plain } = own
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
-  const action = isPurged ? 'return' : added != null ? 'add' : plan.needs === 'nothing' ? 'complete' : 'recover'
+  const action = actionOf(candidate, plan)
   const isOfOtherMoment = !isRolledBack || options.streams != null || chosen.missing?.includes(name) === true ||
     (found != null && found.manifest.run !== chosen.run)
   const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
@@ -292,6 +299,32 @@ async function stepOf (
     signer: recoveryKeys.find(({ peerId }) => named.includes(peerId)) ?? recoveryKeys[0],
     isNeeded
   }
+}
+
+/**
+ * Returns the number of partitions that a stream will have; 0 if the catalog doesn't list it.
+ *
+ * @param lastAdded - the last partition that the restore adds to the stream
+ */
+function partitionsAfterRestore (
+  state: CatalogState,
+  listed: NamedStream | undefined,
+  lastAdded: Unnamed | undefined
+): number {
+  if (lastAdded != null) {
+    return lastAdded.genesis.descriptor.settings.partition! + 1
+  }
+  return listed == null ? 0 : partitionCount(partOf(state, streams), listed)
+}
+
+function actionOf ({ isPurged, added }: Candidate, { needs }: RecoveryPlan): PlannedStream['action'] {
+  if (isPurged) {
+    return 'return'
+  }
+  if (added != null) {
+    return 'add'
+  }
+  return needs === 'nothing' ? 'complete' : 'recover'
 }
 
 /** @param limits - given if the archive is to be used */
@@ -359,7 +392,9 @@ async function trimmedOf (
   const descriptors = segments.map(({ descriptor }) => descriptor)
   let lastBytes = 0
   for (const last of segments.slice(-1).filter(({ isLost }) => !isLost)) {
-    await verifySegment(runs.folder, await runs.folder.files(backedUp.id), last, backedUp, bytes => lastBytes += bytes)
+    await verifySegment(runs.folder, await runs.folder.files(backedUp.id), last, backedUp, bytes => {
+      lastBytes += bytes
+    })
   }
   const after = (): Descriptor | undefined => archive?.numbered(backedUp.firstSegment + descriptors.length)?.descriptor
   for (let next = after(); next != null; next = after()) {

@@ -14,7 +14,7 @@ export async function recoverStreams (
   restoring: Restoring,
   steps: readonly Step[]
 ): Promise<Pick<RestoreReport, 'streams' | 'skipped' | 'damage'>> {
-  const { client, options: { skip }, signal, onRead, onDone } = restoring
+  const { client, options: { skip }, signal, onDone } = restoring
   const { recoverer } = client
   const skipped: SkippedStream[] = []
   const damage = new Set<string>()
@@ -52,35 +52,50 @@ export async function recoverStreams (
 
   let done = 0
   const streams = await forEach(writable, STREAMS_AT_ONCE, async step => {
-    const { planned: { name, stream, partOf, action, erased }, plan, found, backups, archive, lost, recovery } = step
-    const { number, firstKept } = plan.cut.segment.descriptor
-    const sources = backups.map(source =>
-      servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
-    )
-    const offered = { from: firstKept?.number ?? 0, to: number + Number(plan.cut.isLocked), sources }
-    if (sources.length > 0 && offered.from < offered.to) {
-      await recoverer.serve(plan, offered, signal)
-    }
-    const opened = await client.openPartition(stream, { signal })
-    // it waits for the new segment's master
-    await opened.heightOf('end', { signal })
-    const { from = 0 } = found?.backedUp ?? {}
-    if (recovery != null && !plan.cut.isLocked && from > (firstKept?.height ?? 0)) {
-      await opened.trim({ before: from, signal }) // it was trimmed after its cut, while it was copied
-    }
-    await eraseAgain(opened, erased, signal)
-    const missing = [...lost, ...await recoverer.missing(opened, signal)]
-    const restored: RestoredStream = { name, stream, partOf, recovery, missing }
+    const restored = await completeStream(restoring, step, damage)
     onDone(++done, steps.length)
-    if (action !== 'return') {
-      return restored
-    }
-    const { writers, readers, admins } = found!.backedUp.settings
-
-    return { ...restored, formerLists: { writers, readers, admins } }
+    return restored
   })
 
   return { streams, skipped, damage: [...damage] }
+}
+
+/**
+ * Gives the nodes the older segments of a stream that is writable again, and repeats its trim and its erasures.
+ *
+ * @param damage - collects the reasons why files could not be used
+ */
+async function completeStream (
+  { client, signal, onRead }: Restoring,
+  step: Step & { readonly lost: readonly HeightRange[], readonly recovery: RestoredStream['recovery'] },
+  damage: Set<string>
+): Promise<RestoredStream> {
+  const { recoverer } = client
+  const { planned: { name, stream, partOf, action, erased }, plan, found, backups, archive, lost, recovery } = step
+  const { number, firstKept } = plan.cut.segment.descriptor
+  const sources = backups.map(source =>
+    servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
+  )
+  const offered = { from: firstKept?.number ?? 0, to: number + Number(plan.cut.isLocked), sources }
+  if (sources.length > 0 && offered.from < offered.to) {
+    await recoverer.serve(plan, offered, signal)
+  }
+  const opened = await client.openPartition(stream, { signal })
+  // it waits for the new segment's master
+  await opened.heightOf('end', { signal })
+  const { from = 0 } = found?.backedUp ?? {}
+  if (recovery != null && !plan.cut.isLocked && from > (firstKept?.height ?? 0)) {
+    await opened.trim({ before: from, signal }) // it was trimmed after its cut, while it was copied
+  }
+  await eraseAgain(opened, erased, signal)
+  const missing = [...lost, ...await recoverer.missing(opened, signal)]
+  const restored: RestoredStream = { name, stream, partOf, recovery, missing }
+  if (action !== 'return') {
+    return restored
+  }
+  const { writers, readers, admins } = found!.backedUp.settings
+
+  return { ...restored, formerLists: { writers, readers, admins } }
 }
 
 /**

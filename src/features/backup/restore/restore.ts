@@ -62,7 +62,7 @@ export async function restore (
   given: RestoreOptions = {}
 ): Promise<RestoreReport> {
   const options = RESTORE_OPTIONS.of(given)
-  const { run: chosen, prefix, bytesPerSecond, onPlan, onProgress, signal = new AbortController().signal } = options
+  const { run: chosen, prefix, bytesPerSecond, onProgress, signal = new AbortController().signal } = options
   if (options.archive != null && prefix != null) {
     throw new InvalidArgumentError(
       "restore: archive can't be combined with prefix, because copies come from the backup"
@@ -84,11 +84,13 @@ export async function restore (
     options,
     signal,
     onRead: async bytes => {
-      onProgress?.(progress = { ...progress, bytes: progress.bytes + bytes })
+      progress = { ...progress, bytes: progress.bytes + bytes }
+      onProgress?.(progress)
       await pace.passed(bytes, signal)
     },
     onDone: (streams, of) => {
-      onProgress?.(progress = { ...progress, streams, of })
+      progress = { ...progress, streams, of }
+      onProgress?.(progress)
     }
   }
   if (prefix != null) {
@@ -99,6 +101,17 @@ export async function restore (
       `The backup is of cluster ${runs.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its streams to this one, pass a prefix`
     )
   }
+  return await restoreInPlace(restoring, known, directory)
+}
+
+/** Restores the streams of the backup's own cluster, with their ids. @param known - describes the chosen run */
+async function restoreInPlace (
+  restoring: Restoring,
+  known: Pick<RestorePlan, 'run' | 'moment' | 'torn'>,
+  directory: string
+): Promise<RestoreReport> {
+  const { client, runs: { folder: { cluster } }, archive, options, signal } = restoring
+  const { onPlan } = options
 
   if (archive != null) {
     await checkMarker(archive, { format: 'archive', cluster, signal })

@@ -1,0 +1,231 @@
+import { areSameKeys, kindOf } from '../../chain/index.js'
+import { systemClock } from '../../base/clock.js'
+import { withTimeout } from '../../base/deadline.js'
+import {
+  ArchiveDamagedError,
+  ArchiveUnavailableError,
+  DeadlineError,
+  NotKnownYetError,
+  StreamUnavailableError
+} from '../../base/errors.js'
+import { access } from '../../cluster/state/access.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
+import { members } from '../../cluster/state/members.js'
+import { recoveryKeys } from '../../cluster/state/recovery-keys.js'
+import { callMaster } from '../transactions/client/transactions.js'
+import { BackupFolder } from './backup-folder.js'
+import { applyNew, archivedBelowIn, copyOf, isGone, namedStreams, wasRemoved } from './catalog-replay.js'
+import { copyStream } from './copy-stream.js'
+import { beginCut, endCut } from './stream-cut.js'
+import { inCutOrder } from './cut-order.js'
+import { Pace } from './pace.js'
+import { CompactionHolds, copyWithCompanion } from './copy-compacted.js'
+import type { StreamId } from '../../chain/index.js'
+import type { CoreClient } from '../../client/core-client.js'
+import type { BackedUpStream } from './manifest.js'
+import type { CopyContext } from './copy-stream.js'
+import type { DescribedEnd } from './copy-compacted.js'
+import type { Partition } from '../../client/partition.js'
+import type { CatalogState } from '../../cluster/state/catalog-state.js'
+import type { CopiedRun, RunSteps } from './cut-order.js'
+
+/**
+ * Shards sign their end for readers once a second, and have just done so for the rehearsal of the cut. The pause of
+ * commits begins this many ms later, so that it doesn't have to include the wait for the next signatures.
+ */
+const AFTER_REHEARSAL_MS = 1_000
+
+export interface RunCopierOptions {
+  readonly client: CoreClient
+  readonly folder: BackupFolder
+  readonly catalog: Partition
+  /** an earlier state of the catalog, which the copier brings up to date */
+  readonly state: CatalogState
+  /** each stream as the newest run has it, by id */
+  readonly known: ReadonlyMap<StreamId, BackedUpStream>
+  readonly holds: CompactionHolds
+  readonly bytesPerSecond: number
+  readonly pauseMaxMs: number
+  readonly onProgress: ((progress: { streams: number, of: number, bytes: number }) => void) | undefined
+  readonly signal: AbortSignal
+}
+
+type Steps = RunSteps<DescribedEnd, BackedUpStream, BackedUpStream>
+
+/** Cuts and copies the streams of a running cluster for one run. It performs the steps that `inCutOrder` schedules. */
+export class RunCopier {
+  /** the errors of the streams that the last round couldn't copy, by the streams' names */
+  readonly unavailable = new Map<string, Error>()
+  /** the names of the streams that were removed during the run */
+  readonly removed: string[] = []
+  /** the peer ids of the cluster's recovery keys when the run began */
+  recoveryKeys: readonly string[] = []
+  /** the streams that have other recovery keys than the cluster */
+  readonly outdated: Array<{ readonly name: string, readonly recoveryKeys: readonly string[] }> = []
+  /** the number of bytes that were read from the cluster */
+  bytes = 0
+  /** how long commits of transactions were paused in total, in ms */
+  pausedMs = 0
+  readonly #options: RunCopierOptions
+  readonly #context: CopyContext
+  /** when the current pause of commits began; undefined if there is none */
+  #pausedAtMs: number | undefined
+  #streamsCopied = 0
+  #streamsInRound = 0
+
+  constructor (options: RunCopierOptions) {
+    const { client, folder, catalog, state, bytesPerSecond, signal } = options
+    this.#options = options
+    this.#context = {
+      folder,
+      pace: new Pace(bytesPerSecond),
+      signal,
+      openProofOf: async wanted => await client.recoverer.openProofOf(wanted, partOf(state, members), signal),
+      archivedBelow: async (id, when) => {
+        const current = when === 'now' ? copyOf(state) : state
+        if (when === 'now') {
+          await applyNew(catalog, current, signal)
+        }
+        return archivedBelowIn(current, id)
+      },
+      onRead: (read: number) => {
+        this.bytes += read
+        this.#reportProgress()
+      }
+    }
+  }
+
+  async copyAll (): Promise<CopiedRun<BackedUpStream, BackedUpStream>> {
+    const { folder, catalog, state, signal } = this.#options
+    await applyNew(catalog, state, signal)
+    this.recoveryKeys = partOf(state, recoveryKeys).current
+    return await inCutOrder({
+      list: async () => {
+        await applyNew(catalog, state, signal)
+        return namedStreams(state)
+      },
+      pauseCommits: async ({ stream }, isPause, since) => await this.#pauseCommits(stream, isPause, since),
+      onRound: streams => {
+        this.#streamsCopied = 0
+        this.#streamsInRound = streams.length
+        this.unavailable.clear()
+      },
+      prepare: async ({ name, stream }) =>
+        (await this.#unlessMissing(name, stream, async () => await this.#prepare(stream)))
+          .map(end => async () => await this.#unlessMissing(name, stream, end)),
+      copy: async (end: DescribedEnd) => await this.#copyWithCompanion(end),
+      catalog: async () => await this.#copy(await this.#cut(folder.cluster))
+    })
+  }
+
+  async #pauseCommits (
+    coordinator: StreamId,
+    isPause: boolean,
+    since: number | undefined
+  ): ReturnType<Steps['pauseCommits']> {
+    const { catalog, pauseMaxMs, signal } = this.#options
+    if (isPause) {
+      await systemClock.delay(AFTER_REHEARSAL_MS, signal)
+    }
+    const nowMs = systemClock.nowMs()
+    this.pausedMs += nowMs - (this.#pausedAtMs ?? nowMs)
+    this.#pausedAtMs = isPause ? nowMs : undefined
+    const request = { coordinator, ms: isPause ? pauseMaxMs : 0, since }
+    const call = async (signal: AbortSignal) =>
+      await callMaster(
+        catalog.context,
+        coordinator,
+        async (to, peer, signal) => to.pauseCommits(peer, request, signal),
+        signal
+      )
+    // A request for a pause has a time limit, because each repetition of it would extend the pause.
+    return await (isPause ? withTimeout(systemClock, pauseMaxMs, signal, call) : call(signal)).catch(
+      (err: unknown) => {
+        signal.throwIfAborted()
+        return err as Error
+      }
+    )
+  }
+
+  /** Does all that can precede the cut of a stream. Returns the function that determines where the stream ends. */
+  async #prepare (id: StreamId): Promise<() => Promise<DescribedEnd>> {
+    const { client, known, holds, signal } = this.#options
+    const stream = await client.openPartition(id, { signal })
+    const descriptor = await stream.provenDescriptor(signal)
+    if (descriptor.settings.compact != null) {
+      await holds.add(stream)
+    }
+    const begun = await beginCut(stream, known.get(id), signal)
+    return async () => ({ ...await endCut(begun, known.get(id), signal), descriptor })
+  }
+
+  async #cut (id: StreamId): Promise<DescribedEnd> {
+    const end = await this.#prepare(id)
+    return await end()
+  }
+
+  async #copyWithCompanion (end: DescribedEnd): ReturnType<Steps['copy']> {
+    const { stream: { name, id }, from } = end
+    const steps = {
+      cut: async (id: StreamId) => await this.#cut(id),
+      copy: async (end: DescribedEnd) => await this.#copy(end)
+    }
+    const [streams = []] = await this.#unlessMissing(name, id, async () => {
+      const streams = await copyWithCompanion(end, steps, this.#options.signal)
+      // If the stream of a group or a pipeline was trimmed after its cut, the rest may lack the snapshot of its state.
+      return streams == null || (kindOf(name).backup !== 'copy' && streams[0]!.from > from) ? 'overtaken' : streams
+    })
+    if (streams === 'overtaken') {
+      const reason = 'it was compacted or trimmed during every attempt, or its survivors are lost'
+      this.unavailable.set(name, new StreamUnavailableError(name, [], [reason]))
+    }
+    this.#streamsCopied++
+    this.#reportProgress()
+    return streams
+  }
+
+  /** Copies one stream up to its cut, and returns its part of the manifest. */
+  async #copy (end: DescribedEnd): Promise<BackedUpStream> {
+    const { state, known } = this.#options
+    const { stream: { name: ownName }, descriptor: { recoveryKeys = [] } } = end
+    const stream = await copyStream(end, known.get(end.stream.id), this.#context)
+    // The catalog's state may not have a companion yet that was created during the run.
+    const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id) ?? end.stream.settings
+    const isOutdated = !stream.isLocked && !areSameKeys(recoveryKeys, this.recoveryKeys)
+    if (isOutdated && this.outdated.every(other => other.name !== ownName)) {
+      this.outdated.push({ name: ownName, recoveryKeys })
+    }
+    return { name, ...stream, settings: { ...stream.settings, writers, readers, admins }, erased: [] }
+  }
+
+  /** Returns the result of `work` as a list, which is empty if the stream is unavailable or was removed meanwhile. */
+  async #unlessMissing<T> (name: string, id: StreamId, work: () => Promise<T>): Promise<T[]> {
+    const { folder, catalog, state, signal } = this.#options
+    try {
+      return [await work()]
+    } catch (err) {
+      signal.throwIfAborted()
+      if (isOutage(err, folder)) {
+        this.unavailable.set(name, err)
+        return []
+      }
+      if (!isGone(err) || !await wasRemoved(catalog, state, id, signal)) {
+        throw err
+      }
+      this.removed.push(name)
+      return []
+    }
+  }
+
+  #reportProgress (): void {
+    this.#options.onProgress?.({ streams: this.#streamsCopied, of: this.#streamsInRound, bytes: this.bytes })
+  }
+}
+
+function isOutage (err: unknown, folder: BackupFolder): err is Error {
+  const isOfArchive = err instanceof ArchiveDamagedError ||
+    (err instanceof ArchiveUnavailableError && err.location !== folder.path)
+
+  return isOfArchive || err instanceof StreamUnavailableError || err instanceof NotKnownYetError ||
+    err instanceof DeadlineError
+}

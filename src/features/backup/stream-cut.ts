@@ -1,0 +1,239 @@
+/** Determines a stream's cut: the heights at which the stream begins and ends in one run of a backup. */
+
+import {
+  BlockKind,
+  bytesEqual,
+  decodeCertificate,
+  decodeGenesis,
+  decodeSeal,
+  fromBase64,
+  hashToId
+} from '../../chain/index.js'
+import { StreamUnavailableError, TrimmedError } from '../../base/errors.js'
+import { hashAt } from '../../client/read/hash-at.js'
+import { WITHOUT_GAP_BLOCKS } from '../../client/partition.js'
+import { lostBlocks } from './lost-blocks.js'
+import { lastBlockOf, timelineOf } from './manifest.js'
+import type { StreamLists } from '../../access/rules.js'
+import type { CertifiedSeal, Descriptor, Height, Receipt, Recovery, Settings } from '../../chain/index.js'
+import type { Partition } from '../../client/partition.js'
+import type { BackedUpStream } from './manifest.js'
+
+/** The settings that descriptors decide. The catalog decides the others. */
+type SegmentSettings = Omit<Settings, keyof StreamLists>
+
+/** Where a stream begins in this run, and its settings. */
+export interface StreamStart {
+  readonly firstSegment: number
+  readonly from: Height
+  readonly settings: SegmentSettings
+}
+
+/** What is known of a stream before its end. */
+export interface BegunCut extends StreamStart {
+  readonly stream: Partition
+  readonly genesis: Uint8Array
+  /** the newest segment as one node reports it, which only tells what to look for */
+  readonly reported: { readonly number: number, readonly baseHeight: Height }
+}
+
+/** Where a stream ends in this run. */
+export interface StreamEnd extends BegunCut {
+  readonly end: Height
+  /** those below the end, the oldest first */
+  readonly recoveries: readonly Recovery[]
+  /** certifies the end; absent if there are no blocks */
+  readonly receipt?: Receipt | undefined
+  /** the last block, if that is a seal with a successor */
+  readonly lastSeal?: CertifiedSeal | undefined
+}
+
+/** An end that is known to continue the previous run. */
+export interface StreamCut extends StreamEnd {
+  readonly isLocked: boolean
+  /** all seals up to the receipt's segment; absent if the backup has them already */
+  readonly seals?: readonly CertifiedSeal[] | undefined
+}
+
+/**
+ * Determines the start of a stream. A single node can't invent a trim or other settings. It comes before the end, so
+ * that the run contains the seal that has trimmed the stream.
+ *
+ * @param before - the stream in the previous run
+ */
+export async function beginCut (
+  stream: Partition,
+  before: BackedUpStream | undefined,
+  signal: AbortSignal
+): Promise<BegunCut> {
+  const { genesis } = stream
+  if (genesis == null) {
+    throw new StreamUnavailableError(stream.name)
+  }
+  const { segments, settings } = await stream.info({ signal })
+  const first = segments[0]
+  const { number, baseHeight } = segments.at(-1)!
+  const reported = { firstSegment: first!.number, from: first!.baseHeight, settings: segmentSettingsOf(settings) }
+  const known = before == null
+    ? startIn(decodeGenesis(genesis).descriptor)
+    : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
+  // only a change has to be proven, which takes all seals
+  const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
+
+  return { ...start, stream, genesis, reported: { number, baseHeight } }
+}
+
+/**
+ * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
+ * shards has signed it. A single node can't shorten the stream. Commits may be waiting, so it asks for nothing else.
+ *
+ * @throws {InvalidBackupError} if the cluster has lost blocks of the previous run, and no recovery has cut them off
+ */
+export async function endCut (
+  begun: BegunCut,
+  previous: BackedUpStream | undefined,
+  signal: AbortSignal
+): Promise<StreamEnd> {
+  const { stream, from, reported: { number, baseHeight } } = begun
+  const { end, recoveries } = await endOfBlocks(stream, signal)
+  const before = previous != null && isRecoveredSince(previous, { recoveries }) ? undefined : previous
+  if (before != null && Math.max(end, from) < before.end) {
+    throw lostBlocks(stream.name, `it ends at height ${end}, and the backup at ${before.end}`, before)
+  }
+  if (end <= from) {
+    return { ...begun, recoveries, end: from }
+  }
+
+  try {
+    // its certificate needs no block of its segment, which may be lost
+    const lastSeal = number === 0 || baseHeight < end
+      ? undefined
+      : (await stream.seals(number - 1, number, signal)).find(seal => seal.certificate.end === end)
+    const receipt = endsAt(before, end)
+      ? decodeCertificate(fromBase64(before!.receipt!))
+      : lastSeal?.certificate ?? await stream.receipt(end - 1, signal)
+    return { ...begun, recoveries, end: receipt.end, receipt, lastSeal }
+  } catch (err) {
+    if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > from) {
+      return await endCut(await beginCut(stream, before, signal), before, signal) // it was trimmed meanwhile
+    }
+    throw err
+  }
+}
+
+/** Returns true if a run has a receipt for this end. */
+function endsAt (before: BackedUpStream | undefined, end: Height): boolean {
+  return before?.receipt != null && before.unsigned == null && before.end === end
+}
+
+/**
+ * Adds the seals and the lock to an end. A single node can't invent a lock.
+ *
+ * @throws {InvalidBackupError} if the stream doesn't continue the previous run
+ */
+export async function completeCut (
+  at: StreamEnd,
+  before: BackedUpStream | undefined,
+  signal: AbortSignal
+): Promise<StreamCut> {
+  const { stream, from, end, receipt, lastSeal } = at
+  if (receipt == null) {
+    return { ...at, isLocked: false }
+  }
+  const seals = endsAt(before, end) ? undefined : await sealsBefore(stream, receipt, signal)
+  const all = [...seals ?? [], ...lastSeal == null ? [] : [lastSeal]]
+  if (before != null && before.end > from && !await continues(stream, before, all, signal)) {
+    throw lostBlocks(stream.name, `its block at height ${before.end - 1} is not the one in the backup`, before)
+  }
+  const isLocked = before?.isLocked === true ||
+    (seals != null && await stream.refresh(signal) && await endsWithLock(stream, receipt, signal))
+
+  return { ...at, isLocked, seals }
+}
+
+/** Returns true if the stream has had a recovery since a run, which may have cut off blocks of that run. */
+export function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCut, 'recoveries'>): boolean {
+  const last = recoveries.at(-1)
+
+  return last != null && last.id !== timelineOf(before) && last.resumeAt > before.end
+}
+
+/**
+ * Like `hasLastBlock`, but doesn't read a segment that was sealed since, which may be lost. The rest of that segment is
+ * compared with the run's last block when it is copied.
+ */
+async function continues (
+  stream: Partition,
+  before: BackedUpStream,
+  seals: readonly CertifiedSeal[],
+  signal: AbortSignal
+): Promise<boolean> {
+  const last = lastBlockOf(before)
+  const sealed = seals.find(({ certificate }) => certificate.segment === last?.segment)?.certificate
+
+  return sealed == null
+    ? await hasLastBlock(stream, before, signal)
+    : sealed.end > before.end || bytesEqual(sealed.hash, last!.hash)
+}
+
+/** Returns true if a stream has the last block that a run has of it, or if the run has none. */
+export async function hasLastBlock (
+  stream: Partition,
+  before: BackedUpStream,
+  signal: AbortSignal
+): Promise<boolean> {
+  const last = lastBlockOf(before)
+
+  return last == null || bytesEqual(await hashAt(stream, before.end - 1, signal) ?? new Uint8Array(0), last.hash)
+}
+
+/** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
+async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
+  const end = Math.max(...await Promise.all([stream.witnessedEnd(signal), stream.heightOf('end', { signal })]))
+  const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
+  const recoveries = all.filter(({ resumeAt }) => resumeAt <= end)
+  const last = recoveries.at(-1)
+
+  return { end: last?.resumeAt === end ? last.end : end, recoveries }
+}
+
+/** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
+export async function sealsBefore (
+  stream: Partition,
+  { segment }: Receipt,
+  signal: AbortSignal
+): Promise<CertifiedSeal[]> {
+  const seals = await stream.seals(0, undefined, signal)
+  const count = 1 + seals.findIndex(({ certificate }) => hashToId(certificate.hash) === segment)
+  if (count === 0 && segment !== stream.id) {
+    throw new StreamUnavailableError(stream.name)
+  }
+
+  return seals.slice(0, count)
+}
+
+export async function provenStart (stream: Partition, signal: AbortSignal): Promise<StreamStart> {
+  return startIn(await stream.provenDescriptor(signal))
+}
+
+function startIn ({ firstKept, settings }: Descriptor): StreamStart {
+  return { firstSegment: firstKept?.number ?? 0, from: firstKept?.height ?? 0, settings: segmentSettingsOf(settings) }
+}
+
+export function segmentSettingsOf (settings: BackedUpStream['settings'] & Partial<Settings>): SegmentSettings {
+  const { name: _name, writers: _writers, readers: _readers, admins: _admins, ...others } = settings
+
+  return others
+}
+
+/** Returns true if the block that the shards have signed last is a seal that ends the stream. */
+async function endsWithLock (stream: Partition, { end, hash }: Receipt, signal: AbortSignal): Promise<boolean> {
+  for await (const { frames } of stream.frames({ from: end - 1, until: end, signal })) {
+    const seal = frames.find(({ kind, lastHash }) => kind === BlockKind.seal && bytesEqual(lastHash, hash))
+    if (seal != null) {
+      return decodeSeal(seal.data().next().value!).successor == null
+    }
+  }
+
+  return false
+}

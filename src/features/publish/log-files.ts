@@ -107,9 +107,11 @@ export function bucket (url: string, env?: Readonly<Record<string, string | unde
       })
     },
     tidy: async folder => {
-      // a bucket has no temporary files, and a listing of its root would include every tile
+      if (folder === '') {
+        return // A bucket has no temporary files, and a listing of its root would include every tile.
+      }
       const keys = new Set<string>()
-      for await (const { key } of folder === '' ? [] : store.list(`${folder}/`)) {
+      for await (const { key } of store.list(`${folder}/`)) {
         keys.add(key)
       }
       const replaced = [...keys].filter(key => key.includes('.p/') && keys.has(key.slice(0, key.lastIndexOf('.p/'))))

@@ -46,15 +46,17 @@ export function parsePolicy (text: string): Policy {
       witnesses.push({ name: name!, key, url: words[2] })
     } else if (keyword === 'group') {
       const group = words.slice(2)
-      const needed = second === 'all' ? group.length : second === 'any' ? 1 : /^\d+$/.test(second) ? Number(second) : 0
+      const needed = neededOf(second, group.length)
       if (needed < 1 || needed > group.length) {
         fail('expected all, any or a number of members, and then the members')
       }
-      const each = group.map(member =>
-        members.has(member)
-          ? fail(`${member} is already in a group`)
-          : (members.add(member), rules.get(member) ?? fail(`${member} is not defined above`))
-      )
+      const each = group.map(member => {
+        if (members.has(member)) {
+          fail(`${member} is already in a group`)
+        }
+        members.add(member)
+        return rules.get(member) ?? fail(`${member} is not defined above`)
+      })
       define(name, signed => each.filter(rule => rule(signed)).length >= needed)
     } else if (keyword === 'quorum' && isMet == null) {
       isMet = name === 'none' ? () => true : rules.get(name ?? '') ?? fail(`${name} is not defined above`)
@@ -67,4 +69,15 @@ export function parsePolicy (text: string): Policy {
   }
 
   return { witnesses, isMet }
+}
+
+/** Returns how many members of a group must sign, given the word after the group's name; 0 if that word is invalid. */
+function neededOf (word: string, members: number): number {
+  if (word === 'all') {
+    return members
+  }
+  if (word === 'any') {
+    return 1
+  }
+  return /^\d+$/.test(word) ? Number(word) : 0
 }

@@ -36,7 +36,7 @@ import { readEntries, storedSize, TileBuilder, TileTree } from './tiles.js'
 import { cosign } from './witnesses.js'
 import { heightAfter, indexOf, readRecoveries, writeRecoveries } from './logged-recoveries.js'
 import { partsOf } from '../../client/partitions/partitions.js'
-import type { Height, Recovery, Signer } from '../../chain/index.js'
+import type { Height, Receipt, Recovery, Signer } from '../../chain/index.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Partition } from '../../client/partition.js'
 import type { Checkpoint, NoteKey } from './checkpoint.js'
@@ -155,16 +155,7 @@ export async function publish (handle: StreamHandle, options: PublishOptions): P
     onCheckpoint,
     onFailure
   } = PUBLISH_OPTIONS.of(options)
-  if (stream.settings.durability === 'interval') {
-    throw new InvalidArgumentError(
-      `publish: ${stream.name} has the durability interval, so a power failure could undo what was published. Change it to sync first`
-    )
-  }
-  if ((stream.settings.compact?.minLagMs ?? Infinity) < COMPACT_LAG_MS) {
-    throw new InvalidArgumentError(
-      `publish: ${stream.name} could be compacted before its blocks are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
-    )
-  }
+  checkPublishable(stream)
   const policy = policyText == null ? undefined : parsePolicy(policyText)
   const signer = signerOf(await loadOrMakeKey(keyFile))
   const key: NoteKey = { name: origin, type: LOG_KEY, publicKey: publicKeyOf(signer.peerId)! }
@@ -219,6 +210,20 @@ export async function publish (handle: StreamHandle, options: PublishOptions): P
   return checkpoint
 }
 
+/** @throws {InvalidArgumentError} if the stream could lose blocks that are published, or before they are */
+function checkPublishable (stream: Partition): void {
+  if (stream.settings.durability === 'interval') {
+    throw new InvalidArgumentError(
+      `publish: ${stream.name} has the durability interval, so a power failure could undo what was published. Change it to sync first`
+    )
+  }
+  if ((stream.settings.compact?.minLagMs ?? Infinity) < COMPACT_LAG_MS) {
+    throw new InvalidArgumentError(
+      `publish: ${stream.name} could be compacted before its blocks are published. First run: catenary stream alter ${stream.name} --min-lag 1h`
+    )
+  }
+}
+
 /** Writes the log's public key, or checks that it is the same. @throws {InvalidLogError} */
 async function claim ({ to, key }: Publication): Promise<void> {
   await to.tidy?.('')
@@ -245,7 +250,7 @@ async function extend (
   end: Height,
   isRenewal: boolean
 ): Promise<{ readonly checkpoint: Checkpoint, readonly end: Height }> {
-  const { stream, to, key, signer, policy, accepted, signal, onCheckpoint, onFailure } = publication
+  const { stream, to, key, accepted, signal, onCheckpoint } = publication
   const previous = await readCheckpoint(to, key)
   const builder = await TileBuilder.resume(async path => await to.read(path), previous?.size ?? 0)
   if (previous != null && !bytesEqual(await builder.root(), previous.root)) {
@@ -269,21 +274,9 @@ async function extend (
 
   const until = added.at(-1)?.end ?? Math.min(end, from + ROUND_BLOCKS)
   const height = (recoveries.find(({ resumeAt }) => resumeAt === until)?.end ?? until) - 1
-  const proof = await stream.prove({ height, signal }).catch(
-    (err: unknown) => {
-      if (err instanceof TrimmedError && err.height >= end && previous != null) {
-        return undefined // until the next block, nothing is left that shards could certify
-      }
-      throw err
-    }
-  )
-  if (proof == null) {
+  const receipt = await receiptFor(publication, { height, end, recoveries, hasCheckpoint: previous != null })
+  if (receipt == null) {
     return { checkpoint: previous!, end: from }
-  }
-  const { receipt, recoveryFrame, seals } = proof
-  const used = [...seals, ...recoveryFrame == null ? [] : [{ frameBytes: recoveryFrame, certificate: receipt }]]
-  if (used.flatMap(seal => recoveryOf(seal) ?? []).some(({ id }) => recoveries.every(each => each.id !== id))) {
-    throw new BusyError(`Stream ${stream.id} has just been recovered`)
   }
   /** folders with new full tiles */
   const grown = new Set<string>()
@@ -317,6 +310,53 @@ async function extend (
   for (const folder of grown) {
     await to.tidy?.(folder)
   }
+  const checkpoint = await signedCheckpoint(publication, builder, previous?.size ?? 0)
+  await to.write(CHECKPOINT_FILE, fromText(formatCheckpoint(checkpoint)))
+  onCheckpoint?.(checkpoint)
+
+  return { checkpoint, end: heightAfter(all, builder.size) }
+}
+
+/**
+ * Returns a receipt that covers the block at `height`. Returns undefined if all blocks are trimmed, and the log already
+ * has a checkpoint.
+ *
+ * @throws {BusyError} if the receipt rests on a recovery that isn't among `recoveries`
+ */
+async function receiptFor (
+  { stream, signal }: Publication,
+  { height, end, recoveries, hasCheckpoint }: {
+    readonly height: Height,
+    readonly end: Height,
+    readonly recoveries: readonly Recovery[],
+    readonly hasCheckpoint: boolean
+  }
+): Promise<Receipt | undefined> {
+  const proof = await stream.prove({ height, signal }).catch(
+    (err: unknown) => {
+      if (err instanceof TrimmedError && err.height >= end && hasCheckpoint) {
+        return undefined // until the next block, nothing is left that shards could certify
+      }
+      throw err
+    }
+  )
+  if (proof == null) {
+    return undefined
+  }
+  const { receipt, recoveryFrame, seals } = proof
+  const used = [...seals, ...recoveryFrame == null ? [] : [{ frameBytes: recoveryFrame, certificate: receipt }]]
+  if (used.flatMap(seal => recoveryOf(seal) ?? []).some(({ id }) => recoveries.every(each => each.id !== id))) {
+    throw new BusyError(`Stream ${stream.id} has just been recovered`)
+  }
+  return receipt
+}
+
+/** Returns the log's new checkpoint, signed by the log and its witnesses. @param known - the size of the previous one */
+async function signedCheckpoint (
+  { to, key, signer, policy, signal, onFailure }: Publication,
+  builder: TileBuilder,
+  known: number
+): Promise<Checkpoint> {
   const root = await builder.root()
   const body = checkpointBody(key.name, builder.size, root)
   const own: Checkpoint = {
@@ -327,13 +367,7 @@ async function extend (
     signatures: [signatureLine(key, await signer.sign(fromText(body)))]
   }
   const tree = new TileTree(async path => await to.read(path), builder.size)
-  const checkpoint = policy == null
-    ? own
-    : await cosign(policy, { checkpoint: own, tree, known: previous?.size ?? 0, signal, onFailure })
-  await to.write(CHECKPOINT_FILE, fromText(formatCheckpoint(checkpoint)))
-  onCheckpoint?.(checkpoint)
-
-  return { checkpoint, end: heightAfter(all, builder.size) }
+  return policy == null ? own : await cosign(policy, { checkpoint: own, tree, known, signal, onFailure })
 }
 
 type Adding = Omit<EntriesOptions, 'from' | 'until'>

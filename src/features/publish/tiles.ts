@@ -50,17 +50,15 @@ export class TileBuilder {
       return builder
     }
     const inLast = size % TILE_WIDTH
-    for (
-      let level = 1, count = (size - inLast) / TILE_WIDTH;
-      count > 0;
-      level++, count = Math.floor(count / TILE_WIDTH)
-    ) {
+    let count = (size - inLast) / TILE_WIDTH
+    for (let level = 1; count > 0; level++) {
       const width = count % TILE_WIDTH
       if (width > 0) {
         const index = Math.floor(count / TILE_WIDTH)
         const tile = await readTile(read, level, index, widthOf(level, index, published))
         builder.#row(level).set(tile.subarray(0, width * HASH_BYTES))
       }
+      count = Math.floor(count / TILE_WIDTH)
     }
     const last = Math.ceil(size / TILE_WIDTH) - 1
     const bundle = (await readTile(read, 'entries', last, widthOf(0, last, published))).subarray(
@@ -101,7 +99,8 @@ export class TileBuilder {
   /** Returns the files that aren't full, by path. */
   partial (): ReadonlyMap<string, Uint8Array> {
     const files = new Map<string, Uint8Array>()
-    for (let level = 0, count = this.size; count > 0; level++, count = Math.floor(count / TILE_WIDTH)) {
+    let count = this.size
+    for (let level = 0; count > 0; level++) {
       const width = count % TILE_WIDTH
       if (width > 0) {
         files.set(
@@ -115,6 +114,7 @@ export class TileBuilder {
           bundleOf(this.#entries).subarray(0, width * BUNDLED_BYTES)
         )
       }
+      count = Math.floor(count / TILE_WIDTH)
     }
 
     return files
@@ -141,7 +141,8 @@ export class TileBuilder {
   }
 
   #row (level: number): Uint8Array {
-    return this.#rows[level] ??= allocate(TILE_WIDTH * HASH_BYTES)
+    this.#rows[level] ??= allocate(TILE_WIDTH * HASH_BYTES)
+    return this.#rows[level]
   }
 }
 
@@ -182,7 +183,8 @@ export class TileTree {
   /** Returns the hashes that prove that this log continues the one with the first `size` entries. */
   async consistency (size: number): Promise<Uint8Array[]> {
     const path: Uint8Array[] = []
-    let [from, to] = [0, this.size]
+    let from = 0
+    let to = this.size
     while (size > from && size < to) {
       const middle = from + splitOf(to - from)
       if (size <= middle) {

@@ -81,12 +81,7 @@ async function askWitness (witness: Witness, { checkpoint, tree, known, signal }
     if (response.status !== 409 || size == null || isRepeated) {
       const signature = response.ok ? findSignature(checkpoint.body, answer.split(/(?<=\n)/), witness.key) : undefined
       if (signature == null) {
-        throw new WitnessError(
-          witness.name,
-          response.ok ? `its answer has no valid signature by ${formatNoteKey(witness.key)}` : response.status === 404
-            ? "it doesn't know the log, or isn't a witness (status 404)"
-            : `status ${response.status}: ${answer.trim().slice(0, REASON_LENGTH_MAX)}`
-        )
+        throw new WitnessError(witness.name, whyUnsigned(witness, response, answer))
       }
 
       return signature
@@ -99,4 +94,15 @@ async function askWitness (witness: Witness, { checkpoint, tree, known, signal }
     }
     from = size
   }
+}
+
+/** Explains an answer of a witness that has no valid signature. */
+function whyUnsigned ({ key }: Witness, { ok, status }: Response, answer: string): string {
+  if (ok) {
+    return `its answer has no valid signature by ${formatNoteKey(key)}`
+  }
+  if (status === 404) {
+    return "it doesn't know the log, or isn't a witness (status 404)"
+  }
+  return `status ${status}: ${answer.trim().slice(0, REASON_LENGTH_MAX)}`
 }

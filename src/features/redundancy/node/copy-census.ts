@@ -57,7 +57,7 @@ export class CopyCensus {
     // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
     await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), silent)
     const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
-    const doubtful = new Set(subjects.filter(subject => isAtRisk(first.get(subject)!)))
+    const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
     const all = members.all().map(({ peerId }) => peerId)
     await this.#ask([...doubtful], () => all, silent)
 

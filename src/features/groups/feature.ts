@@ -8,7 +8,7 @@ import type { CommittedPosition } from './rules/types.js'
 
 export interface GroupsFeature extends NodeFeature {
   readonly group: NodeGroupService
-  /** other features add functions that return the positions of their own groups, for the metrics */
+  /** Other features add functions here that return the positions of their own groups, for the metrics of lag. */
   readonly positions: Set<() => Iterable<CommittedPosition>>
 }
 
@@ -17,7 +17,7 @@ export const groups: Feature<GroupsFeature> = {
   create (core) {
     const group = new NodeGroupService(core)
     const positions: GroupsFeature['positions'] = new Set()
-    missedDeletes(core.meter) // so that an alert sees its first increase
+    missedDeletes(core.meter) // The counter is created now, so that an alert sees its first increase from 0.
 
     return {
       group,
@@ -27,7 +27,8 @@ export const groups: Feature<GroupsFeature> = {
         new GroupMonitor({ ...core, services: { ...core.services, group }, positions })
       ],
       protocols: [served(GROUP, group), servedStream(SUBSCRIBE, (...asked) => group.subscribe(...asked))],
-      // the reason of a dead letter is encrypted with a key that the erasure of its block destroys
+      // Groups hold no copies that an erasure would have to remove. The reason of a dead letter may quote its block,
+      // but erasing the block destroys the key with which the reason is encrypted.
       copies: 'none'
     }
   }

@@ -8,8 +8,9 @@ import type { ConsumeOptions } from './group-options.js'
 import type { Supply } from './group-membership.js'
 
 /**
- * Acknowledges the blocks that `work` hasn't settled itself, or returns them for redelivery if it fails. The next
- * blocks are handled while the acknowledgement is in progress.
+ * Runs `work`, which calls a handler. If it succeeds, the blocks that the handler hasn't settled itself are
+ * acknowledged. If it throws, they are reported as failed, and will be delivered again. The caller can handle the next
+ * blocks while the acknowledgement is still in progress.
  */
 export async function settleAfter (
   taken: readonly Delivery[],
@@ -29,7 +30,7 @@ export async function settleAfter (
   settleDone(taken, onError)
 }
 
-/** Splits deliveries by the member that has delivered them: a batch may have blocks of several partitions. */
+/** Groups deliveries by the member that has delivered them, because a batch may have blocks of several partitions. */
 function byHolder (taken: readonly Delivery[]): Iterable<readonly [Holder, readonly Delivery[]]> {
   const first = taken[0]?.holder
   if (first != null && taken.every(({ holder }) => holder === first)) {
@@ -58,8 +59,8 @@ async function atHandler (taken: readonly Delivery[], work: () => Promise<unknow
 }
 
 /**
- * Acknowledges blocks whose handler has returned, while the next ones are handled. Calls `onError` with those that were
- * rejected.
+ * Acknowledges blocks whose handler has returned, without waiting for the result. Calls `onError` with the blocks whose
+ * acknowledgement the group rejects because it came too late.
  */
 function settleDone (taken: readonly Delivery[], onError: NonNullable<ConsumeOptions['onError']>): void {
   for (const [holder, own] of byHolder(taken)) {
@@ -72,16 +73,16 @@ function settleDoneAt (
   taken: readonly Delivery[],
   onError: NonNullable<ConsumeOptions['onError']>
 ): void {
-  // a handler that was asked to stop may not have finished
+  // A handler whose signal has aborted may have returned without finishing, so its block isn't acknowledged.
   const isStopped = ({ isAborted, isSettled }: Delivery): boolean => isAborted && !isSettled
   const stopped = taken.some(isStopped) ? taken.filter(isStopped) : []
   const done = stopped.length === 0 ? taken : taken.filter(delivery => !stopped.includes(delivery))
   member.settle(done, 'done').then(({ lost }) => {
     const refused = lost.length === 0 ? [] : done.filter(({ block: { height } }) => isIn(lost, height))
     if (refused.length > 0) {
-      onError(refused[0]!.lossReason, refused) // another member has them now
+      onError(refused[0]!.lossReason, refused) // Another member has these blocks now.
     }
-  }).catch(() => {/* the group couldn't be reached, and delivers them again; `onError` must not throw */})
+  }).catch(() => {/* the group is unreachable, and will deliver the blocks again; `onError` must not throw */})
   if (stopped.length > 0) {
     void member.settle(stopped, 'returned')
     onError(stopped[0]!.lossReason, stopped)
@@ -92,7 +93,10 @@ export function isOpen ({ isSettled, isLost }: Delivery): boolean {
   return !isSettled && !isLost
 }
 
-/** Calls the handler with a batch and, if that fails, with smaller and smaller parts of it, in order. */
+/**
+ * Calls the handler with a batch. If the handler throws, it gets the first half of the batch and then the second, and
+ * so on, until the block that fails is alone. Only that block counts as failed.
+ */
 export async function settleBatch (
   member: Supply,
   batch: readonly Delivery[],
@@ -118,7 +122,8 @@ export async function settleBatch (
         await fail(left, error)
       }
     }
-    // blocks with the failed key were returned with it; the time limit of the others restarts
+    // Later blocks with the key of a failed block were revoked together with it, so they are left out. The time limit
+    // of the remaining blocks starts again.
     const rest = parts.splice(0).map(other => other.filter(isOpen)).filter(({ length }) => length > 0)
     if (member.isSuspended || member.hasEnded) {
       for (const [holder, own] of byHolder(rest.reverse().flat())) {
@@ -133,7 +138,10 @@ export async function settleBatch (
   }
 }
 
-/** Logs a warning for the first failed handler and the first one that took too long, for programs without `onError`. */
+/**
+ * Returns the default `onError`. It logs one warning for the first handler that fails, and one for the first handler
+ * that takes too long.
+ */
 export function warnOnce (group: string): NonNullable<ConsumeOptions['onError']> {
   const reported = new Set<string>()
 

@@ -16,19 +16,22 @@ import type { Part } from './leased-blocks.js'
 
 /** The coordinator's decision about settled blocks. */
 export interface Decision {
-  /** the decision arrived with the stream of leases, after the notices of all other lost blocks */
+  /**
+   * True if the decision arrived over the subscription. Its messages are in order, so the member then also knows of all
+   * other blocks that it has lost.
+   */
   readonly hasHeard: boolean
-  /** blocks that other members have now */
+  /** the settled blocks that the group had already given to other members */
   readonly lost: readonly Run[]
 }
 
-/** The member, as the coordinator's messages affect it. */
+/** The functions through which the coordinator's messages reach a member. */
 export interface Subscriber {
-  /** maximum number of blocks that it accepts now */
+  /** the maximum number of blocks that the member accepts now */
   readonly credit: number
   /**
-   * true if blocks of a key are handled before earlier ones are settled. If a settlement fails, all later ones of the
-   * same key are revoked, so that the blocks are handled again in order
+   * True if the handler gets a key's next blocks before the earlier ones are settled. If a settlement then fails, the
+   * member also gives back the blocks of all later settlements, so that they are handled again in order.
    */
   readonly isKeyTogether: boolean
   /** returns all unsettled blocks */
@@ -39,26 +42,31 @@ export interface Subscriber {
   readonly take: (lease: Lease) => void
   /** Removes blocks that other members have now. */
   readonly lose: (runs: readonly Run[]) => void
-  /** Handles the end of the source, when all its blocks are done. */
+  /** Records that the source has ended, and that all its blocks are done. */
   readonly end: () => void
-  /** Handles a pause of the group, or its end if `pause` is omitted. */
+  /** Records that the group is paused or, if `pause` is undefined, that it has resumed. */
   readonly pause: (pause: GroupPause | undefined) => void
-  /** Handles the final decision about a block. */
+  /** Lets the next block of a key be delivered, after the coordinator has decided about this delivery. */
   readonly passOn: (delivery: Delivery) => void
   /** Notifies callers that wait for any change. */
   readonly notify: () => void
 }
 
 export interface CoordinatorLinkOptions {
-  /** of the group's stream */
+  /** the client's context for the group's own stream */
   readonly context: ReaderContext
   readonly member: Subscriber
-  /** aborts when the member has left: all communication ends */
+  /** aborts when the member has left the group, which ends all communication */
   readonly left: AbortSignal
-  /** 32 hex digits @default random ones */
+  /** the member's session id, 32 hex digits @default a random id */
   readonly session?: string | undefined
 }
 
+/**
+ * A member's connection to its coordinator. The member keeps one subscription open, over which it receives leases, and
+ * sends settlements and heartbeats. If the subscription breaks, the link finds the current coordinator and subscribes
+ * again with the same session. Meanwhile, settlements and heartbeats are sent as ordinary requests.
+ */
 export class CoordinatorLink {
   readonly #options: CoordinatorLinkOptions
   readonly #session: string
@@ -66,7 +74,7 @@ export class CoordinatorLink {
   #coordinator: AnySignal | undefined
   /** sends a message to the coordinator while the subscription is open */
   #post: ((said: SubscriberMessage) => void) | undefined
-  /** callbacks for pending messages, by id; called with undefined if the coordinator is gone */
+  /** The callbacks that wait for answers, by message id. They get undefined if the subscription ends first. */
   readonly #answers = new Map<number, (runs: readonly Run[] | undefined) => void>()
   #messageId = 0
   #heardMs: number
@@ -78,7 +86,10 @@ export class CoordinatorLink {
     this.#heardMs = clock.nowMs()
   }
 
-  /** time of the last answered request: the member's leases last at least one session timeout longer */
+  /**
+   * When the member sent the last request that was answered. The coordinator received that request later, so it keeps
+   * the member's leases until at least one session timeout after this time.
+   */
   get heardMs (): number {
     return this.#heardMs
   }
@@ -164,10 +175,10 @@ export class CoordinatorLink {
     this.#answered(askedMs)
   }
 
-  /** Sends a heartbeat immediately; a failure is ignored, because the next one follows anyway. */
+  /** Sends a heartbeat immediately. A failure is ignored, because the next regular heartbeat follows anyway. */
   heartbeatSoon (): void {
     const { clock, requestTimeoutMs } = this.#options.context.options
-    this.heartbeat(clock.timeout(requestTimeoutMs)).catch(() => {/* the next one follows soon */})
+    this.heartbeat(clock.timeout(requestTimeoutMs)).catch(() => {/* the next heartbeat follows soon */})
   }
 
   #answered (askedMs: number): void {
@@ -198,9 +209,10 @@ export class CoordinatorLink {
   }
 
   /**
-   * Reports settled leases and the member's credit: over the subscription, or as a request if that is closed.
+   * Reports settled leases and the member's credit. It uses the subscription if that is open, and otherwise a request.
    *
-   * @param leaves - the member is leaving, and waits no longer than the signal allows: true with its last report
+   * @param leaves - only given while the member is leaving, and true for its last report. Such reports are always sent
+   *   as requests, so that the signal limits the wait
    */
   async report (leases: readonly SettledLease[], signal: AbortSignal, leaves?: boolean): Promise<Decision> {
     const { context: { stream, connector, router, options: { clock } }, member } = this.#options
@@ -219,8 +231,8 @@ export class CoordinatorLink {
   }
 
   /**
-   * Returns the blocks that other members have now; undefined if there is no subscription, or it ends before the
-   * answer.
+   * Sends a report over the subscription, and returns the reported blocks that other members have now. Returns
+   * undefined if there is no subscription, or if it ends before the answer arrives.
    */
   async #postReport (leases: readonly SettledLease[]): Promise<readonly Run[] | undefined> {
     if (this.#post == null) {
@@ -235,7 +247,13 @@ export class CoordinatorLink {
   }
 }
 
-/** The member's blocks at the start of a subscription. The coordinator then lists those that are still the member's. */
+/**
+ * Compares what a member had when it subscribed with what the coordinator says it has.
+ *
+ * At the start of each subscription, the coordinator repeats all leases of the session, and then sends `whole`. The
+ * member must not handle a repeated block twice, so `newsOf` filters out the blocks that it already has. A block that
+ * the coordinator doesn't repeat was taken away while the member was disconnected, and `unnamed` returns such blocks.
+ */
 class Before {
   readonly #had: readonly Part[]
   readonly #settling: readonly Part[]
@@ -248,12 +266,12 @@ class Before {
   }
 
   /**
-   * Returns the part of a lease that the member doesn't have: all of a new one, or the blocks that it has lost from an
-   * old one.
+   * Returns the blocks of a lease that the member doesn't have yet. For a new lease, these are all of its blocks. For a
+   * repeated lease, they are the blocks that the member had given up or never received.
    */
   newsOf ({ lease, runs }: Extract<SubscriptionEvent, { type: 'leased' }>): readonly Run[] {
     if (this.#named == null) {
-      return runs // the coordinator has listed all earlier blocks
+      return runs // The coordinator has finished repeating old leases, so this lease is new.
     }
     this.#named.push(...runs)
     const known = [...this.#had, ...this.#settling].filter(part => part.lease.lease === lease).sort((a, b) =>
@@ -263,7 +281,7 @@ class Before {
     return without(runs, joined(known))
   }
 
-  /** Returns the blocks that the coordinator hasn't listed, so the member no longer has them. */
+  /** Returns the blocks that the member had, but that the coordinator hasn't repeated. The member has lost them. */
   unnamed (): Run[] {
     const named = this.#named?.sort((a, b) => a.from - b.from) ?? []
     this.#named = undefined

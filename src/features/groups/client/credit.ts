@@ -1,12 +1,17 @@
 import { CREDIT_MAX } from '../rules/step.js'
 
-/** a member that handles all of its credit within this time, in ms, gets a multiple of it */
+/** If a member settles as many blocks as its credit within this time, in ms, its credit is multiplied by `GROWTH`. */
 const GROW_MS = 100
 const GROWTH = 4
 
-/** The number of blocks that a member accepts: it grows while the handler is fast, and follows its rate. */
+/**
+ * A member's credit: the number of unsettled blocks that the coordinator may give it. A fast handler gets a high
+ * credit, so that it never waits for the network. A slow handler gets a low credit, so that it doesn't hold blocks that
+ * other members could handle. The credit grows quickly while the handler uses it up, and at each heartbeat it shrinks
+ * towards the number of blocks that were settled since the previous heartbeat.
+ */
 export class Credit {
-  /** the current number; 0 while the member accepts none */
+  /** the current credit; 0 while the member accepts no blocks */
   blocks: number
   #least: number
   /** number of blocks settled since the last heartbeat, and since the last increase */
@@ -20,12 +25,12 @@ export class Credit {
     this.#moreMs = nowMs
   }
 
-  /** true if no block was settled lately, and the member accepts the minimum */
+  /** true if no block was settled since the last heartbeat, and the credit is at its minimum */
   get isIdle (): boolean {
     return this.#doneLately === 0 && this.blocks === this.#least
   }
 
-  /** Sets the minimum. Returns true if that raises the current number. */
+  /** Sets the minimum credit. Returns true if the current credit was lower, and has been raised. */
   require (least: number): boolean {
     this.#least = Math.min(CREDIT_MAX, least)
     if (this.#least <= this.blocks) {
@@ -36,12 +41,12 @@ export class Credit {
     return true
   }
 
-  /** Accepts the minimum again, if the member accepted none. Returns true if so. */
+  /** Raises a credit of 0 to the minimum again. Returns true if the credit has changed. */
   resume (): boolean {
     return this.blocks === 0 && this.require(this.#least)
   }
 
-  /** Raises the number for a fast handler, so that the next blocks arrive before it runs out. */
+  /** Counts settled blocks, and raises the credit of a fast handler, so that it doesn't run out of blocks. */
   settled (blocks: number, nowMs: number): void {
     this.#doneLately += blocks
     this.#doneSinceMore += blocks
@@ -55,7 +60,10 @@ export class Credit {
     this.#doneSinceMore = 0
   }
 
-  /** Follows the rate since the last heartbeat, at most halving the number. */
+  /**
+   * Sets the credit to the number of blocks that were settled since the last heartbeat, but to at least half of its
+   * previous value. While `isPaused` is true, the credit is 0.
+   */
   adjust (isPaused: boolean): void {
     this.blocks = isPaused
       ? 0

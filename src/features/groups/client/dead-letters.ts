@@ -1,11 +1,15 @@
 /**
- * Copies a group's dead letters to a stream, exactly once, whichever members do it and however often.
+ * Copies a group's dead letters to a target stream. Each is written exactly once, even if several members copy at the
+ * same time, or crash and repeat the work.
  *
- * A copy is written like a pipeline's: by a producer that is named after the group and its stream, with the block's
- * height in that stream plus one as its sequence. A producer's sequences only increase, but dead letters come in any
- * order, so there is a series of such producers. Each dead letter belongs to the first one whose last sequence is below
- * its own when it is written. The target's master decides that, so all members get the same result: a producer that has
- * passed a sequence never accepts it again, and answers whether it has written the same data with it.
+ * Copies are written like the output of a pipeline. Their producer is named after the group and its source, and a
+ * copy's sequence is the block's height in the source plus one, so the target rejects duplicates. However, a producer's
+ * sequences must increase, and blocks become dead letters in any order. There is therefore a series of producers, and a
+ * dead letter is written by the first producer whose last sequence is still below the letter's.
+ *
+ * For example, after the first producer has copied height 9, the dead letter at height 4 goes to the second producer.
+ * All members come to the same result, because the target's master decides: it never accepts a sequence that a producer
+ * has passed, and it reports whether that producer has written the same data with that sequence.
  */
 import { LARGE_BLOCK_BYTES_MAX, pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
 import { AnySignal } from '../../../base/abort.js'
@@ -38,11 +42,11 @@ import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
 
 const LOOK_EVERY_MS = 2_000
 /**
- * delay for a dead letter that the group may deliver once more: in a stream with few blocks it may take long until
- * another block succeeds
+ * How long the copy of an uncertain dead letter is delayed, in ms. The group may deliver such a block once more when
+ * another block succeeds, which can take long in a stream with few blocks.
  */
 const UNCERTAIN_MS = 30_000
-/** A batch of copies is written once it has so many bytes. */
+/** A batch of copies is written once it has this many bytes. */
 const BATCH_BYTES = 4 * 1024 * 1024
 
 interface LetterWithBlock {
@@ -65,7 +69,7 @@ export interface DeadLettersOptions {
   readonly streams: StreamsOfCluster
   readonly context: AppendContext & { readonly options: Pick<ResolvedClientOptions, 'clock' | 'backoff'> }
   readonly list: (signal: AbortSignal) => Promise<readonly DeadLetter[]>
-  /** Lets the group delete these dead letters. */
+  /** Tells the group that these dead letters are copied, so that it deletes them. */
   readonly settle: (heights: readonly Height[], signal: AbortSignal) => Promise<void>
 }
 
@@ -122,7 +126,7 @@ export class DeadLetters {
       source,
       targets: [this.#target],
       name: this.#name,
-      // the group keeps a dead letter until its copy is written
+      // The group keeps a dead letter until its copy is written, so its list has all copies that are still to come.
       unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
       clock
     })
@@ -134,7 +138,9 @@ export class DeadLetters {
     this.#woken.abort()
   }
 
-  /** Copies dead letters as they come. Those that can't be copied stay in the group, and are retried. */
+  /**
+   * Copies new dead letters until the signal aborts. A letter that can't be copied stays in the group, and is retried.
+   */
   async #keepCopying (signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.context.options
     for (let hasWarned = false; !signal.aborted;) {
@@ -158,16 +164,17 @@ export class DeadLetters {
   }
 
   /**
-   * Resolves once all dead letters that the group has now are in the stream, except those that it may deliver once
-   * more.
+   * Resolves once the target has all dead letters that the group has now. Uncertain letters, which the group may
+   * deliver once more, are left out for `UNCERTAIN_MS`.
    */
   async copyAll (signal: AbortSignal): Promise<void> {
     const failures: unknown[] = []
-    // in the order of their heights, one producer accepts all of them
+    // The letters are sorted by height, so that a single producer can usually write all of them.
     let left = this.#certain(await this.#options.list(signal)).sort((a, b) => a.height - b.height)
     for (let row = 0; left.length > 0; row++) {
       const producerName = producerNameInSeries(pipelineProducerName(this.#name, this.#options.source.id), row)
-      // many other producers may have written since an earlier member made a copy that it couldn't report
+      // An earlier member may have written a copy and crashed before it told the group. The target's master may have
+      // forgotten that producer since, so `isSearched` makes it search for the producer.
       const producer = {
         producerName,
         producer: pipelineProducerId(producerName),
@@ -175,7 +182,7 @@ export class DeadLetters {
         isSearched: true
       }
       const refused: DeadLetter[] = []
-      // the blocks are read again for each producer, because their data may have been erased meanwhile
+      // The blocks are read again for each producer, because their data may have been erased meanwhile.
       for await (const batch of this.#batchesOf(left, failures, signal)) {
         refused.push(...await this.#copyBatch(producer, batch, failures, signal))
       }
@@ -237,7 +244,8 @@ export class DeadLetters {
   ): Promise<DeadLetter[]> {
     const last = await lastSequenceOf(this.#target, producer, signal)
     const ahead = batch.filter(({ sequence }) => sequence > last)
-    // another member may be writing too, or the target may reject one copy: then each copy is tried separately
+    // The write fails if another member is writing too, or if the target rejects one of the copies. Each copy is then
+    // tried separately.
     const isWritten = await this.#write(producer, ahead, last, signal).then(() => true, () => false)
     const written = isWritten ? ahead : []
     const separate = isWritten ? batch.filter(({ sequence }) => sequence <= last) : batch
@@ -251,7 +259,7 @@ export class DeadLetters {
           refused.push(copy.letter)
         }
       } catch (err) {
-        failures.push(err) // a dead letter that can't be copied doesn't hold up the others
+        failures.push(err) // A dead letter that can't be copied must not hold up the others.
       }
     }
     if (written.length > 0) {
@@ -261,7 +269,10 @@ export class DeadLetters {
     return refused
   }
 
-  /** Returns false if the producer has passed the copy's sequence, and the target doesn't have this copy from it. */
+  /**
+   * Writes a single copy. Returns false if the copy belongs to a later producer of the series, because this producer
+   * has passed its sequence without writing it.
+   */
   async #writeOne (producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
     let { isSearched } = producer
     for (let follows = 0;;) {
@@ -285,7 +296,10 @@ export class DeadLetters {
     }
   }
 
-  /** Appends copies after the sequence `follows`. The master compares those whose sequences the producer has passed. */
+  /**
+   * Appends copies after the producer's sequence `follows`. If the producer has already passed a copy's sequence, the
+   * master compares the copy with the stored block instead of writing it.
+   */
   async #write (
     producer: Producer,
     copies: readonly LetterCopy[],
@@ -303,7 +317,9 @@ export class DeadLetters {
     }
   }
 
-  /** Encodes a copy. The result depends only on the dead letter, so that a repeat is recognized. */
+  /**
+   * Encodes the copy of a dead letter. All members get the same bytes, so that the target recognizes a repeated write.
+   */
   async #dataOf (letter: DeadLetter, block: StreamBlock | undefined, signal: AbortSignal): Promise<Uint8Array> {
     const { source, group } = this.#options
     if (this.#target.settings.content !== 'records') {
@@ -317,7 +333,7 @@ export class DeadLetters {
       height,
       group,
       deliveries,
-      ...block == null ? {} : { reason }, // the block may have been erased since its reason was listed
+      ...block == null ? {} : { reason }, // The reason may quote the block, which may have been erased since.
       time: new Date(Math.floor(timestamp / 1000)).toISOString()
     }
 
@@ -330,11 +346,12 @@ export class DeadLetters {
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
     if (data.length > LARGE_BLOCK_BYTES_MAX) {
-      return toBytes({ headers: added }) // no stream accepts it: the token leads to the original
+      // No stream accepts so much data, but the header with the token leads to the original.
+      return toBytes({ headers: added })
     }
     const fits = (): boolean => data.length <= blockBytesMaxOf(this.#target.settings)
     if (!fits()) {
-      await this.#target.info({ signal }) // its limit may have been raised
+      await this.#target.info({ signal }) // The target's size limit may have been raised.
     }
     if (!fits()) {
       throw new InvalidArgumentError(
@@ -346,8 +363,9 @@ export class DeadLetters {
   }
 
   /**
-   * Yields dead letters with their blocks, which are found by height because the coordinator may have failed to read a
-   * token. A letter has no block if that no longer exists. Letters that can't be read now are left out.
+   * Yields dead letters with their blocks. The blocks are read by height, because a letter may have no token. If a
+   * block no longer exists, its letter is yielded alone. If a read fails for another reason, the error is added to
+   * `failures`, and the letters are left out.
    */
   async *#withBlocks (
     letters: readonly DeadLetter[],
@@ -390,7 +408,7 @@ async function openTarget ({ target, source, streams }: DeadLettersOptions, sign
   const opened = await openOrCreate(streams, target, {
     content: 'records',
     replication,
-    // the highest, so that a copy has space for its headers
+    // The target gets the highest size limit, because a copy needs room for its additional headers.
     blockBytesMax: LARGE_BLOCK_BYTES_MAX,
     writers,
     readers,

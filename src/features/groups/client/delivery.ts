@@ -36,7 +36,7 @@ const SETTLED: Readonly<Record<Settlement, string>> = {
 export type Lease = Extract<SubscriptionEvent, { type: 'leased' }>
 
 export interface SettleOptions extends NackOptions {
-  /** a caller waits for the decision @default false */
+  /** true if a caller waits for the coordinator's decision, so that the report isn't delayed @default false */
   readonly isAwaited?: boolean
 }
 
@@ -45,7 +45,7 @@ export interface Holder {
   /** the group's own stream */
   readonly groupStream: StreamId
   readonly nowMs: () => number
-  /** Settles blocks, once each. Resolves when that is committed. */
+  /** Settles blocks, each at most once. Resolves when the group has committed the settlement. */
   readonly settle: (
     deliveries: readonly Delivery[],
     how: Settlement,
@@ -61,15 +61,18 @@ export interface Holder {
  */
 export class Delivery {
   readonly block: StreamBlock
-  /** its lease, for the member that delivers it @internal */
+  /** the lease with which the member got the block @internal */
   lease: Lease
-  /** hash of its key; 0 if the order doesn't depend on keys @internal */
+  /** the hash of the block's key; 0 if the block needn't wait for other blocks @internal */
   readonly key: number
-  /** when it was delivered or `working()` was called, in whole ms, which need no extra memory; -1 before @internal */
+  /**
+   * When the block was delivered, or `working()` was last called; -1 until it is delivered. The time is in whole ms,
+   * because a fraction would take extra memory. @internal
+   */
   sinceMs = -1
-  /** it may be delivered now, and later blocks of its key wait for it @internal */
+  /** true if this is the current block of its key, so that later blocks of the key wait for it @internal */
   hasTurn = false
-  /** a handler that the group calls is working on it @internal */
+  /** true while a handler of `consume` or `consumeBatch` is working on the block @internal */
   isAtHandler = false
   /** @internal */
   readonly holder: Holder
@@ -77,7 +80,10 @@ export class Delivery {
   #isRefused = false
   #settled: Promise<unknown> | undefined
   #how: Settlement | undefined
-  /** created on demand, because there is a delivery for each block and few callers use the signal */
+  /**
+   * the controller of `signal`. It is created on demand, because each block has a delivery and few callers use the
+   * signal
+   */
   #ending: AbortController | undefined
 
   /** @internal */
@@ -88,23 +94,24 @@ export class Delivery {
     this.holder = holder
   }
 
-  /** number of deliveries that failed, plus this one */
+  /** the number of this attempt: 1 for the first delivery, and one more for each delivery that has failed */
   get deliveries (): number {
     return this.lease.deliveries
   }
 
   /**
-   * A fencing token: it grows each time the block, or in an ordered group its key, is delivered. A store that saves it
-   * with each effect and rejects smaller values ignores members that have lost the block without noticing.
+   * A fencing token, which grows each time the block is delivered. In an ordered group, it also never decreases from
+   * one block of a key to the next. If a database saves the token with each change and rejects smaller tokens, a member
+   * that has lost the block without noticing can't overwrite newer results.
    */
   get fence (): number {
     return this.lease.fence
   }
 
   /**
-   * Aborts when other members may get the block, because the group took it back or its handler takes longer than
-   * `maxHandleMs`. A handler that uses the signal should stop then: the block is delivered again even if it returns,
-   * unless it has called `ack()`.
+   * Aborts when other members may get the block, because the group has taken it back, or the handler takes longer than
+   * `maxHandleMs`. A handler that uses this signal should then stop. Unless the handler has called `ack()`, the block
+   * is delivered again even if the handler returns normally.
    */
   get signal (): AbortSignal {
     if (this.#ending == null) {
@@ -127,8 +134,10 @@ export class Delivery {
   }
 
   /**
-   * Acknowledges the block. Resolves once that is committed, also if another member got the block meanwhile and has
-   * finished it. @throws {LeaseLostError} if that member still has it
+   * Acknowledges the block, and resolves once the group has committed the acknowledgement. It also resolves if another
+   * member got the block meanwhile and has finished it.
+   *
+   * @throws {LeaseLostError} if another member has the block now
    */
   async ack (): Promise<void> {
     await this.#once('done')
@@ -161,7 +170,7 @@ export class Delivery {
     this.#ending?.abort(this.#lost)
   }
 
-  /** true if its handler has been asked to stop @internal */
+  /** true if the handler uses `signal`, and that signal has aborted @internal */
   get isAborted (): boolean {
     return this.#ending?.signal.aborted === true
   }
@@ -180,7 +189,7 @@ export class Delivery {
       new LeaseLostError(this.block.height, 'the group has handed it to another member, or was moved')
   }
 
-  /** Records that the block was settled; resolves with the decision. @internal */
+  /** Records how the block was settled. `settled` resolves with the coordinator's decision. @internal */
   settleWith (settled: Promise<unknown>, how: Settlement): void {
     this.#settled = settled
     this.#how = how
@@ -203,7 +212,7 @@ export class Delivery {
       )
     }
     if (this.#settled == null) {
-      // a caller that doesn't wait for the result has no use for an error
+      // The error is thrown below, through `#settled`.
       this.holder.settle([this], how, { ...options, isAwaited: true }).catch(() => {})
     }
     await this.#settled

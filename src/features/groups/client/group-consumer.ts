@@ -19,7 +19,7 @@ import type { CloseGroupOptions, ConsumeBatchOptions, ConsumeOptions, FetchOptio
 
 /** how long `fetch` waits for more blocks after the first one */
 const FETCH_MORE_MS = 20
-/** how long the next blocks are reserved for the next `fetch` */
+/** If `fetch` isn't called for this long, in ms, the blocks that the member has prefetched go to other members. */
 const FETCH_IDLE_MS = 10_000
 const DRAIN_LOOK_MS = 20
 
@@ -29,7 +29,7 @@ const batchHandler = callback<(deliveries: readonly Delivery[]) => unknown>().ne
 
 /** The member behind `next` and `fetch`. */
 interface Fetching {
-  /** joining failed, which the next `fetch` reports */
+  /** true if the member couldn't join the group. The next `fetch` throws that error */
   hasFailed: boolean
   readonly member: Promise<Supply>
   /** fetched blocks that may not be settled yet */
@@ -54,7 +54,7 @@ export abstract class GroupConsumer {
 
   /**
    * Yields the blocks that the group delivers to this member. Settle each of them. If the loop throws or breaks, an
-   * unsettled delivery counts as failed, unless the signal has aborted or the client was closed.
+   * unsettled delivery counts as failed. It doesn't count as failed if the signal has aborted or the client was closed.
    *
    * @throws {GroupDiffersError} if the group exists and guarantees less order than the option `order`
    */
@@ -76,7 +76,7 @@ export abstract class GroupConsumer {
     await runAsMember(this.#membership, this.#context.calls, checked, async member => {
       const running = new Set<Promise<void>>()
       let next = Promise.withResolvers<void>()
-      // aborts with what `onError` throws, which ends the call
+      // If `onError` throws, this controller aborts with that error, which ends the call.
       const failing = new AbortController()
       const { signal } = failing
       const handle = async (delivery: Delivery): Promise<void> => {
@@ -98,7 +98,8 @@ export abstract class GroupConsumer {
             running.add(handling)
           }
           if (running.size >= concurrency) {
-            // a race of all of them would add a reaction to each promise every time, and one may take hours
+            // `Promise.race` would add a callback to every running handler's promise in each round. These would pile up
+            // on a handler that takes hours.
             next = Promise.withResolvers()
             await next.promise
           }
@@ -111,10 +112,12 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Calls the handler with batches of blocks, one batch at a time. When it returns, the blocks that it hasn't settled
-   * itself are acknowledged. When it throws, it gets the batch again in halves, so that only a block that fails alone
-   * counts as failed. In order `key` a batch has one block of a key, unless `repeatKeys` is set. Partitions take
-   * turns, so that one transaction can acknowledge a batch, unless `mixPartitions` is set.
+   * Calls the handler with batches of blocks, one batch at a time. When the handler returns, the blocks that it hasn't
+   * settled itself are acknowledged. When it throws, it gets the batch again in halves, so that only a block that fails
+   * alone counts as failed.
+   *
+   * In order `key`, a batch has at most one block of each key, unless `repeatKeys` is set. All blocks of a batch are
+   * from one partition, so that one transaction can acknowledge them, unless `mixPartitions` is set.
    */
   async consumeBatch (
     handler: (deliveries: readonly Delivery[]) => unknown,
@@ -162,7 +165,7 @@ export abstract class GroupConsumer {
     const fetching = this.#fetching
     const member = await joined(fetching.member, { clock, waitMs, signal }).finally(() => {
       if (fetching.hasFailed && this.#fetching === fetching) {
-        this.#fetching = undefined // this call reports the failure; the next one tries again
+        this.#fetching = undefined // This call reports the failure, and the next call tries to join again.
       }
     })
     if (member == null) {
@@ -175,7 +178,7 @@ export abstract class GroupConsumer {
       signal
     }).finally(() => {
       if (member.hasEnded && this.#fetching === fetching) {
-        this.#fetching = undefined // the next call joins again
+        this.#fetching = undefined // The next call joins the group again.
         void fetching.end()
       }
     })
@@ -185,8 +188,9 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Ends the member behind `next` and `fetch`, which stops its deliveries. Fetched blocks that aren't settled in time
-   * are delivered again in halves, and a single one counts as failed: call `release()` to avoid that.
+   * Ends the member behind `next` and `fetch`, so that it gets no more blocks. Fetched blocks that aren't settled
+   * within `drainMs` are treated like those of a member that has crashed: a single block counts as failed, and several
+   * are delivered again in halves. To avoid that, call `release()` on them first.
    */
   async close (options?: CloseGroupOptions): Promise<void> {
     const { drainMs } = CLOSE_OPTIONS.of(options)
@@ -211,7 +215,8 @@ export abstract class GroupConsumer {
       onPause: undefined,
       signal: undefined
     } as const
-    // paused between calls: the member stays joined until the group or the client is closed
+    // The generator stays suspended between fetches, so the member stays in the group until `close` is called on the
+    // group or the client.
     const members = this.#context.calls.iterate(
       undefined,
       signal => iterateAsMember(this.#membership, how, signal, () => false)
@@ -219,7 +224,7 @@ export abstract class GroupConsumer {
     let joined: Supply | undefined
     const end = async (): Promise<void> => {
       joined?.abandon()
-      void joined?.leave() // notifies calls that wait for blocks
+      void joined?.leave() // Leaving wakes the calls that wait for blocks.
       await members.return()
     }
     const fetching: Fetching = {

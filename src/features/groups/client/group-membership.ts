@@ -19,21 +19,21 @@ import type { Partition } from '../../../client/partition.js'
 /** how long a member that has left continues to copy dead letters */
 const LAST_DEAD_LETTERS_MS = 5_000
 
-/** How a member takes part. */
+/** The options with which a consumer joins a group. */
 export type MemberPlan = Omit<ReturnType<typeof CONSUME_OPTIONS.of>, 'onError'> & {
   readonly repeatKeys?: boolean,
   readonly idleMs?: number,
   readonly pool?: Pool
 }
 
-/** A member as its consumer sees it: that of one stream, or those of several partitions. */
+/** The source from which a consumer takes its blocks: one `Member`, or a `MemberPool` for several partitions. */
 export type Supply = Pick<Member, 'take' | 'next' | 'demand' | 'abandon' | 'leave' | 'hasEnded' | 'isSuspended'>
 
 /** Lets a client join a group and leave it. */
 export interface Membership {
-  /** of the group */
+  /** the group's name */
   readonly name: string
-  /** The member accepts no more blocks when the signal aborts. */
+  /** Joins the group. The new member accepts no more blocks once the signal aborts. */
   join(how: MemberPlan, signal: AbortSignal): Promise<Supply>
   /** Ends the membership and copies the last dead letters. */
   leave(member: Supply): Promise<void>
@@ -44,11 +44,11 @@ export class GroupMembership implements Membership {
   readonly #source: Partition
   readonly name: string
   readonly #options: ReturnType<typeof GROUP_OPTIONS.of>
-  /** the copying of dead letters, by member */
+  /** for each member, the task that copies the group's dead letters */
   readonly #copying = new WeakMap<Supply, Promise<void>>()
   /** the last logged difference between the group's settings and the options */
   #warned = ''
-  /** where a new group begins, once it is looked up */
+  /** the height at which a new group begins, once it has been looked up */
   #start: Height | undefined
 
   constructor (source: Partition, name: string, options: ReturnType<typeof GROUP_OPTIONS.of>) {
@@ -89,8 +89,10 @@ export class GroupMembership implements Membership {
   }
 
   /**
-   * Accepts an existing group's settings, so that a deployment never stops its members. @throws {GroupDiffersError} if
-   * it is a group of another stream
+   * Warns if an existing group has other settings than this client's options. That is no error, so that deploying a
+   * program with new options never stops its members.
+   *
+   * @throws {GroupDiffersError} if the group belongs to another stream
    */
   #checkMade (made: GroupReport): void {
     const {
@@ -168,7 +170,7 @@ export class GroupMembership implements Membership {
     await this.#copying.get(member)
   }
 
-  /** Copies dead letters until the member has left, and then those that remain. */
+  /** Copies dead letters while the member is in the group, and makes a last attempt after it has left. */
   async #copyDeadLetters (deadLetters: DeadLetters, member: Member): Promise<void> {
     const { calls, options: { clock } } = this.#source.context
     const membership = new AnySignal(calls.closed)
@@ -177,7 +179,7 @@ export class GroupMembership implements Membership {
     })
     await deadLetters.run(membership.signal)
     const ending = new AnySignal(clock.timeout(LAST_DEAD_LETTERS_MS), calls.closed)
-    await deadLetters.copyAll(ending.signal).catch(() => {/* another member copies them */})
+    await deadLetters.copyAll(ending.signal).catch(() => {/* another member will copy the remaining dead letters */})
     ending.release()
     membership.release()
   }
@@ -229,8 +231,8 @@ function howItResumes ({ reason, resumesItself }: GroupPause): string {
 }
 
 /**
- * Runs `work` as a member, until it has ended or the signal aborts. Waits for work in progress, unless the client is
- * closed.
+ * Joins the group, runs `work` with the new member, and leaves the group. If the signal aborts, the member accepts no
+ * more blocks, but this function still waits for `work` to end. It only stops waiting if the client is closed.
  */
 export async function runAsMember (
   membership: Membership,
@@ -258,10 +260,10 @@ export async function runAsMember (
   }).then(() => undefined, (err: unknown) => how.signal?.aborted === true ? undefined : { err })
 
   await unlessAborted(
-    Promise.resolve(working).catch(() => {/* the failure, or what it was ended with */}),
+    Promise.resolve(working).catch(() => {/* the error is in `failure`, or is only a result of the abort */}),
     calls.closed
   ).catch((err: unknown) => {
-    void member?.leave() // a handler that never returns must not keep the process alive
+    void member?.leave() // A handler that never returns must not keep the process alive.
     throw err
   })
   if (failure != null) {
@@ -270,9 +272,10 @@ export async function runAsMember (
 }
 
 /**
- * Yields a member, which leaves when the caller asks for the next value.
+ * Joins the group, and yields the new member once. The member leaves when the caller asks for the next value, or ends
+ * the generator.
  *
- * @param isStopped - returns true if the consumer was interrupted, so that its unsettled blocks haven't failed
+ * @param isStopped - returns true if the consumer was interrupted. Its unsettled blocks then don't count as failed
  */
 export async function* iterateAsMember (
   membership: Membership,

@@ -13,8 +13,8 @@ import type { Delivery } from './delivery.js'
  */
 export interface GroupOptions {
   /**
-   * `any`: the next block goes to any free member; `key`: blocks with the same key are handled one at a time, in order;
-   * `strict`: all blocks are @default 'any'
+   * With `any`, the next block goes to any free member. With `key`, blocks with the same key are handled one at a time,
+   * in order. With `strict`, all blocks are handled one at a time, in order. @default 'any'
    */
   readonly order?: GroupOrder | undefined
   /** the blocks of a member that is silent for longer than this, in ms, are redelivered to others @default 30000 */
@@ -24,9 +24,9 @@ export interface GroupOptions {
   /** number of failed deliveries after which a block becomes a dead letter @default never */
   readonly maxDeliveries?: number | undefined
   /**
-   * name of a stream to which dead letters are copied, each exactly once, with reason and origin, while this client is
-   * a member. It is created as a stream of records if it doesn't exist. The group deletes a dead letter after it is
-   * copied
+   * The name of a stream to which dead letters are copied while this client is a member. Each is copied exactly once,
+   * with its reason and origin, and is then deleted from the group. If the stream doesn't exist, it is created as a
+   * stream of records.
    *
    * @default dead letters stay in the group until they are retried or skipped
    */
@@ -75,9 +75,9 @@ export interface ConsumeOptions {
   /** maximum number of blocks that are handled concurrently @default 1 */
   readonly concurrency?: number | undefined
   /**
-   * Limit for handling a block or a batch, in ms, which `delivery.working()` restarts. After that the group may deliver
-   * it to other members. If the handler returns later, the block still counts as handled unless another member has it;
-   * otherwise `onError` is called @default 300000
+   * The time limit for handling a block or a batch, in ms. `delivery.working()` restarts it. After the limit, the group
+   * may deliver the block to another member. If the handler returns late, the block still counts as handled, unless
+   * another member has it by then. In that case `onError` is called. @default 300000
    */
   readonly maxHandleMs?: number | undefined
   /**
@@ -106,23 +106,23 @@ export interface ConsumeBatchOptions extends Pick<ConsumeOptions, 'maxHandleMs' 
   /** how long a batch waits for more blocks after the first one, in ms @default 50 */
   readonly waitMs?: number | undefined
   /**
-   * Allow several blocks of a key in one batch of an ordered group, in their order, for a handler that processes them
-   * one after the other. The next batch arrives while this one is being acknowledged; if the acknowledgement fails,
-   * another member handles both again in the same order. This is many times faster when keys repeat often @default
+   * Allows several blocks of a key in one batch of an ordered group, in their order, for a handler that processes them
+   * in sequence. The next batch arrives while this one is being acknowledged. If the acknowledgement fails, another
+   * member handles both batches again in the same order. This is many times faster when keys repeat often @default
    * false
    */
   readonly repeatKeys?: boolean | undefined
   /**
-   * Allow blocks of several partitions in one batch. Batches are fuller then, but one transaction can't acknowledge
-   * them @default false
+   * Allows blocks of several partitions in one batch. Batches are then fuller, but a single transaction can't
+   * acknowledge such a batch. @default false
    */
   readonly mixPartitions?: boolean | undefined
 }
 
 export interface FetchOptions {
   /**
-   * how long to wait for the first block, in ms; at least one second after a pause in which its reserved blocks went to
-   * others @default unlimited
+   * How long to wait for the first block, in ms. If you haven't fetched for so long that the prefetched blocks went to
+   * other members, the call waits for at least one second, because it needs new blocks. @default unlimited
    */
   readonly waitMs?: number | undefined
   readonly signal?: AbortSignal | undefined
@@ -137,9 +137,9 @@ export const BLOCKS_MAX = 16_384
 
 export const MAX_HANDLE_MS = 5 * 60_000
 
-/** minimum wait for the first block, in ms, after others got the member's blocks and it needs new ones */
+/** the minimum wait for the first block, in ms, after the member's prefetched blocks went to other members */
 export const ANEW_MS = 1_000
-/** how long blocks are delivered without a pause, in ms, before network events are processed */
+/** After delivering blocks for this long, in ms, a member lets the event loop process network events. */
 export const TURN_MS = 2
 
 const CONSUME_TABLE = {

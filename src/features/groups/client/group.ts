@@ -15,12 +15,13 @@ import type { CallLimits } from '../../../client/routing/router.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { ExactPosition, Heights, Place, Position } from '../../../client/partitions/position.js'
 
-/** the reason of the pause while a group is moved */
+/** the reason that a group reports while `reset` has paused it */
 const MOVING = 'it is being moved'
 
 /**
- * The state of a group in all partitions. Numbers of blocks and bytes are sums, `members` counts the consumers, and
- * reasons name the first partition that has one.
+ * The state of a group in all partitions. Numbers of blocks and bytes are sums, and `members` is the number of
+ * consumers. If the partitions have different reasons, such as for a pause, the text names the first partition with
+ * one.
  */
 export interface GroupInfo extends Omit<GroupReport, 'floor' | 'next' | 'end'> {
   /** the position below which all blocks are completed */
@@ -38,7 +39,7 @@ class PoolMembership implements Membership {
   readonly #options: ReturnType<typeof GROUP_OPTIONS.of>
   readonly #from: Place
   readonly #memberships: GroupMembership[] = []
-  /** where a new group begins, once it is looked up */
+  /** the height at which a new group begins in each partition, once these have been looked up */
   #starts: Height[] | undefined
 
   constructor (partitions: Partitions, name: string, options: GroupOptions | undefined) {
@@ -83,7 +84,8 @@ class PoolMembership implements Membership {
     this.#memberships[partition] ??= new GroupMembership(
       this.#partitions.at(partition),
       this.name,
-      // partition 0 has already reported settings that differ, and the others take them over
+      // The groups of other partitions copy the settings of partition 0, whose membership has already warned of any
+      // differences from the options.
       partition === 0 ? this.#options : GROUP_OPTIONS.of({ from: 'start', deadLetters: this.#options.deadLetters })
     )
     return this.#memberships[partition]
@@ -91,12 +93,12 @@ class PoolMembership implements Membership {
 }
 
 /**
- * A consumer group of a stream. It delivers each block to one of its members until a member acknowledges it. The first
- * call that uses the group creates it.
+ * A consumer group of a stream. It delivers each block to one of its members, and repeats that until a member
+ * acknowledges the block. The first call that uses the group creates it.
  *
- * Its members share the partitions, and `concurrency` limits a member's handlers for all of them together. Order,
- * fences and dead letters belong to one partition. With order `key`, the records of a key are handled in order also
- * when partitions are added.
+ * The members share the partitions, and `concurrency` limits a member's handlers for all of them together. Each
+ * partition has its own order, fences and dead letters. With order `key`, the records of a key are handled in order
+ * also when partitions are added.
  */
 export class Group extends GroupConsumer {
   readonly #partitions: Partitions
@@ -147,7 +149,8 @@ export class Group extends GroupConsumer {
   }
 
   /**
-   * Redelivers dead letters: these, or all. Heights need a stream with one partition, or the group of `partitions[3]`.
+   * Delivers dead letters again: those at the given heights, or all. Heights are only accepted if the stream has one
+   * partition. Otherwise, use the group of one partition, such as that of `partitions[3]`.
    *
    * @throws {InvalidArgumentError} naming a block that isn't a dead letter
    */
@@ -158,7 +161,7 @@ export class Group extends GroupConsumer {
   /**
    * Skips these blocks, which may be dead letters or not; without heights, all dead letters.
    *
-   * @throws {InvalidArgumentError} naming one that is done, or has not come in yet
+   * @throws {InvalidArgumentError} naming a block that is done, or that the group hasn't read yet
    */
   async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
     await this.#withHeights('skip', heights, options)
@@ -170,8 +173,8 @@ export class Group extends GroupConsumer {
   }
 
   /**
-   * Changes settings of the group for all members, and leaves the others as they are. The latest change counts. The
-   * order can't change: delete the group and create it again. If it fails for some partitions, repeat it.
+   * Changes the given settings of the group for all members, and leaves its other settings as they are. If the call
+   * fails for some partitions, repeat it. The order can't be changed: for that, delete the group and create it again.
    *
    * @throws {NotAllowedError} unless the caller is an admin of the stream
    */
@@ -189,9 +192,11 @@ export class Group extends GroupConsumer {
   }
 
   /**
-   * Moves the group, forwards or back, and resolves with its new position. Deliveries in progress are cancelled. If
-   * partitions were ever added, it pauses the group meanwhile,
-   * so that no key gets ahead in its later partition. If it fails, repeat it: the group stays paused.
+   * Moves the group forwards or back, and resolves with its new position. Deliveries in progress are cancelled.
+   *
+   * If partitions were ever added to the stream, the group is paused during the move. Otherwise a key's newer records
+   * could be delivered from one partition before the partition with its older records has been moved. If the call
+   * fails, the group stays paused, so repeat the call.
    */
   async reset (to: Position, options: CallOptions = {}): Promise<ExactPosition> {
     const place = position.needed.check(to, 'reset: position')
@@ -200,7 +205,7 @@ export class Group extends GroupConsumer {
     const heights = await partitions.context.calls.run(signal, async signal => {
       await partitions.refresh(signal)
       const heights = await partitions.heightsOf(place, signal)
-      // before any partition is paused or moved
+      // All heights are checked first, so that an invalid one leaves no partition paused or moved.
       await partitions.each(async (stream, partition) => {
         const height = partitions.count > 1 && isHeights(place) ? heights[partition] ?? 0 : 0
         if (height > 0 && height > (await stream.tail({ signal })).end) {
@@ -244,7 +249,7 @@ export class Group extends GroupConsumer {
     }
     check()
     await this.#each(options, async (group, options) => {
-      check() // partitions may have been found meanwhile
+      check() // `#each` refreshes the list of partitions, so there may be more of them now.
       await group[call](heights, options)
     })
   }
@@ -260,7 +265,8 @@ export class Group extends GroupConsumer {
       if (partitions.count === 1) {
         return [await work(new PartitionGroup(partitions.first, this.name), { signal }, 0)]
       }
-      // fails if the group doesn't exist, before it is completed in partitions that were added
+      // This call fails if the group doesn't exist at all. Otherwise the code below would create it, although that code
+      // is only meant for partitions that were added after the group.
       await new PartitionGroup(partitions.first, this.name).members({ signal })
 
       return await partitions.each(async (stream, partition) => {

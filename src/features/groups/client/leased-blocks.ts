@@ -1,6 +1,11 @@
 /**
- * A member's leased blocks: those still to be read, frames that were read, and unsettled deliveries. Allocates nothing
- * per block until it is delivered. Uses neither time nor network.
+ * Holds the blocks that are leased to one member, and decides which of them the handler gets next.
+ *
+ * A block passes through three stages. At first, only its height is known, as a `Part` of a lease. When its frame has
+ * been read, it belongs to a `Piece`. Only when it is next in line does it get an object of its own, a `Delivery`. In
+ * an ordered group, a delivery then waits until the previous block of its key is settled.
+ *
+ * This file uses neither a clock nor the network.
  */
 import { BlockKind, keysOf } from '../../../chain/index.js'
 import { countOf, isIn, runsOf, without } from '../../../chain/heights.js'
@@ -32,29 +37,32 @@ interface Piece {
   /** positioned before the next block to deliver */
   readonly cursor: BlockCursor
   readonly to: Height
-  /** key hashes of all blocks of the frame, for order `key` */
+  /** the key hashes of all blocks of the frame; undefined unless blocks wait for earlier blocks of their keys */
   readonly keys: Int32Array | undefined
   readonly bytes: number
-  /** the part that other members have now */
+  /** the blocks that the member no longer holds, which are skipped */
   lost: readonly Run[]
 }
 
-/** stands for every key if all blocks are ordered */
+/** the key that all blocks share in order `strict` */
 const ONE_KEY = 1
-/** maximum size of a gap between leases that is read through instead of starting another read */
+/** If the gap between two leases has at most this many bytes, one read covers both, including the gap. */
 const GAP_BYTES = 256 * 1024
-/** maximum size of kept frames, for later leases */
+/** the maximum size of the frames that are kept because later leases may need their other blocks */
 const KEPT_BYTES = 1024 * 1024
-/** most kept frames if the oldest is no longer needed: a small frame takes several times its size in memory */
+/**
+ * Beyond this number of kept frames, those that no lease needs are dropped. A limit in bytes isn't enough, because a
+ * small frame takes several times its size in memory.
+ */
 const KEPT_FRAMES = 64
-/** number of consecutive leases after which the next one is expected to follow them */
+/** After this many leases without a gap between them, the member expects to get the following blocks too. */
 const IN_A_ROW = 3
-/** Settled deliveries are dropped after this many more deliveries, or this many more bytes. */
+/** The list of delivered blocks is cleared of settled ones when it has doubled, plus this many entries or bytes. */
 const SLACK = 1_024
 const SLACK_BYTES = 2 * 1024 * 1024
 
 export class LeasedBlocks {
-  /** blocks of a key are delivered one at a time, each after the decision about the previous one */
+  /** true if a block is only delivered after the coordinator has decided about the previous block of its key */
   readonly waitsForKeys: boolean
   readonly #order: GroupOrder
   /** the key of all blocks if the order doesn't depend on their own keys */
@@ -64,27 +72,30 @@ export class LeasedBlocks {
   #parts: Part[] = []
   /** blocks that were read and not delivered, in order */
   readonly #pieces = new Queue<Piece>()
-  /** blocks that may be delivered because the previous one of their key is done */
+  /** the blocks whose turn has come, because the previous block of their key is settled */
   readonly #next = new Queue<Delivery>()
-  /** keys with a block in delivery, and the blocks that wait for it, if any */
+  /** for each key that has a block in delivery, the later blocks of that key that wait; undefined if none waits */
   readonly #keys = new Map<number, Queue<Delivery> | undefined>()
-  /** groups of deliveries, as long as some of them may be unsettled */
+  /** the lists of deliveries that callers have received, as long as a list may still have an unsettled delivery */
   #handedOut = new Set<readonly Delivery[]>()
   #handedOutMax = SLACK
   #handedOutBytesMax = SLACK_BYTES
-  /** lost while their handlers were working: these continue if the group leases the same blocks to this member again */
+  /**
+   * Deliveries that were lost while their handlers were working on them, by height. If the group leases such a block to
+   * this member again, the running handler keeps it, and no second handler is called.
+   */
   readonly #continuing = new Map<Height, Delivery>()
   #bytesPerBlock = Infinity
-  /** the last frames that were read: their other blocks may be leased next */
+  /** the frames that were read last, whose other blocks may be leased next */
   #kept: ReadFrame[] = []
   /** height after the last leased block, and the number of consecutive leases without a gap */
   #end = 0
   #inARow = 0
-  /** start heights of blocks that are being returned to the group */
+  /** for each batch of blocks that is being given back to the group, its lowest height */
   readonly #returning = new Set<{ readonly from: Height }>()
   /** bytes of frames that were read and aren't delivered */
   readyBytes = 0
-  /** bytes of blocks that were read and wait for others of their keys */
+  /** the size of the blocks that were read, and wait for earlier blocks of their keys */
   waitingBytes = 0
   /** bytes of delivered blocks that are still in memory here, settled or not */
   handedOutBytes = 0
@@ -132,8 +143,9 @@ export class LeasedBlocks {
     }
     const { from } = lease.runs[0]!
     const { to } = lease.runs.at(-1)!
-    // the rest of a frame goes to the member that has begun it, however many members there are; a frame that was read
-    // ahead isn't begun
+    // A lease of the rest of a frame says nothing about other members, because the coordinator always gives that rest
+    // to the member that has begun the frame. So such a lease doesn't count. A frame that was only read ahead isn't
+    // begun.
     if (!this.#kept.some(({ frame }) => frame.height < this.#end && frame.height <= from && to <= frame.end)) {
       this.#inARow = from === this.#end ? this.#inARow + 1 : 0
     }
@@ -142,7 +154,7 @@ export class LeasedBlocks {
     this.#fillByKept()
   }
 
-  /** true if the next blocks of the stream will probably be leased to this member, because no other one takes any */
+  /** true if the stream's next blocks will probably be leased to this member, because no other member takes any */
   get isAlone (): boolean {
     return this.#inARow >= IN_A_ROW
   }
@@ -190,7 +202,7 @@ export class LeasedBlocks {
     }
   }
 
-  /** Removes and returns the leased blocks below a height, which no longer exist. */
+  /** Removes and returns the unread leased blocks below a height. Call this when these blocks were trimmed. */
   forgetBelow (height: Height): Part[] {
     const gone = this.#parts.filter(({ from }) => from < height).map(part => ({
       ...part,
@@ -235,7 +247,7 @@ export class LeasedBlocks {
     }
   }
 
-  /** Drops a group of deliveries that are all settled. */
+  /** Stops tracking a list that `handOut` has filled, after all its deliveries are settled. */
   forget (deliveries: readonly Delivery[]): void {
     this.#handedOut.delete(deliveries)
   }
@@ -248,7 +260,10 @@ export class LeasedBlocks {
     }
   }
 
-  /** Keeps blocks whose handlers are still working on them. Returns the others. */
+  /**
+   * Renews the lost deliveries in a new lease whose handlers are still working on them. Returns the lease's other
+   * blocks.
+   */
   #continue (lease: Lease): readonly Run[] {
     const back: Delivery[] = []
     for (const [height, delivery] of this.#continuing) {
@@ -307,8 +322,8 @@ export class LeasedBlocks {
   }
 
   /**
-   * Marks blocks as being returned until the function returned is called. In an ordered group no later block is
-   * delivered meanwhile: the group revokes later leases together with earlier ones.
+   * Records that blocks are being given back to the group, until the returned function is called. Meanwhile, an ordered
+   * group's later blocks aren't delivered, because the coordinator may revoke them together with the earlier ones.
    */
   giveBack (parts: readonly Part[]): () => void {
     const first = { from: parts.reduce((first, { from }) => Math.min(first, from), Infinity) }
@@ -324,7 +339,7 @@ export class LeasedBlocks {
     const waiting = [...this.#parts, ...this.#ready()]
     this.#parts = []
     while (this.#pieces.shift() != null) {
-      // all of them are given up
+      // All pieces are given up, so the loop only empties the queue.
     }
     this.readyBytes = 0
     for (const delivery of this.unsettled().filter(({ sinceMs }) => sinceMs === -1)) {
@@ -400,9 +415,13 @@ export class LeasedBlocks {
     )
   }
 
-  /** Uses kept frames. In an ordered group it skips none: a later block would be delivered before it. */
+  /**
+   * Fills leases from the kept frames. In an ordered group, a frame is only used once all earlier leased blocks have
+   * been read, because its blocks would otherwise be delivered before them.
+   */
   #fillByKept (): void {
-    // survivors have a frame each, so there may be thousands
+    // The frames are filtered before they are sorted. There may be thousands, because each survivor of a compaction has
+    // a frame of its own.
     const first = this.#parts[0]?.from ?? Infinity
     const end = this.#parts.at(-1)?.to ?? 0
     const near = this.#kept.filter(({ frame }) => frame.height < end && first < frame.end)
@@ -451,7 +470,10 @@ export class LeasedBlocks {
     this.#parts = this.#parts.flatMap(part => partsWithout([part], runs))
   }
 
-  /** Returns false if the delivery has to wait for another one of its key. */
+  /**
+   * Gives a delivery its key's turn, and returns true. If another block of the key has the turn, it queues the
+   * delivery, and returns false.
+   */
   #isFirst (delivery: Delivery): boolean {
     const { key } = delivery
     if (!this.#keys.has(key)) {
@@ -468,7 +490,7 @@ export class LeasedBlocks {
   }
 }
 
-/** Returns what is left of ascending parts without ascending runs. */
+/** Returns the blocks of `parts` that aren't in `runs`. Both lists must be ascending. */
 function partsWithout (parts: readonly Part[], runs: readonly Run[]): Part[] {
   let index = 0
 

@@ -1,9 +1,10 @@
 /**
- * One consumer's members in the groups of several partitions.
+ * Lets one consumer take blocks from several partitions. Each partition has a group of its own, so the consumer has one
+ * `Member` in each partition that it serves.
  *
- * Every consumer is a member in partition 0, whose coordinator therefore knows all of them. Each one reads that list
- * regularly, and serves its share of the other partitions. Leases make it safe that two serve the same partition for a
- * while, so they need no agreement.
+ * Every consumer is a member in partition 0, so the member list of partition 0 names all consumers. Each consumer reads
+ * that list regularly, and computes from it which other partitions it serves. The consumers needn't agree: if two of
+ * them serve the same partition for a while, the leases still give each block to only one of them.
  */
 import { AnySignal, onAbort, unlessAborted } from '../../../base/abort.js'
 import { nextTurn } from '../../../base/clock.js'
@@ -23,9 +24,9 @@ import type { Partitions } from '../../../client/partitions/partitions.js'
 
 /** how often a consumer reads the list of members, in ms */
 export const ASSIGN_EVERY_MS = 2_000
-/** a consumer that has had no list for this long serves all partitions, in ms */
+/** A consumer that couldn't read the list of members for this long, in ms, serves all partitions. */
 const ALONE_AFTER_MS = 10_000
-/** tells the sessions of pools from those of members that read only partition 0 */
+/** ends the session id of every pool, so that pools ignore the members that only read partition 0 */
 const SESSION_SUFFIX = '706f6f6c'
 
 /** Returns the partitions that a consumer serves, given the sessions of all consumers. */
@@ -49,7 +50,7 @@ export interface MemberPoolOptions {
 
 /** The membership in one partition. */
 interface Seat {
-  /** aborts when it accepts no more blocks */
+  /** aborts when the member in this partition accepts no more blocks */
   readonly serving: AnySignal
   readonly membership: GroupMembership
   readonly joining: Promise<void>
@@ -65,7 +66,7 @@ export class MemberPool implements Supply {
   readonly #seats = new Map<number, Seat>()
   /** the members that accept blocks */
   readonly #serving = new Set<Member>()
-  /** those of them that may have blocks, in the order of their turns */
+  /** the serving members that may have blocks, in the order in which they are asked */
   readonly #ready = new Set<Member>()
   readonly #pauses = new Map<number, GroupPause>()
   readonly #assigning: Promise<void>
@@ -74,13 +75,13 @@ export class MemberPool implements Supply {
   /** number of callers that wait for blocks */
   #waiting = 0
   #takenMs: number
-  /** the last caller received none in time */
+  /** true if the last caller got no blocks. The next blocks are then kept longer for its next call */
   #isOwed = true
-  /** its members have given their blocks to others, because no caller took them */
+  /** true if the members have given their blocks back, because no caller took them */
   #wasStuck = false
   #turnedMs = 0
 
-  /** @param signal - aborts when it accepts no more blocks */
+  /** @param signal - makes the pool accept no more blocks */
   constructor (options: MemberPoolOptions, signal: AbortSignal) {
     this.#options = options
     this.#clock = options.partitions.context.options.clock
@@ -132,7 +133,7 @@ export class MemberPool implements Supply {
         this.#ending.signal.throwIfAborted()
         const only = isOnePartition ? taken[0]?.holder as Member | undefined : undefined
         if (only != null && !this.#ready.has(only) && this.#ready.size > 0) {
-          return taken // other partitions must not wait for this one's next blocks
+          return taken // Other partitions have blocks, and must not wait until this partition gets more.
         }
         const ready = this.#poll(Math.min(most - taken.length, ackWhen === 'delivered' ? concurrency : most), only)
         const given = ackWhen === 'delivered' && ready.length > 0
@@ -190,14 +191,14 @@ export class MemberPool implements Supply {
     return this.#serving.size > 0
   }
 
-  /** Returns up to `most` blocks of the next member that has any, or only of the given one. */
+  /** Returns up to `most` blocks of the next member that has any. If `only` is given, no other member is asked. */
   #poll (most: number, only?: Member): Delivery[] {
     if (only != null && !this.#ready.has(only)) {
       return []
     }
     const members = only == null ? this.#ready : [only]
     for (const member of members) {
-      // it is added again, after the others, if it has delivered any
+      // A member that delivers blocks reports a change, which adds it again at the end. So the members take turns.
       this.#ready.delete(member)
       let ready: Delivery[]
       try {
@@ -248,17 +249,18 @@ export class MemberPool implements Supply {
     let listedMs = this.#clock.nowMs()
     for (let sessions: readonly string[] | undefined;; await pause(this.#clock, ASSIGN_EVERY_MS, signal)) {
       const [listed] = await Promise.all([
-        // a single partition isn't shared out
+        // A single partition needs no list, because every consumer serves partition 0.
         partitions.count === 1 ? [] : this.#tried(signal, this.#options.members),
         this.#tried(signal, async signal => partitions.refresh(signal))
       ])
       if (listed != null) {
-        // a member without credit is stuck, and others serve its partitions meanwhile
+        // A consumer without credit is stuck. It is left out, so that other consumers serve its partitions meanwhile.
         sessions = listed.filter(({ session, credit }) => session.endsWith(SESSION_SUFFIX) && credit > 0)
           .map(({ session }) => session)
         listedMs = this.#clock.nowMs()
       }
-      // a consumer ends only when it has seen the end of every partition
+      // Without a recent list, this consumer serves all partitions. It also does so when its own share is complete,
+      // because it may only end after it has seen the end of every partition.
       if (this.#clock.nowMs() - listedMs >= ALONE_AFTER_MS || this.#isShareComplete) {
         sessions = []
       }
@@ -268,7 +270,7 @@ export class MemberPool implements Supply {
     }
   }
 
-  /** Returns undefined if the work fails for the moment. */
+  /** Returns the result of `work`; undefined if it takes too long, or fails with a retryable error. */
   async #tried<T> (signal: AbortSignal, work: (signal: AbortSignal) => Promise<T>): Promise<T | undefined> {
     const late = (): Error => new DeadlineError('no node has answered in time')
 
@@ -287,7 +289,8 @@ export class MemberPool implements Supply {
       if (!wanted.has(partition)) {
         this.#stopServing(seat)
       }
-      // leaving returns all blocks, and another consumer must not get a key while a handler here works on it
+      // The member only leaves once its handlers are idle. Leaving gives all its blocks back, and another consumer must
+      // not get a key while a handler here still works on it.
       if (seat.serving.signal.aborted && seat.member?.isBusy !== true) {
         void this.#vacate(partition, seat)
       }
@@ -321,14 +324,14 @@ export class MemberPool implements Supply {
       if (!serving.signal.aborted && !isRetryable(err)) {
         this.#ending.abort(partitions.named(err, partition))
       }
-      serving.abort(err) // an unavailable partition delays only itself: the next assignment tries again
+      serving.abort(err) // An unavailable partition doesn't stop the others. The next assignment tries it again.
     })
     const seat: Seat = { serving, membership, joining }
 
     return seat
   }
 
-  /** Reports the first pause of any partition, and the end of the last one. */
+  /** Calls `onPause` when the first partition is paused, and when no partition is paused any longer. */
   #onPause (partition: number, pause: GroupPause | undefined): void {
     const { group, how: { onPause = pause => warnOfPause(group, pause) } } = this.#options
     const [before] = this.#pauses.values()

@@ -23,21 +23,25 @@ import type { Part } from './leased-blocks.js'
 import type { LeaseReadingOptions } from './read-leases.js'
 
 const LOOK_EVERY_MS = 1_000
-/** heartbeat interval of a member without blocks, in ms: each costs its coordinator the same */
+/** the interval between the heartbeats of an idle member, in ms. It is longer, to spare the coordinator */
 const LOOK_IDLE_MS = 5_000
 const LEAVE_MS = 5_000
-/** longest delay that separates the abandoned blocks of different partitions, in ms */
+/**
+ * the longest random delay, in ms, that keeps abandoned blocks of different partitions from being delivered together
+ */
 const SEPARATE_MS = 1_000
-/** a member returns blocks beyond this multiple of its credit, for others that may be free */
+/**
+ * A member that holds more than this multiple of its credit gives the excess back, because other members may be free.
+ */
 const SPARE = 2
 
 /** Limits for the wait for blocks. */
 export interface Patience {
-  /** for the first block, in ms @default unlimited */
+  /** how long to wait for the first block, in ms @default unlimited */
   readonly firstMs?: number
-  /** for more blocks after the first one @default 0 */
+  /** how long to wait for more blocks after the first, in ms @default 0 */
   readonly moreMs?: number
-  /** all blocks are of one partition @default false */
+  /** true if all returned blocks must be from the same partition @default false */
   readonly isOnePartition?: boolean
   readonly signal?: AbortSignal
 }
@@ -53,24 +57,27 @@ export interface Pool {
 }
 
 export interface MemberOptions {
-  /** of the group's stream */
+  /** the client's context for the group's own stream */
   readonly context: ReaderContext
   readonly group: GroupReport
   readonly concurrency: number
   /** limit for handling a block without a call of `working()`, in ms */
   readonly maxHandleMs: number
   /**
-   * a member that received blocks and doesn't ask for more within this time gets none until it does, in ms @default
-   * maxHandleMs
+   * If a caller has received blocks, and doesn't ask for more within this time, in ms, the member gives its prefetched
+   * blocks back. It accepts new blocks when the caller asks again. @default maxHandleMs
    */
   readonly idleMs?: number
   /** acknowledge blocks before they are delivered, so that none is delivered twice */
   readonly isDoneFirst: boolean
-  /** blocks of one key needn't wait for one another, because the handler processes them in their order */
+  /** true if a block needn't wait until earlier blocks of its key are settled, because the handler keeps their order */
   readonly isKeyTogether?: boolean
   /** called when the group's pause begins or changes and, without an argument, when it ends */
   readonly onPause?: (pause?: GroupPause) => void
-  /** called instead of `onPause` when the group waits for room for dead letters, if this member copies them */
+  /**
+   * Is called instead of `onPause` when the group pauses because it has too many dead letters. It is only given if this
+   * member copies dead letters, and so can end that pause.
+   */
   readonly onDeadLettersFull?: (() => void) | undefined
   readonly pool?: Pool | undefined
   /** aborts when the client is closed: no more requests are sent */
@@ -78,7 +85,16 @@ export interface MemberOptions {
   readonly read: LeaseReadingOptions['read']
 }
 
-/** Joins the group when it is created, and stays until it leaves. */
+/**
+ * One member of one partition's group. It joins the group when it is created, and stays until `leave` is called.
+ *
+ * Three loops run concurrently. The `CoordinatorLink` receives leases, which name blocks by their heights. `readLeases`
+ * reads these blocks from the source into `LeasedBlocks`, where callers take them. `#sendHeartbeats` keeps the session
+ * alive, and adjusts the credit. The results of the handlers return to the coordinator through `Settlements`.
+ *
+ * A member ends in two steps. First `#ending` aborts: the member accepts no more blocks, but those that were delivered
+ * can still be settled. After the last settlements are reported, `#leaving` aborts and ends the subscription.
+ */
 export class Member implements Holder {
   readonly groupStream: StreamId
   readonly #options: MemberOptions
@@ -87,7 +103,10 @@ export class Member implements Holder {
   readonly #settlements: Settlements
   /** aborts when no more blocks are accepted; delivered ones may still be settled */
   readonly #ending: AnySignal
-  /** aborts all communication: the coordinator considers a member dead if its stream ends before it has left */
+  /**
+   * Aborts all communication. It must not abort before the member has reported that it leaves, because the coordinator
+   * takes a subscription that just ends for a crash.
+   */
   readonly #leaving = new AbortController()
   readonly #reading: Promise<void>
   readonly #subscription: Promise<unknown>
@@ -96,15 +115,15 @@ export class Member implements Holder {
   /** resolves when waiting callers should look again: for blocks, free memory or the end */
   #news: PromiseWithResolvers<void> | undefined
   readonly #credit: Credit
-  /** number of waiting callers, number of blocks that they wait for, and when the last caller received some */
+  /** the number of waiting callers, the number of blocks that they wait for, and when the last call of `take` ended */
   #waiting = 0
   #awaited = 0
   #takenMs: number
-  /** the last caller received none in time: the next blocks are reserved for its next call */
+  /** true if the last caller got no blocks. The next blocks are then kept longer for its next call */
   #isOwed = true
-  /** no caller has taken blocks for too long, so others got this member's blocks */
+  /** true if no caller has taken blocks for too long, so that the member has given its prefetched blocks back */
   #isStuck = false
-  /** last known turn of the event loop, in ms */
+  /** when the member last let the event loop run, in ms */
   #turnedMs = 0
   readonly #handlers: HandlerWatch
   /** the source has ended, and all its blocks are done */
@@ -158,12 +177,12 @@ export class Member implements Holder {
     })
   }
 
-  /** true if it accepts no more blocks */
+  /** true if the member accepts no more blocks */
   get hasEnded (): boolean {
     return this.#ending.signal.aborted
   }
 
-  /** the group delivers single blocks from time to time, because several in a row have failed */
+  /** true while the group only tries a single block from time to time, because several blocks in a row have failed */
   get isSuspended (): boolean {
     return this.#paused?.resumesItself === true
   }
@@ -178,7 +197,7 @@ export class Member implements Holder {
     return this.#leased.delivered().length > 0
   }
 
-  /** resolves when it has left */
+  /** resolves when the member has left the group */
   get left (): Promise<void> {
     return this.#gone.promise
   }
@@ -195,10 +214,10 @@ export class Member implements Holder {
   }
 
   /**
-   * Returns up to `most` blocks: waits for the first, and adds those that are available. Returns none if no first one
+   * Returns up to `most` blocks: waits for the first, and adds those that are available. Returns no blocks if none
    * arrives in time, or if the source has ended and all its blocks are done.
    *
-   * @throws the error that ended the member; the signal's reason, if there is none yet
+   * @throws the error that ended the member; the signal's reason if it aborts before the first block
    */
   async take (most: number, { firstMs = Infinity, moreMs = 0, signal }: Patience = {}): Promise<Delivery[]> {
     this.#ending.signal.throwIfAborted()
@@ -264,7 +283,10 @@ export class Member implements Holder {
     return this.#handOut([], most)
   }
 
-  /** Acknowledges blocks before they are delivered. Returns those that no other member has now. */
+  /**
+   * Acknowledges blocks before they are delivered. Returns the acknowledged blocks, without any that the member has
+   * lost.
+   */
   async acknowledgeFirst (ready: readonly Delivery[]): Promise<Delivery[]> {
     return await this.settle(ready, 'done', { isAwaited: true }).then(
       () => ready.filter(({ isRefused }) => !isRefused),
@@ -272,7 +294,8 @@ export class Member implements Holder {
         if (!isRetryable(err)) {
           throw err
         }
-        // it is unknown whether they are done: if not, they return to the group, and count as first deliveries there
+        // The acknowledgement may or may not have been committed, so the blocks must not be delivered here. If it
+        // wasn't committed, they return to the group, and their next delivery counts as the first.
         return []
       }
     )
@@ -286,10 +309,11 @@ export class Member implements Holder {
   }
 
   /**
-   * Settles those blocks that their handler hasn't settled itself. Resolves once that is committed, with the blocks
-   * that other members have now: they are handled again there.
+   * Settles the blocks that their handler hasn't settled itself. Resolves once the settlement is committed. The result
+   * lists the blocks that other members have by then, and will handle again.
    *
-   * @param isAwaited - a caller waits for the decision: it isn't delayed, and blocks that were lost are rejected first
+   * @param isAwaited - true if a caller waits for the decision. The report is then sent without delay, and lost
+   *   deliveries are marked as refused before the promise resolves
    */
   settle (
     taken: readonly Delivery[],
@@ -297,12 +321,12 @@ export class Member implements Holder {
     { isAwaited = false, ...options }: SettleOptions = {}
   ): Promise<Decision> {
     const left = taken.every(({ isSettled }) => !isSettled) ? taken : taken.filter(({ isSettled }) => !isSettled)
-    // in an ordered group other blocks wait for these; otherwise no caller looks at them again
+    // The deliveries are only kept until the decision if a caller or later blocks of their keys wait for it.
     const settled = this.#settlements.settle(partsOf(left), how, {
       options,
       deliveries: isAwaited || this.#leased.waitsForKeys ? left : []
     })
-    settled.catch(() => {/* for callers that don't wait */})
+    settled.catch(() => {/* some callers don't wait for the result */})
     for (const delivery of left) {
       delivery.settleWith(settled, how)
     }
@@ -312,12 +336,12 @@ export class Member implements Holder {
   }
 
   /**
-   * Reports the unsettled blocks of a batch as failed. Resolves when that is committed, since others of their keys may
-   * be revoked with them, or when the member leaves.
+   * Reports the unsettled blocks of a batch as failed. Resolves when the failure is committed, or when the member ends.
+   * The caller has to wait for this, because the coordinator may revoke later blocks of the same keys.
    */
   async fail (taken: readonly Delivery[], reason: string | undefined): Promise<void> {
     await unlessAborted(this.settle(taken, 'failed', { reason }), this.#ending.signal).catch(
-      () => {/* another member handles them again */}
+      () => {/* the blocks will be delivered again anyway */}
     )
   }
 
@@ -329,7 +353,8 @@ export class Member implements Holder {
   abandon (isAlone = true): void {
     const delivered = this.#leased.delivered().sort((a, b) => a.block.height - b.block.height)
     if (delivered.length === 1 && !isAlone) {
-      // the coordinator would blame a single block. After a random delay, it is probably delivered without the others
+      // The coordinator blames a block that is abandoned alone, but here a block of another partition may be the cause.
+      // So the block is only given back. The random delay makes it unlikely that it meets those other blocks again.
       const delayMs = Math.floor(this.#options.context.options.clock.random() * SEPARATE_MS)
       void this.settle(delivered, 'returned', { delayMs })
     } else {
@@ -337,7 +362,9 @@ export class Member implements Holder {
     }
   }
 
-  /** Accepts no more blocks and returns the unsettled ones. Resolves once the group has confirmed that. */
+  /**
+   * Accepts no more blocks, gives the unsettled ones back, and leaves the group. Resolves once the group has confirmed.
+   */
   async leave (): Promise<void> {
     this.#left ??= this.#leave().finally(this.#gone.resolve)
     await this.#left
@@ -382,7 +409,7 @@ export class Member implements Holder {
   #pause (pause: GroupPause | undefined): void {
     const isFull = pause?.reason === DEAD_LETTERS_FULL
     if (isFull || pause?.resumesItself === true) {
-      this.#handBack() // otherwise the handler would be called in vain for the prefetched blocks
+      this.#handBack() // Otherwise the handler would be called in vain for the prefetched blocks.
     }
     if (isFull && this.#options.onDeadLettersFull != null) {
       this.#options.onDeadLettersFull()
@@ -395,7 +422,7 @@ export class Member implements Holder {
     }
   }
 
-  /** Returns true if network events should be processed now: a handler that never waits would block them. */
+  /** true if the event loop should get a turn now. Handlers that never wait would otherwise block all network events */
   get #isTurnDue (): boolean {
     return this.nowMs() - this.#turnedMs > TURN_MS
   }
@@ -408,7 +435,7 @@ export class Member implements Holder {
   /** Adds blocks that can be delivered now to `taken`, up to `most`. */
   #handOut (taken: Delivery[], most: number): Delivery[] {
     if (this.nowMs() - this.#link.heardMs >= this.#options.group.sessionTimeoutMs) {
-      this.#loseAll() // after a suspension of the process, too
+      this.#loseAll() // The session has expired, for example because this process was suspended.
     }
     const before = taken.length
     const { readyBytes } = this.#leased
@@ -417,11 +444,11 @@ export class Member implements Holder {
       this.#watchHandlers()
     }
     if (taken.length > before || this.#leased.readyBytes < readyBytes) {
-      this.#notify() // there is memory to read more
+      this.#notify() // There is memory for reading more blocks now.
     }
     const erased = taken.slice(before).filter(({ block }) => block.isErased)
     if (erased.length > 0) {
-      // they were leased before their data was erased: there is nothing left to handle
+      // These blocks were leased before their data was erased, so there is nothing left to handle.
       void this.settle(erased, 'done')
       taken.splice(before, Infinity, ...taken.slice(before).filter(({ block }) => !block.isErased))
       return this.#handOut(taken, most)
@@ -431,8 +458,8 @@ export class Member implements Holder {
   }
 
   /**
-   * Acknowledges blocks before delivering them: as many as may be lost with this member. Leaves out blocks that another
-   * member has now.
+   * Acknowledges up to `most` blocks before they are delivered, and returns them. A crash at this point loses them, so
+   * `most` limits that loss. Blocks that another member has by now are left out.
    */
   async #doneFirst (most: number): Promise<Delivery[]> {
     while (true) {
@@ -453,7 +480,11 @@ export class Member implements Holder {
     this.#options.pool?.onChange(this)
   }
 
-  /** Waits for a change. Returns false after the time limit or at the end. @throws the signal's reason, if it aborts */
+  /**
+   * Waits until something changes or `untilMs` is reached, and returns true.
+   *
+   * @throws if the member ends or the signal aborts
+   */
   async #waitForChange (untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
     const { clock } = this.#options.context.options
     this.#news ??= Promise.withResolvers()
@@ -467,7 +498,7 @@ export class Member implements Holder {
       disarm()
       either.release()
       if (this.#news === news) {
-        this.#notify() // other callers wait for the same change
+        this.#notify() // The timer may have resolved the promise, which other callers share, so it has to be replaced.
       }
     }
   }
@@ -491,8 +522,8 @@ export class Member implements Holder {
   }
 
   /**
-   * Sends regular heartbeats, and adjusts the credit to the recent rate, at most halving it. After too long without an
-   * answer the member's blocks are lost.
+   * Sends regular heartbeats, and adjusts the credit to the handler's recent rate. If the coordinator doesn't answer
+   * for a whole session timeout, the member considers all its blocks lost.
    */
   async #sendHeartbeats (signal: AbortSignal): Promise<void> {
     const { context, maxHandleMs, idleMs = maxHandleMs, group, pool } = this.#options
@@ -509,9 +540,10 @@ export class Member implements Holder {
         (this.#waiting === 0 && clock.nowMs() - this.#takenMs > (this.#isOwed ? maxHandleMs : idleMs))
       this.#credit.adjust(this.#isStuck || this.#ending.signal.aborted)
       if (this.#isStuck) {
-        this.#handBack() // the caller is busy with one block for too long, or needs no more
+        this.#handBack() // The caller has been busy with one block for too long, or needs no more blocks.
       } else if (group.order !== 'strict' && this.#leased.count > SPARE * this.#credit.blocks) {
-        this.#giveBack(this.#leased.giveUpBeyond(this.#credit.blocks)) // it has become slower: other members may be free
+        // The handler has become slower, and other members may be free.
+        this.#giveBack(this.#leased.giveUpBeyond(this.#credit.blocks))
       }
       try {
         await this.#link.heartbeat(signal)
@@ -527,8 +559,9 @@ export class Member implements Holder {
   }
 
   /**
-   * Handles the possible loss of all blocks after a timeout. If the coordinator hasn't revoked them, it still counts
-   * them as this member's, so the member subscribes again to get the full list.
+   * Gives up all blocks after the session has timed out. The coordinator may not have noticed the timeout, and may
+   * still count the blocks as this member's. So the member also subscribes again, which makes the coordinator repeat
+   * these leases.
    */
   #loseAll (): void {
     const parts = this.#leased.parts()
@@ -551,7 +584,7 @@ export class Member implements Holder {
       const done = this.#leased.giveBack(parts)
       void this.#settlements.giveBack(parts).then(hasHeard => {
         if (!hasHeard && this.#options.group.order !== 'any') {
-          this.#handBack() // later blocks may have been revoked with them
+          this.#handBack() // The coordinator may have revoked later blocks too, and this member hasn't heard which.
         }
         done()
         this.#notify()
@@ -563,7 +596,7 @@ export class Member implements Holder {
     const { clock, deadlineMs } = this.#options.context.options
     this.#ending.abort(new ClosedError('the member has left its group'))
     await this.#reading
-    // otherwise the group redelivers its blocks after the session timeout
+    // If the group can't be told within this limit, it delivers the member's blocks again after the session timeout.
     const limit = clock.timeout(Math.min(deadlineMs, LEAVE_MS))
     await this.#settlements.leave(limit).catch(() => {})
     this.#leaving.abort(new ClosedError('the member has left its group'))

@@ -57,7 +57,11 @@ export class PartitionGroup {
     )
   }
 
-  /** Redelivers dead letters: these, or all. @throws {InvalidArgumentError} naming a block that isn't a dead letter */
+  /**
+   * Delivers dead letters again: those at the given heights, or all.
+   *
+   * @throws {InvalidArgumentError} naming a block that isn't a dead letter
+   */
   async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
     await this.#control(
       { deadLetters: { given: 'retry', heights: heightList.check(heights, 'retry: heights'), all: heights == null } },
@@ -68,7 +72,7 @@ export class PartitionGroup {
   /**
    * Skips these blocks, which may be dead letters or not; without heights, all dead letters.
    *
-   * @throws {InvalidArgumentError} naming one that is done, or has not come in yet
+   * @throws {InvalidArgumentError} naming a block that is done, or that the group hasn't read yet
    */
   async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
     await this.#control(
@@ -86,8 +90,8 @@ export class PartitionGroup {
   }
 
   /**
-   * Changes settings of the group for all members, and leaves the others as they are. The latest update counts. The
-   * order can't change: delete the group and create it again.
+   * Changes the given settings of the group for all members, and leaves its other settings as they are. The order can't
+   * be changed: for that, delete the group and create it again.
    *
    * @throws {NotAllowedError} unless the caller is an admin of the stream
    */
@@ -156,8 +160,10 @@ export class PartitionGroup {
   }
 
   /**
-   * Checks the stream and returns the context for requests. Nodes find groups by their stream's name, which may belong
-   * to a new stream after a removal. @throws {GroupDiffersError}
+   * Returns the context for requests to the group's own stream. That stream is found by the source's name, so this also
+   * checks that the name still belongs to the same source.
+   *
+   * @throws {GroupDiffersError} if the source was removed, and a new stream has its name
    */
   async #contextOf (signal: AbortSignal): Promise<ReaderContext> {
     const { context, name } = this.#source

@@ -11,8 +11,8 @@ import type { Delivery, NackOptions } from './delivery.js'
 import type { Part } from './leased-blocks.js'
 
 /**
- * Settlements that no caller waits for are collected for this long, unless they are a large part of the member's
- * credit, because a majority has to store each report.
+ * Each report costs a replicated write, so settlements are collected for this long, in ms. They are sent immediately if
+ * a caller waits for them, or if they make up `GATHERED_PART` of the member's credit.
  */
 const GATHER_MS = 20
 const GATHERED_PART = 1 / 8
@@ -24,7 +24,8 @@ const ASKED_REASONS_MAX = 256 * 1024
 interface Settling {
   readonly parts: readonly Part[]
   /**
-   * the deliveries, in order, if the handler or other blocks of the same keys wait for the decision; otherwise empty
+   * The deliveries of these blocks, in order. The list is empty unless a handler, or later blocks of the same keys,
+   * wait for the decision.
    */
   readonly deliveries: readonly Delivery[]
   readonly how: Settlement
@@ -65,7 +66,10 @@ export class Settlements {
     return [...this.#settling, ...this.#sending].flatMap(({ parts }) => parts)
   }
 
-  /** Settles blocks. Resolves once that is committed; deliveries that another member has by then are rejected first. */
+  /**
+   * Settles blocks, and resolves once the settlement is committed. Before that, it marks the deliveries as refused
+   * whose blocks another member has by then.
+   */
   async settle (
     parts: readonly Part[],
     how: Settlement,
@@ -91,7 +95,7 @@ export class Settlements {
     const answer = Promise.withResolvers<Decision>()
     this.#settling.push({ parts, deliveries, how, options, answer })
     if (this.#settling.length === 1) {
-      // batch it with other settlements of this turn
+      // The report waits for the end of this turn, so that it includes the turn's other settlements.
       Promise.resolve().then(() => {
         this.#flush()
       }, () => {})
@@ -100,8 +104,8 @@ export class Settlements {
   }
 
   /**
-   * Returns blocks to the group. Resolves once that is committed or has failed: true if the member has received the
-   * notices of all other blocks that it lost with them.
+   * Gives blocks back to the group, and resolves once that is committed or has failed. The result is true if the member
+   * already knows which other blocks the coordinator has revoked together with these.
    */
   async giveBack (waiting: readonly Part[]): Promise<boolean> {
     return await this.settle(waiting, 'returned').then(({ hasHeard }) => hasHeard, () => false)
@@ -123,7 +127,7 @@ export class Settlements {
     } finally {
       this.#isLeaving = false
       reporting?.abort(new ClosedError('it is reported again', { retryable: false }))
-      this.#flush() // rejects what couldn't be reported
+      this.#flush() // This rejects the settlements that couldn't be reported.
     }
   }
 
@@ -144,7 +148,8 @@ export class Settlements {
     const limit = new AnySignal(clock.timeout(deadlineMs), closed)
     this.#reporting = limit
     this.#report(settling, limit.signal).catch((err: unknown) => {
-      // whatever the reason, others may get the unsettled blocks; a leaving member reports everything again
+      // The report has failed, so its blocks are given back, and other members can get them. A leaving member doesn't
+      // need that, because it reports everything again.
       if (!left.aborted && !this.#isLeaving && isRetryableForKnownStream(err)) {
         const behind = member.isKeyTogether ? this.#settling.splice(0) : []
         behind.forEach(({ answer }) => {
@@ -187,7 +192,8 @@ export class Settlements {
     let count = 0
     for (const { parts: { length }, options } of this.#settling) {
       parts += length
-      reasons += length * reasonBytesOf(options) // each may have its own lease
+      // In the worst case, each part has its own lease, and repeats the reason.
+      reasons += length * reasonBytesOf(options)
       if (count > 0 && (parts > ASKED_PARTS_MAX || reasons > ASKED_REASONS_MAX)) {
         break
       }
@@ -197,7 +203,11 @@ export class Settlements {
     return this.#settling.splice(0, count)
   }
 
-  /** Reports settlements, and the decision to their callers. @param leaves - as for the link */
+  /**
+   * Sends one report, and passes the decision to the callers that wait for it.
+   *
+   * @param leaves - as in `CoordinatorLink.report`
+   */
   async #report (settling: readonly Settling[], signal: AbortSignal, leaves?: boolean): Promise<void> {
     const { link, member } = this.#options
     try {
@@ -222,7 +232,7 @@ export class Settlements {
   }
 }
 
-/** Returns the maximum size of a reason. */
+/** Returns the maximum size of a reason in UTF-8, in bytes. */
 function reasonBytesOf ({ reason = '' }: NackOptions): number {
   return reason.length * 3
 }

@@ -5,15 +5,20 @@ import type { Frame, Height } from '../../../chain/index.js'
 import type { SourcePosition } from '../rules/types.js'
 import type { Partition } from '../../../client/partition.js'
 
-/** the hash of a position below the horizon of a compacted stream, which is checked by its height only */
+/**
+ * Stands for the hash of a position in the compacted part of a stream. The block below such a position may be gone, so
+ * only the height is checked.
+ */
 export const UNKNOWN_HASH = toHex(ZERO_HASH)
 
 /**
- * Returns the position of a height, or of the first block that is kept, if that is higher. @throws
- * {InvalidArgumentError} if the stream doesn't reach that height
+ * Returns the position at a height. If that height is trimmed, it returns the position of the first block that is kept.
+ *
+ * @throws {InvalidArgumentError} if the stream doesn't reach that height
  */
 export async function placeAt (stream: Partition, height: Height): Promise<SourcePosition> {
-  // this needs no block, which might have to come from the archive
+  // The hash at the start of a stream is the stream's id. So no block is read, which might have to come from the
+  // archive.
   if (height === 0 && (await stream.provenDescriptor(new AbortController().signal)).firstKept == null) {
     return { height, hash: toHex(idToHash(stream.id)) }
   }
@@ -32,7 +37,7 @@ export async function placeAt (stream: Partition, height: Height): Promise<Sourc
       return { height: Math.max(height, compacted.start), hash: UNKNOWN_HASH }
     }
     if (err instanceof TrimmedError && err.height >= height) {
-      // a segment's id is the hash of the block before it
+      // A segment's id is the hash of the block before the segment.
       return { height: err.height, hash: toHex(idToHash(err.segment)) }
     }
     throw err
@@ -41,7 +46,8 @@ export async function placeAt (stream: Partition, height: Height): Promise<Sourc
   if (recovery != null) {
     return { height: recovery.resumeAt, hash: toHex(idToHash(recovery.next)) }
   }
-  // the first block that is kept or still to be written follows the previous segment
+  // No block was found below the height. So the position is the start of the first kept segment, whose id is the hash
+  // of the block before it.
   const first = (await stream.info()).segments[0]
   if (first != null && height <= first.baseHeight) {
     return { height: first.baseHeight, hash: toHex(idToHash(first.segment)) }

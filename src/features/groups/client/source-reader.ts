@@ -1,16 +1,16 @@
 import type { Height } from '../../../chain/index.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 
-/** A read of the group's source, which is used as long as it leads to the next leased blocks. */
+/** One read of the group's source. A member keeps using it as long as it leads to the next leased blocks. */
 export class SourceReader {
   readonly #batches: AsyncIterator<ReadBatch>
   readonly #until: Height
-  /** height that it has reached */
+  /** the height that the read has reached */
   at: Height
   /** more data is available immediately */
   hasMore = false
 
-  /** @param until - where it ends; `Infinity`: never */
+  /** @param until - the height at which the read ends, or `Infinity` */
   constructor (batches: AsyncIterable<ReadBatch>, from: Height, until: Height) {
     this.#batches = batches[Symbol.asyncIterator]()
     this.#until = until
@@ -32,8 +32,8 @@ export class SourceReader {
 
   async end (): Promise<void> {
     if (this.at >= this.#until) {
-      // let it receive the end, so that its network stream can be reused
-      await this.#batches.next().catch(() => {/* all of it is here */})
+      // The read gets to receive its last message, so that its network stream can be reused.
+      await this.#batches.next().catch(() => {/* all blocks have arrived, so an error no longer matters */})
     }
     await this.#batches.return?.()
   }

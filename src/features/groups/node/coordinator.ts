@@ -17,31 +17,34 @@ import type { MemberMessage } from './member-sessions.js'
 import type { SourceFeedOptions } from './source-feed.js'
 
 /**
- * After visiting this many spans, about a millisecond, a group lets the node do other work before it handles more
- * messages.
+ * After the rules have examined this many spans, which takes about a millisecond, the coordinator lets the node do
+ * other work before it handles more messages.
  */
 const TURN_VISITS = 65_536
-/** most runs that a member's message settles in one turn, which takes some milliseconds */
+/** the maximum number of runs (ranges of heights) that are settled in one turn, which takes some milliseconds */
 const TURN_RUNS = 512
 /**
- * Runs of blocks that members can fail or return per second, and without waiting. Such blocks are handed out again, so
- * one member could keep the node busy without end.
+ * Limits how many runs of blocks the members can fail or give back: per second, and in a burst. Such blocks are handed
+ * out again, so without a limit one member could keep the node busy forever.
  */
 export const UNDONE_RUNS = { perSecond: 8_192, most: 8_192 }
-/** In an ordered group, all blocks that a member holds are searched when it returns one. So many count as a run. */
+/**
+ * When a member of an ordered group gives a block back, all blocks that it holds are searched for the same key. For the
+ * limit `UNDONE_RUNS`, this many searched blocks count as one run.
+ */
 const HELD_BLOCKS_PER_RUN = 128
 
 export interface CoordinatorOptions extends SourceFeedOptions {
   readonly log: GroupLog
   /** time of the newest recovery of the group's own stream @default it has none */
   readonly recoveredAt?: Timestamp | undefined
-  /** called when it stops coordinating: the next request needs a new coordinator */
+  /** Is called when the coordinator ends. The next request then needs a new coordinator. */
   readonly onEnd: () => void
 }
 
 export interface MemberReport {
   readonly session: string
-  /** empty if this coordinator has had no contact with it */
+  /** the member's peer id; empty if the member hasn't contacted this coordinator */
   readonly peer: string
   readonly holds: number
   readonly credit: number
@@ -49,8 +52,12 @@ export interface MemberReport {
 }
 
 /**
- * Coordinates one group. Events are applied immediately, and their results are written while more events arrive;
- * members are notified after the commit. A write that fails ends the coordinator: members find the next one.
+ * Coordinates one group, on the node that masters the group's own stream.
+ *
+ * Each event is applied to the state immediately, and the resulting commands are appended to the group's stream while
+ * more events arrive. The state is therefore ahead of the stream, but members only get answers after the commit, so
+ * they never learn anything that a crash could undo. If a write fails, another coordinator may have written first. This
+ * coordinator then ends, and the members find the next one.
  */
 export class GroupCoordinator {
   readonly state: GroupState
@@ -65,7 +72,7 @@ export class GroupCoordinator {
   #disarm: () => void = () => {}
   /** members' messages that wait for their turn */
   readonly #queue: Array<() => void> = []
-  /** the group's visit count when the current turn began */
+  /** the value of `state.spans.visited` when the current turn began */
   #turnBegan = 0
   /** runs that may still be settled in this turn */
   #runsLeft = TURN_RUNS
@@ -95,7 +102,8 @@ export class GroupCoordinator {
     takeOver(this.state, clock.nowMs())
     const { recoveredAt = 0 } = options
     if (this.state.settings.fenceBase < recoveredAt) {
-      // the numbers of lost leases are used again, and a store that has seen their fences would reject the new ones
+      // A recovery of the group's stream may have lost leases, whose numbers will be used again. The fences must still
+      // grow, or a database that has seen the lost fences would reject the new ones.
       this.happen({ type: 'change', change: { fenceBase: Math.max(recoveredAt, clock.nowMicros()) } })
     }
     this.#feed.follow()
@@ -107,7 +115,7 @@ export class GroupCoordinator {
     return new GroupCoordinator(options, await readHistory(options.log, options.stream, signal))
   }
 
-  /** aborts with the reason when it stops coordinating */
+  /** aborts with the reason when the coordinator ends */
   get signal (): AbortSignal {
     return this.#ending.signal
   }
@@ -116,14 +124,14 @@ export class GroupCoordinator {
     return this.signal.aborted
   }
 
-  /** describes the barrier between partitions at which the group waits; undefined if it doesn't */
+  /** a description of what the group waits for after partitions were added; undefined if it doesn't wait */
   get barrier (): string | undefined {
     return this.#feed.barrier
   }
 
   /**
-   * Reads the source again if it is the recovered stream. A group that has enough blocks in store reads nothing, so it
-   * would never learn that they are lost.
+   * Restarts the read of the source if the source is the stream that was recovered. A group that has enough blocks
+   * reads nothing, so it would otherwise never learn that the recovery has cut some of them off.
    */
   onRecovery (stream: StreamId): void {
     if (stream === this.state.settings.source && this.#feed.isFollowing) {
@@ -162,8 +170,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Returns the dead letters that are committed: before that they have no token, and another coordinator may not know
-   * them.
+   * Returns the dead letters, once they are committed. Before its commit, a dead letter has no token, and the next
+   * coordinator might not know it.
    */
   async deadLetters (): Promise<DeadLetter[]> {
     this.#checkOpen()
@@ -187,8 +195,9 @@ export class GroupCoordinator {
   }
 
   /**
-   * Retries or skips the given dead letters, or all of them. Other blocks can be skipped as well. `copied`: another
-   * stream has these dead letters; several members may report the same ones.
+   * Retries or skips the given dead letters, or all of them. `skip` also accepts blocks that aren't dead letters.
+   * `copied` deletes dead letters that a member has copied to another stream. It ignores unknown heights, because
+   * several members may report the same letters.
    *
    * @throws {InvalidArgumentError} naming an invalid block
    */
@@ -219,9 +228,10 @@ export class GroupCoordinator {
   }
 
   /**
-   * Records a transaction's targets before it is decided.
+   * Checks that a transaction may acknowledge these deliveries, before the transaction is decided. It also records the
+   * streams that the transaction writes to.
    *
-   * @throws {LeaseLostError} unless it may commit for all of these deliveries
+   * @throws {LeaseLostError} if the transaction must not commit for one of the deliveries
    */
   async checkUnhandled (blocks: readonly HandledBlock[], targets: readonly StreamId[] = []): Promise<void> {
     this.#checkOpen()
@@ -236,7 +246,11 @@ export class GroupCoordinator {
     }
   }
 
-  /** Acknowledges the deliveries of a committed transaction. @throws {BusyError} if that must be repeated later */
+  /**
+   * Acknowledges the deliveries of a committed transaction.
+   *
+   * @throws {BusyError} if a block is deferred, so that the call must be repeated later
+   */
   async acknowledge (blocks: readonly HandledBlock[]): Promise<void> {
     this.#checkOpen()
     const deferred = blocks.find(block => mayBeDeferred(this.state, block))
@@ -259,7 +273,8 @@ export class GroupCoordinator {
   async #submit (event: Parameters<GroupCoordinator['submit']>[0]): Promise<void> {
     this.#checkOpen()
     if (event.type === 'credit' && !this.#sessions.isConnected(event.session)) {
-      throw new BusyError(`session ${event.session} is not connected to this coordinator`) // a member that has left must not rejoin
+      // Otherwise a late heartbeat would let a member that has left join again.
+      throw new BusyError(`session ${event.session} is not connected to this coordinator`)
     }
     if (event.type === 'gone') {
       this.#sessions.remove(event.session)
@@ -274,8 +289,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Settles blocks; resolves once that is committed, with the blocks that other members have now. The node does other
-   * work between the parts of a large message.
+   * Settles blocks, and resolves once the settlement is committed. The result lists the blocks that other members have
+   * now. A large message is split into parts, between which the node does other work.
    */
   async settle ({ session, credit, leases }: Pick<SettleRequest, 'session' | 'credit' | 'leases'>): Promise<Run[]> {
     const parts = partsOf(leases)
@@ -309,7 +324,7 @@ export class GroupCoordinator {
     })
   }
 
-  /** Handles a member's message: immediately, unless the group has kept the node busy. */
+  /** Runs the work for a member's message. It waits in a queue if the group has used up its share of this turn. */
   async #inTurn<T> (work: () => Promise<T>): Promise<T> {
     if (this.#queue.length === 0 && this.#hasTimeLeft) {
       return await work()
@@ -355,7 +370,7 @@ export class GroupCoordinator {
     }
   }
 
-  /** Ends it such that its members look for the next coordinator. */
+  /** Ends the coordinator with an error that makes its members look for the next coordinator. */
   stop (): void {
     this.end(new NotMasterError(this.#options.stream))
   }
@@ -415,7 +430,7 @@ export class GroupCoordinator {
   #arm (): void {
     this.#disarm()
     if (this.signal.aborted) {
-      return // meanwhile, the last block was written
+      return // The coordinator has ended while its last block was being written.
     }
     const ms = Math.max(1, nextDueMs(this.state) - this.#options.clock.nowMs())
     this.#disarm = this.#options.clock.after(ms, () => {

@@ -1,4 +1,7 @@
-/** Adds to dead letters what only their blocks can provide: their tokens, and the keys of their reasons. */
+/**
+ * Completes dead letters with what the coordinator has to read from their blocks: the block's token, and the key that
+ * encrypts the reason of the failure.
+ */
 import { BusyError, TrimmedError } from '../../../base/errors.js'
 import { fromHex, hashToId } from '../../../chain/index.js'
 import { splitAtGaps } from '../rules/nearby.js'
@@ -12,7 +15,7 @@ import type { FailedSourceBlock, SourceFeedOptions } from './source-feed.js'
 
 /** limit for reading the blocks of dead letters, in ms */
 const READ_TIMEOUT_MS = 5_000
-/** how long keys are cached, in ms: a reason can still be listed for this long after its block was trimmed */
+/** How long the keys of reasons are cached, in ms. A reason can be listed for this long after its block was trimmed. */
 const CACHED_MS = 60_000
 
 /** what is listed instead of a reason that can't be decrypted */
@@ -28,7 +31,9 @@ interface StreamOfFrames {
 export class DeadLetterBlocks {
   readonly #options: SourceFeedOptions
   readonly #state: GroupState
-  /** so that a client which lists the dead letters again and again doesn't make the node read their blocks each time */
+  /**
+   * Caches the blocks by height, so that a client that keeps listing the dead letters doesn't cause a read each time.
+   */
   #cache = new Map<Height, Promise<FailedSourceBlock | undefined>>()
   #cachedUntilMs = 0
 

@@ -1,7 +1,10 @@
 /**
- * Keeps the order of each key in a consumer group while its stream gets more partitions. A key's earlier blocks may be
- * in any partition, so the group passes a fence only when it is done with all blocks before the other partitions'
- * fences.
+ * Keeps the order of each key in a consumer group while the group's stream gets more partitions.
+ *
+ * When partitions are added, a key may move to another partition. Each partition marks that moment with a fence in its
+ * chain. The key's older blocks are then before the fence in one partition, and its newer blocks after the fence in
+ * another. So the group of a partition only passes its fence once the groups of all other partitions are done with the
+ * blocks before their fences.
  */
 import { ClosedError, TrimmedError } from '../../../base/errors.js'
 import { logOf, readHistory, stateOf } from './group-log.js'
@@ -17,9 +20,9 @@ import type { Partition } from '../../../client/partition.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { CatalogStream } from '../../../node/components/catalog-stream.js'
 
-/** how often a partition that isn't done is checked, in ms */
+/** the interval at which a partition is checked again while its group hasn't reached the fence, in ms */
 const POLL_MS = 250
-/** how long it is remembered that a partition is done, in ms: the other coordinators on this node will ask, too */
+/** how long the result is cached that a partition is done, in ms. The other coordinators on this node need it too */
 const DONE_MS = 60_000
 const CHECK_TIMEOUT_MS = 10_000
 /** maximum number of remembered checks */
@@ -38,7 +41,7 @@ export interface GroupBarrierOptions {
 export interface WaitingGroup {
   /** the group's name */
   readonly name: string
-  /** the partition that it reads */
+  /** the partition that the group reads */
   readonly source: StreamId
   /** the number of partitions after the fence */
   readonly partitions: number
@@ -58,7 +61,8 @@ export class GroupBarrier {
   }
 
   /**
-   * Resolves once the group may pass the fence, or the signal aborts. Calls `onWait` with each partition in the way.
+   * Resolves once the group may pass the fence, or the signal aborts. Calls `onWait` with the name of each partition
+   * that it has to wait for.
    */
   async pass (group: WaitingGroup, onWait: (partition: string) => void, signal: AbortSignal): Promise<void> {
     const { catalog, catalogStream, clock } = this.#options
@@ -77,7 +81,10 @@ export class GroupBarrier {
     }
   }
 
-  /** Forgets which partitions are done. Call this when a group is moved or resumed: it may have gone back. */
+  /**
+   * Forgets which partitions are done. Call this when a group is moved or resumed, because it may be before a fence
+   * again.
+   */
   forget (): void {
     this.#checks.clear()
   }
@@ -107,7 +114,9 @@ export class GroupBarrier {
     return await check.isDone
   }
 
-  /** Returns true if a partition has its fence or is locked, and the group has no block left before that. */
+  /**
+   * Returns true if a partition has written its fence or is locked, and its group is done with all blocks before that.
+   */
   async #isDone (partition: NamedStream, group: StreamId | undefined, partitions: number): Promise<boolean> {
     const { client, clock } = this.#options
     const signal = clock.timeout(CHECK_TIMEOUT_MS)
@@ -121,8 +130,8 @@ export class GroupBarrier {
   }
 
   /**
-   * Returns the height below which a group is done. It reads the group's stream, which has only what is committed, and
-   * needs no coordinator. A group that hasn't begun on a partition has done nothing.
+   * Returns the height below which a group has done all blocks; 0 if the group hasn't begun on that partition. It reads
+   * the group's own stream, so it needs no coordinator, and only sees what is committed.
    */
   async #floorOf (group: StreamId | undefined, signal: AbortSignal): Promise<Height> {
     const { client, clock } = this.#options
@@ -141,7 +150,9 @@ export class GroupBarrier {
   }
 }
 
-/** Returns true if a data block at or after a height was written while there were fewer than so many partitions. */
+/**
+ * Returns true if a data block at or after `from` was written while the stream had fewer than `partitions` partitions.
+ */
 async function hasDataBefore (
   source: Partition,
   from: Height,

@@ -60,7 +60,7 @@ export async function lagOf (
     if (!(err instanceof TrimmedError)) {
       throw err
     }
-    // the group notices it too, and continues after the trimmed blocks
+    // The lag is estimated from what was read so far. The group itself will continue after the trimmed blocks.
   }
 
   const more = await source.countBetween(at, end, { signal })

@@ -10,13 +10,13 @@ import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { GroupAnswer, GroupCommand } from '../rules/types.js'
 
 /**
- * A snapshot is written after this many bytes of commands, or as many as the last one had. The next coordinator reads
- * only the snapshot and the commands after it.
+ * A snapshot is written after this many bytes of commands. After a larger snapshot, the commands must reach that
+ * snapshot's size. The next coordinator reads only the last snapshot and the commands after it.
  */
 const SNAPSHOT_EVERY_BYTES = 256 * 1024
-/** maximum size of a snapshot, which has to fit into a frame of the group's segment together with other data */
+/** the maximum size of a block with a snapshot, which has to fit into one frame */
 const SNAPSHOT_BLOCK_BYTES_MAX = 900 * 1024
-/** maximum number of commands in a block, below the reader's limit */
+/** the maximum number of commands in a block, which is below the limit of the decoder */
 const COMMANDS_MAX = 8_192
 /** maximum size of an encoded run, and of the runs, keys and reasons of all commands in a block */
 const RUN_BYTES_MAX = 18
@@ -24,7 +24,7 @@ const COMMANDS_BYTES_MAX = 512 * 1024
 
 /** A group's own stream. Appends are conditional on the last block, so at most one coordinator can make progress. */
 export interface GroupLog {
-  /** returns the data of its blocks from a height up to its end */
+  /** Returns the stream's blocks from a height up to its end. */
   read(
     from: Height,
     signal: AbortSignal
@@ -35,7 +35,11 @@ export interface GroupLog {
   >
   /** returns the last block; undefined if there is none */
   last(signal: AbortSignal): Promise<{ readonly height: Height, readonly data: Uint8Array } | undefined>
-  /** Resolves once the block is committed. @throws {TailMismatchError} if the last block is another one */
+  /**
+   * Appends a block after the block with the token `after`, and resolves once it is committed.
+   *
+   * @throws {TailMismatchError} if the stream has another last block
+   */
   append(data: Uint8Array, after: string): Promise<{ readonly height: Height, readonly token: string }>
 }
 
@@ -75,7 +79,10 @@ export function logOf (stream: GroupLogStream): GroupLog {
 /** The last snapshot of a group, and everything after it. */
 export interface GroupHistory {
   readonly start: Extract<GroupCommand, { type: 'created' | 'snapshot' }>
-  /** the commands committed since, with their times; the first entry has the time of `start` */
+  /**
+   * The commands that were committed after `start`, by block, with the blocks' times. The first entry is the rest of
+   * the block that has `start`.
+   */
   readonly decided: ReadonlyArray<{ readonly timestamp: Timestamp, readonly commands: readonly GroupCommand[] }>
   /** token of the last block */
   readonly tail: string
@@ -97,7 +104,7 @@ export async function readHistory (log: GroupLog, stream: StreamId, signal: Abor
     timestamp,
     commands: decodeGroupBlock(data).commands
   }))
-  // the commands before a snapshot in its block are part of it
+  // A snapshot already includes the effects of the commands that precede it in its block.
   const at = block?.commands.findLastIndex(isStart) ?? -1
   invariant(block != null && at !== -1, () => `group ${stream} has no snapshot at ${snapshotAt}`)
 
@@ -114,7 +121,7 @@ export async function readHistory (log: GroupLog, stream: StreamId, signal: Abor
 export function stateOf ({ start, decided }: GroupHistory, clock: Pick<Clock, 'nowMs' | 'nowMicros'>): GroupState {
   const nowMs = clock.nowMs()
   const nowMicros = clock.nowMicros()
-  // delays count from the time of their commit
+  // A delay counts from the commit of its command, so each command is applied at the time of its block.
   const then = (timestamp: Timestamp): number => nowMs - Math.max(0, nowMicros - timestamp) / 1000
   const state = new GroupState(start, then(decided[0]!.timestamp))
   for (const { timestamp, commands } of decided) {
@@ -132,7 +139,7 @@ function isStart ({ type }: GroupCommand): boolean {
 }
 
 interface CommitListener {
-  /** it needs a block of its own as proof */
+  /** true if a block must be written even without commands, to prove that this node is still the coordinator */
   readonly isProven?: boolean
   readonly answers: readonly GroupAnswer[]
   /** called once the commands are committed */
@@ -152,7 +159,7 @@ export interface GroupLogWriterOptions {
   readonly onError: (err: unknown) => void
 }
 
-/** Writes a group's commands, one block at a time, because each is conditional on the previous one. */
+/** Writes a group's commands. Only one block is in flight, because each append is conditional on the previous block. */
 export class GroupLogWriter {
   readonly #options: GroupLogWriterOptions
   #tail: string
@@ -165,7 +172,9 @@ export class GroupLogWriter {
   #waiting: CommitListener[] = []
   #writing = false
 
-  /** @param history - where the state comes from. Its commands, which can take megabytes, aren't kept */
+  /**
+   * @param history - the history from which the state was computed. Its commands, which can take megabytes, aren't kept
+   */
   constructor (history: Pick<GroupHistory, 'tail' | 'end' | 'snapshotAt'>, options: GroupLogWriterOptions) {
     this.#options = options
     this.#tail = history.tail
@@ -178,14 +187,17 @@ export class GroupLogWriter {
     return !this.#writing && end != null && end > this.#end
   }
 
-  /** Returns true unless another writer has appended. A write in progress finds that out itself. */
+  /**
+   * Returns true unless another writer has appended. During a write it doesn't compare, because the write itself would
+   * fail.
+   */
   async isCurrent (signal: AbortSignal): Promise<boolean> {
     const last = await this.#options.log.last(signal).catch(() => undefined)
 
     return last != null && !this.isBehind(last.height + 1)
   }
 
-  /** Adds commands that the state contains already. Call `write` after that. */
+  /** Queues commands that were already applied to the state. Call `write` afterwards. */
   add (commands: readonly GroupCommand[]): void {
     this.#commands.push(...commands)
   }
@@ -241,24 +253,25 @@ export class GroupLogWriter {
         then()
       })
     }
-    // in this turn, so that the next event starts a new write
+    // The flag is cleared in the same turn as the last check of the queue, so that the next event starts a new write.
     this.#writing = false
   }
 
-  /** @param isAll - true if no other commands wait */
+  /** @param isAll - true if these are all commands that were taken from the queue */
   async #append (commands: readonly GroupCommand[], isAll: boolean): Promise<void> {
     const block = { commands, snapshotAt: this.#snapshotAt }
-    // only if the state contains exactly these commands: others may have arrived during the lookup of tokens
+    // A snapshot is only valid if the state contains exactly the commands up to these. More commands may have been
+    // applied while the tokens of dead letters were looked up.
     const whole = isAll && this.#commands.length === 0 && this.#bytes >= this.#snapshotAfter
       ? encodeGroupBlock({
         ...block,
         commands: [...commands, { type: 'snapshot', snapshot: snapshotOf(this.#options.state) }]
       })
       : undefined
-    // a snapshot that is too large is postponed, which only means more to read for the next coordinator
+    // A snapshot that is too large is postponed. The next coordinator then merely has more commands to read.
     const hasSnapshot = whole != null && whole.length <= SNAPSHOT_BLOCK_BYTES_MAX
     if (whole != null) {
-      // a large one takes long to create, so more commands have to follow before the next
+      // A large snapshot takes long to create, so more commands have to follow before the next attempt.
       this.#snapshotAfter = (hasSnapshot ? 0 : this.#bytes) + Math.max(SNAPSHOT_EVERY_BYTES, whole.length)
     }
     const data = hasSnapshot ? whole : encodeGroupBlock(block)

@@ -1,6 +1,7 @@
 /**
- * Measures the lag of the groups whose streams this node is master of, whether they have members or not, because a
- * stopped group is the important case. A group without changes since the last run costs nothing.
+ * Measures the lag of each group whose own stream this node is master of, for the metrics. That includes groups without
+ * members, because a group whose consumers have stopped is the important case. The state of such a group is cached
+ * until its stream changes.
  */
 import { kindOf, sourceOfGroupStream } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
@@ -21,13 +22,13 @@ import type { NodeObserveService } from '../../../node/services/observe-service.
 
 const EVERY_MS = 15_000
 /**
- * Maximum number of groups that a node reports, those with the largest lag in time: each adds four series to the
- * metrics.
+ * The maximum number of groups that a node reports, because each adds four series to the metrics. The groups that are
+ * longest behind come first.
  */
 export const GROUPS_REPORTED_MAX = 256
-/** number of cached states of groups without members, up to about 100 KiB each; others are read again */
+/** the number of groups without members whose states are cached. A state takes up to about 100 KiB */
 const STATES_KEPT_MAX = 64
-/** bytes of a source to read for an exact count; more is estimated */
+/** the number of bytes of a source that are read to count a lag exactly. The rest of a larger lag is estimated */
 const COUNTED_BYTES = 64 * 1024
 
 /** The newest segment of a stream that this node is master of. */
@@ -44,7 +45,9 @@ export interface GroupMonitorOptions {
     readonly group: Pick<NodeGroupService, 'liveState' | 'readState'>,
     readonly observe: Pick<NodeObserveService, 'recordLags'>
   }
-  /** return the positions of groups that are coordinated here and whose state isn't in a stream of their own */
+  /**
+   * Functions that return the positions of other features' groups that are coordinated here, such as Kafka's groups.
+   */
   readonly positions: Iterable<() => Iterable<CommittedPosition>>
   /** the node's own client */
   readonly client: CoreClient
@@ -72,7 +75,7 @@ export class GroupMonitor extends Job {
   readonly #log: Logger
   readonly #states = lruCache<StreamId, { readonly end: Height, readonly state: GroupState }>(STATES_KEPT_MAX)
   #measured: ReadonlyMap<StreamId, Measured> = new Map()
-  /** groups of Kafka clients */
+  /** the lags of the groups of Kafka clients */
   #committed: readonly Measured[] = []
 
   constructor (options: GroupMonitorOptions) {
@@ -118,14 +121,15 @@ export class GroupMonitor extends Job {
       kindOf(name).name === 'group' && sourceOfGroupStream(name) !== ''
     )
     const measured = new Map<StreamId, Measured>()
-    // groups of the same stream share its end
+    // Each source is opened only once, and all its groups are measured against the same end.
     const sources = new Map<StreamId, MeasuredSource>()
     for (const group of groups) {
       signal.throwIfAborted()
       try {
         measured.set(group.stream, await this.#measure(group, sources, signal))
       } catch (err) {
-        // the group is being created, or its source can't be read now: its last lag is kept, and continues to grow
+        // The group is being created, or its source can't be read now. Its last lag is kept, and continues to grow with
+        // time.
         this.#log('could not measure the lag of %s: %e', group.name, err)
         const before = this.#measured.get(group.stream)
         if (before != null) {

@@ -29,10 +29,13 @@ import type { Run } from '../../../chain/heights.js'
 import type { Partition } from '../../../client/partition.js'
 
 /**
- * maximum bytes that are combined while more is available: a step of a group costs the same for one frame and for many
+ * While more of the source is available, frames are combined into one event up to this many bytes. The rules take the
+ * same time for an event with one frame as for an event with many.
  */
 const GATHERED_BYTES = 2 * 1024 * 1024
-/** a search ends after this many found blocks, or this many bytes: the result is then committed */
+/**
+ * A search for deferred blocks stops after this many found blocks, or this many bytes, so that its result is committed.
+ */
 const FOUND_BLOCKS = 4_096
 const SEARCHED_BYTES = 64 * 1024 * 1024
 
@@ -46,7 +49,7 @@ export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSourc
   return {
     failedBlocks: async (heights, signal) => {
       const blocks = await failedBlocksOf(await node.client.openPartition(id, { signal }), heights, signal)
-      // the node that sent them may not know of an erasure yet
+      // The node that sent the blocks may not know of an erasure yet.
       const erased = node.catalog.dueErasures(id) ?? []
       return new Map([...blocks].filter(([height]) => !isIn(erased, height)))
     },
@@ -66,7 +69,7 @@ async function searchSource (
   const stream = await node.client.openPartition(id, { signal })
   const found: Array<{ readonly height: Height, readonly key: number }> = []
   const recoveries = await stream.recoveries({ signal })
-  /** the group's position can be at the end of a gap, after which no block exists yet */
+  /** Moves a height in the gap of a recovery to the end of the gap, after which there may be no block yet. */
   const skipped = (height: Height): Height =>
     recoveries.reduce((at, each) => recoveryThatLost([each], at)?.resumeAt ?? at, height)
   let at = skipped(range.from)
@@ -95,7 +98,7 @@ async function searchSource (
     if (!(err instanceof TrimmedError)) {
       throw err
     }
-    at = Math.max(at, err.height) // the blocks below were trimmed
+    at = Math.max(at, err.height) // The blocks below this height were trimmed.
   }
 
   return { runs: runsOf(found.map(({ height }) => height)), keys: Int32Array.from(found, ({ key }) => key), to: at }
@@ -114,7 +117,7 @@ async function* followSource (
   await checkNotCut(stream, at.height, signal)
   let blocks: SourceBlocks[] = []
   let bytes = 0
-  /** the deletes below this height don't concern the group, or were reported */
+  /** Tombstones that were dropped below this height don't concern the group, or were already reported as missed. */
   let accountedTo: Height | undefined
   try {
     for await (const part of localFrames(node, id, { from: at.height, signal })) {
@@ -134,7 +137,7 @@ async function* followSource (
       for (const frame of frames.filter(({ end }) => end > at.height)) {
         if (at.height < frame.height) {
           await checkNotCut(stream, at.height, signal)
-          // only a seal of a trimmed segment can be missing here
+          // A gap can only be the end of a trimmed segment, which has a seal and no data.
           blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
           at = { height: frame.height, hash: toHex(frame.prevHash) }
         } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
@@ -143,7 +146,8 @@ async function* followSource (
         }
         const fence = order === 'any' ? undefined : fenceAt(frame, part)
         if (fence != null && at.height === frame.height) {
-          // the group's position stays before the fence, so that the next coordinator waits here, too
+          // The blocks before the fence are yielded separately. The group's position then stays before the fence, so
+          // that the next coordinator would wait here too.
           yield { blocks, hasMore: false, fence }
           blocks = []
         }
@@ -154,7 +158,7 @@ async function* followSource (
       if (at.height < commitEnd && bytes < GATHERED_BYTES) {
         continue
       }
-      // the next segment's blocks follow when they arrive
+      // The blocks are yielded now, because the next ones may take long to arrive.
       yield { blocks, hasMore: at.height < commitEnd }
       blocks = []
       bytes = 0
@@ -164,7 +168,8 @@ async function* followSource (
       await checkNotCut(stream, at.height, signal)
     }
     if (err instanceof TrimmedError) {
-      // a gap among the trimmed heights doesn't count as lost blocks
+      // The heights in the gap of a recovery never had blocks, so they must not count as lost. The trim is therefore
+      // reported only up to the recovery's cut.
       const gap = (await stream.recoveries({ signal })).find(({ cut, resumeAt }) =>
         at.height < cut && resumeAt <= err.height
       )
@@ -194,14 +199,15 @@ function reportMissedDeletes ({ meter, logger }: GroupSourceOptions, { name }: P
   )
 }
 
-/** Returns the number of partitions that a segment states. */
+/** Returns the number of partitions that the stream had when a segment began, according to its descriptor. */
 export function partitionsIn ({ descriptorBytes }: Pick<FramesPart, 'descriptorBytes'>): number {
   return descriptorBytes == null ? 1 : partitionCountOf(decodeDescriptor(descriptorBytes).settings)
 }
 
 /**
- * Returns the new number of partitions if the frame is a fence: a seal that raises it, or the first frame of a
- * partition, which may have been added.
+ * Returns the new number of partitions if a frame is a fence, and otherwise undefined. A fence is a seal that raises
+ * the number of partitions. The first frame of a partition counts as a fence too, because the partition may have been
+ * added later.
  */
 function fenceAt (frame: Frame, part: FramesPart): number | undefined {
   if (frame.kind !== BlockKind.seal && frame.height > 0) {
@@ -222,7 +228,10 @@ export function missedDeletes (meter: Meter): Counter {
   )
 }
 
-/** Returns the consecutive survivors of a batch, and the gaps between them, from a position on. */
+/**
+ * Converts a batch of survivors into runs of data blocks, and runs without data for the gaps that the compaction has
+ * left between them.
+ */
 function survivorRuns (batch: SurvivorBatch, from: SourcePosition, order: GroupOrder): SourceBlocks[] {
   const { survivors, to: end, horizon, descriptorBytes } = batch
   const hashAt = (to: Height): string =>

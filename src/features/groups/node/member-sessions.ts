@@ -7,9 +7,12 @@ import type { GroupAnswer, GroupEvent } from '../rules/types.js'
 import type { SubscriptionEvent, SubscriberMessage, SettleRequest } from '../protocol/service.js'
 import type { Listen } from '../../../protocols/wire/streaming-rpc.js'
 
-/** how long a disconnected member keeps its blocks before it has to subscribe again, in ms */
+/** how long a disconnected member keeps its blocks, in ms. It has to subscribe again within this time */
 const REJOIN_MS = 500
-/** maximum number of runs in messages to a member that hasn't read them, and in its own unprocessed messages */
+/**
+ * The maximum number of runs in the messages that a member hasn't read yet. The same limit applies to the member's own
+ * messages that the group hasn't processed yet.
+ */
 const TOLD_RUNS_MAX = 200_000
 
 /** A message to a member. */
@@ -21,7 +24,7 @@ export type MemberMessage =
 interface Subscriber {
   readonly peer: string
   readonly send: (message: MemberMessage) => void
-  /** its connection was lost: it gets no messages until it subscribes again */
+  /** true after the member's connection was lost. It gets no messages until it subscribes again */
   isCut: boolean
 }
 
@@ -29,7 +32,7 @@ interface Subscriber {
 export interface SessionsOwner {
   /** aborts with the reason why the coordinator has ended */
   readonly signal: AbortSignal
-  /** Sends a member its leases, which are final once everything written so far is committed. */
+  /** Sends a member all leases that it holds now, once everything that was written so far is committed. */
   sendLeases(session: string, send: (message: MemberMessage) => void): void
   settle(request: Pick<SettleRequest, 'session' | 'credit' | 'leases'>): Promise<Run[]>
   /** Applies an event, unless the coordinator has ended. */
@@ -60,8 +63,9 @@ export class MemberSessions {
   }
 
   /**
-   * Returns the function that sends an answer to the current subscription: a member that subscribes again gets all its
-   * leases, and nothing from before.
+   * Returns a function that sends an answer to the subscription that the member has now. If the member subscribes again
+   * before the function is called, the new subscription doesn't get the answer, because it begins with all leases
+   * anyway.
    */
   answering (answer: Exclude<GroupAnswer, { type: 'settled' }>): () => void {
     const listener = this.#members.get(answer.session)
@@ -133,7 +137,7 @@ export class MemberSessions {
         end()
       })
       if (this.#members.get(session)?.send === send) {
-        // perhaps only its connection is lost: for a moment it keeps its blocks, but gets no new ones
+        // The member may only have lost its connection. So it keeps its blocks for a moment, but gets no new ones.
         listener.isCut = true
         this.#owner.happen({ type: 'credit', session, blocks: 0 })
         this.#clock.delay(REJOIN_MS, ending).then(leave, () => {})
@@ -153,7 +157,7 @@ export class MemberSessions {
       this.#owner.settle({ session, ...said }).then(runs => {
         unheard -= size
         send({ type: 'settled', id, runs })
-      }, () => {/* it ends, and the member receives the reason */})
+      }, () => {/* the coordinator has ended, and the subscription throws the reason */})
     }
   }
 }

@@ -18,7 +18,7 @@ export interface SourcePart {
   readonly blocks: readonly SourceBlocks[]
   /** the next blocks are already available */
   readonly hasMore: boolean
-  /** the blocks after these were written when the stream had got this many partitions */
+  /** Is set if a fence follows these blocks: the number of partitions that the stream has from there on. */
   readonly fence?: number
 }
 
@@ -27,7 +27,7 @@ export interface FoundBlocks {
   readonly runs: readonly Run[]
   /** key hash of each block */
   readonly keys: Int32Array
-  /** all blocks below were searched */
+  /** the height up to which the source was searched */
   readonly to: Height
 }
 
@@ -48,13 +48,15 @@ export class SourceCutError extends Error {
 /** The stream whose blocks the group delivers. */
 export interface GroupSource {
   /**
-   * Yields its blocks from a position on, frame by frame, until the stream has ended. @throws {InvalidArgumentError} if
-   * another block precedes that position; {@link SourceCutError} if it is beyond the cut of a recovery
+   * Yields the source's blocks from a position on, until the source has ended.
+   *
+   * @throws {InvalidArgumentError} if the block below the position has another hash than the position
+   * @throws {SourceCutError} if the position is beyond the cut of a recovery
    */
   follow(from: SourcePosition, order: 'any' | 'key' | 'strict', signal: AbortSignal): AsyncIterable<SourcePart>
   /** Searches a range for blocks with these keys, from its beginning; may stop early after finding many. */
   search(range: Run, keys: ReadonlySet<number>, signal: AbortSignal): Promise<FoundBlocks>
-  /** Reads nearby data blocks, given their ascending heights. Leaves out those that were erased or trimmed. */
+  /** Reads data blocks that are close together, given their ascending heights. Leaves out erased and trimmed blocks. */
   failedBlocks(heights: readonly Height[], signal: AbortSignal): Promise<ReadonlyMap<Height, FailedSourceBlock>>
 }
 
@@ -63,8 +65,8 @@ export interface SourceFeedOptions {
   readonly stream: StreamId
   readonly source: (stream: StreamId) => GroupSource
   /**
-   * Resolves once the group is done, on all other partitions, with the blocks that were written while there were fewer
-   * than `partitions`. Calls `onWait` with the name of a partition that it waits for.
+   * Resolves once the groups of all other partitions are done with the blocks that were written while the stream had
+   * fewer than `partitions` partitions. Calls `onWait` with the name of each partition that it waits for.
    */
   readonly barrier?: (
     source: StreamId,
@@ -103,7 +105,7 @@ export class SourceFeed {
     return this.#following != null
   }
 
-  /** describes the barrier at which the group waits; undefined if it doesn't */
+  /** a description of what the group waits for after partitions were added; undefined if it doesn't wait */
   get barrier (): string | undefined {
     return this.#barrier
   }
@@ -145,19 +147,20 @@ export class SourceFeed {
         this.#owner.happen({ type: 'cut', cut, to: { height, hash: toHex(idToHash(next)) } })
         this.follow()
       } else if (err instanceof TrimmedError) {
-        // the first remaining block follows the previous segment, whose last hash is the next segment's id
+        // A segment's id is the hash of the block before it, so the id gives the position of the first block that is
+        // kept.
         this.#owner.happen({ type: 'trim', to: { height: err.height, hash: toHex(idToHash(err.segment)) } })
         this.follow()
       } else if (err instanceof CatenaryError && (err.retryable || err instanceof StreamNotFoundError)) {
-        // the source exists: a node that doesn't find it has just started
+        // The group's source exists, so a node that doesn't find it has only just started.
         this.#options.logger('group %s could not read its source, will retry: %e', this.#options.stream, err)
         this.#options.clock.delay(SOURCE_PAUSE_MS, this.#owner.signal).then(() => {
           if (!following.signal.aborted) {
             this.follow()
           }
-        }, () => {/* it ends */})
+        }, () => {/* the coordinator has ended */})
       } else {
-        this.#following = undefined // until an event requires more blocks
+        this.#following = undefined // The read only starts again when an admin resumes or moves the group.
         this.#owner.happen({ type: 'pause', reason: (err as Error).message })
       }
     })
@@ -171,7 +174,7 @@ export class SourceFeed {
         return
       }
       this.#owner.happen({ type: 'source', blocks, hasMore })
-      // reads from this node's own disk don't pause on their own: let other work run
+      // A read from this node's own disk never waits, so other work has to be given a turn.
       await nextTurn(this.#options.clock)
       await this.#untilNeeded(signal)
       if (fence != null) {
@@ -203,7 +206,7 @@ export class SourceFeed {
     }
   }
 
-  /** Searches the source for deferred blocks as long as some are due. */
+  /** Reads deferred blocks from the source again, as long as some key has no other blocks left. */
   async #recall (): Promise<void> {
     const { source, clock, logger, stream } = this.#options
     for (
@@ -223,7 +226,7 @@ export class SourceFeed {
           await clock.delay(SOURCE_PAUSE_MS, this.#owner.signal)
         }
       }
-      // reads from this node's own disk don't pause on their own: let other work run
+      // A read from this node's own disk never waits, so other work has to be given a turn.
       await nextTurn(clock)
     }
   }

@@ -39,7 +39,7 @@ export const GROUP = defineCalls('/catenary/group/1', {
     right: 'alter',
     does: 'store',
     charge: 'room',
-    // members copy dead letters
+    // Members copy dead letters, so reporting a copy only needs the permission to consume.
     need: request => ({
       right: 'deadLetters' in request && request.deadLetters.given === 'copied' ? 'consume' : 'alter',
       stream: request.stream
@@ -64,7 +64,7 @@ export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberM
   encodeClientMessage: SubscriberMessage.encode,
   decodeClientMessage: SubscriberMessage.decode,
   encodeEvent: event => [CoordinatorMessage.encode({ [event.type]: event } as unknown as CoordinatorMessage)],
-  // a member's credit already limits what it holds
+  // Events don't count against the memory limit, because a member's credit already limits them.
   bytesOf: () => 0,
   decodeAnswer: bytes => {
     const message = CoordinatorMessage.decode(bytes)

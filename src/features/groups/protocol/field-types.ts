@@ -9,9 +9,11 @@ import type { SettledLease } from '../rules/types.js'
 
 export type { SettledLease }
 
-/** most blocks named in one message */
+/** the maximum number of blocks that one list of runs may name */
 const BLOCKS_MAX = 524_288
-/** most runs of a lease: the number if a member settles every second block of all that it may hold */
+/**
+ * The maximum number of runs in a list. It is reached if a member with the highest credit settles every second block.
+ */
 const RUNS_MAX = CREDIT_MAX / 2
 
 /** Ascending ranges of heights. On the wire, each is two varints: the gap before it, and its length. */
@@ -34,7 +36,7 @@ export const runsField: FieldType<Uint8Array, Runs> = {
   }
 }
 
-/** Decodes the runs on first use, after the sender's permissions were checked. */
+/** Decodes the runs of a lease only on their first use, so that a sender without permission can't cause that work. */
 export const settledLeaseField: FieldType<Omit<SettledLease, 'runs'> & { runs: Uint8Array }, SettledLease> = {
   encode: lease => ({ ...lease, runs: encodeRuns(lease.runs) }),
   decode: ({ lease, runs: bytes, how, delayMs, reason }, name) => {

@@ -1,6 +1,6 @@
 import { fromText, sha256, toHex } from '../../../chain/index.js'
 
-/** bytes of a listed session that depend on the peer */
+/** the number of bytes of a listed session id that are a hash with the peer id */
 const HASHED_BYTES = 12
 
 /**

@@ -35,14 +35,14 @@ import type {
 
 const ORDERS: readonly GroupOrder[] = ['any', 'key', 'strict']
 const KEY_BYTES = 4
-/** most blocks of one command: more than a group holds at a time */
+/** the maximum number of blocks in one command, which is more than a group holds at a time */
 const BLOCKS_MAX = 2_097_152
 
 export interface GroupBlock {
   readonly commands: readonly GroupCommand[]
   /**
-   * height of the last earlier block with a snapshot, or of the group's first block: a new coordinator starts reading
-   * there if this block has no snapshot
+   * The height of the last earlier block with a snapshot, or of the group's first block. Unless this block has a
+   * snapshot itself, a new coordinator starts reading there.
    */
   readonly snapshotAt: number
 }
@@ -249,7 +249,8 @@ function snapshotToPb (
   const sessions = [...new Set(entries.map(({ session }) => session))].filter(session => session !== '')
   const indexes = new Map(sessions.map((session, index) => [session, index + 1]))
   const alike: EntryRun[][] = []
-  // by lease and delay: entries that share both rarely differ in anything else
+  // Entries with the same properties are stored together. They are looked up by lease and delay, because entries that
+  // share both rarely differ in anything else.
   const known = new Map<number, Map<number, EntryRun[][]>>()
   for (const entry of entries) {
     const { lease, session, isLeased, failures, most, delayMs } = entry

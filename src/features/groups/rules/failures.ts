@@ -1,6 +1,18 @@
 /**
- * What happens to blocks that a member returns, or that fail: they are redelivered after a delay, become dead letters,
- * or suspend the group if all blocks fail.
+ * Decides what happens to blocks that fail, or that a member gives back.
+ *
+ * A failed block is delivered again after a delay that doubles with each failure. After `maxDeliveries` failures it
+ * becomes a dead letter. That alone would be harmful during an outage: if the handler's database is down, every block
+ * fails, and the whole stream would turn into dead letters.
+ *
+ * So the group counts the different blocks that have failed since the last success. At `FAILED_IN_ROW_MAX`, it assumes
+ * an outage, and is suspended. It takes back the dead letters of that row, which may be innocent, and from time to time
+ * leases a single block, the probe. Failures don't count during a suspension, and the first acknowledgement ends it.
+ *
+ * In an ordered group, a suspension can also have another cause: all blocks that may be delivered are bad, and hold up
+ * the good blocks behind them. To find that out, the group sets aside a probe that has failed too often as a dead
+ * letter, and tries the next block of its key. If that block succeeds, the dead letter was bad. If it fails too, the
+ * dead letter comes back.
  */
 import { FAILED_IN_ROW_MAX } from './group-state.js'
 import { joined, runsOf } from '../../../chain/heights.js'
@@ -17,7 +29,7 @@ import type { Work } from './work.js'
 
 const FAILURE_DELAY_MS = 1_000
 const FAILURE_DELAY_MS_MAX = 5 * 60_000
-/** pause before a suspended group tries a single block; it doubles with each failure, up to a maximum */
+/** The pause before a suspended group tries a single block, in ms. It doubles with each failure, up to the maximum. */
 const PROBE_DELAY_MS = 1_000
 const PROBE_DELAY_MS_MAX = 10_000
 
@@ -31,7 +43,7 @@ export function giveBack (
   }
 }
 
-/** Blocks under suspicion remain so. */
+/** Gives blocks back without counting a failure. Blocks that are suspected of crashing a member remain suspects. */
 export function giveBackAsTheyAre (work: Work, spans: readonly Span[], delayMs: number): void {
   for (const [most, alike] of groupedBy(spans, ({ most }) => most)) {
     giveBack(work, alike, { failed: false, delayMs, most })
@@ -39,8 +51,8 @@ export function giveBackAsTheyAre (work: Work, spans: readonly Span[], delayMs: 
 }
 
 /**
- * Counts a failure of each block. Those that have failed `maxDeliveries` times become dead letters. A failure doesn't
- * count while the group is suspended, since all blocks fail then, unless the block may hold up its key.
+ * Counts a failure of each block, and turns those that have failed `maxDeliveries` times into dead letters. While the
+ * group is suspended, all blocks fail, so failures don't count. The exception is a probe that may hold up its key.
  */
 export function fail (
   work: Work,
@@ -49,7 +61,8 @@ export function fail (
 ): void {
   const { state } = work
   const { settings: { maxDeliveries } } = state
-  // without a limit a handler may postpone blocks any number of times
+  // In a group without `maxDeliveries`, a handler that chooses the delay is only postponing the blocks. That is no sign
+  // of an outage.
   const isPostponed = delayMs != null && maxDeliveries === 0
   if (state.suspension != null && !isPostponed) {
     const isSingle = isProbe(state, spans)
@@ -61,7 +74,7 @@ export function fail (
       moveToDeadLetters(work, from, failures, reason, true)
       return
     }
-    // until the next single block is tried, so that it is one that has waited longer
+    // The blocks are delayed until the next probe, so that the next probe is a block that has waited longer.
     giveBack(work, spans, {
       failed: isSingle && state.suspension.setAside == null && mayHoldUpKey(state, spans[0]!),
       delayMs: delayMs ?? (isSingle ? nextDelayMs(state) : state.suspension.delayMs),
@@ -90,16 +103,18 @@ export function fail (
 }
 
 /**
- * True for a block that failed before its group was suspended, and wasn't set aside yet. If the first block of every
- * key is bad, nothing can succeed until one of them is set aside. So the failures of such a block still count.
+ * Returns true for a block in order `key` that failed before the group was suspended, and wasn't set aside yet. If the
+ * first block of every key is bad, nothing can succeed until one of them is set aside. So the failures of such a block
+ * still count during the suspension.
  */
 export function mayHoldUpKey ({ settings: { order, maxDeliveries } }: GroupState, { failures }: Span): boolean {
   return order === 'key' && failures > 0 && failures <= maxDeliveries
 }
 
 /**
- * True if the previous block of one of these keys became a dead letter, and nothing has succeeded since. Where blocks
- * have an order a dead letter can't come back once the next block is done, so it is only final when that one succeeds.
+ * Returns true if one of these blocks follows a dead letter of its key, and nothing has succeeded since that letter
+ * failed. Two failures in a row of the same key suggest an outage. The group has to react now, because a dead letter
+ * can't come back in order once the next block of its key is done.
  */
 function followsDeadLetter (state: GroupState, spans: readonly Span[]): boolean {
   if (state.settings.order === 'any' || state.failedInRow.size === 0) {
@@ -111,7 +126,10 @@ function followsDeadLetter (state: GroupState, spans: readonly Span[]): boolean 
   return keys.size > 0 && blocksWhere(spans, (span, height) => keys.has(state.keyOf(span, height))).length > 0
 }
 
-/** Dead letters are delivered once more, unless a member has blocks of their key: later ones may be done by now. */
+/**
+ * Delivers dead letters once more. A letter is left out if a member holds blocks of its key, because that member may
+ * already have handled later blocks.
+ */
 export function restore (work: Work, deadLetters: readonly KeyedDeadLetter[]): void {
   const { state } = work
   const heights = deadLetters.filter(letter => state.holderOf(state.keyOfDeadLetter(letter)) == null).map((
@@ -122,12 +140,15 @@ export function restore (work: Work, deadLetters: readonly KeyedDeadLetter[]): v
   }
 }
 
-/** True if the blocks include the single one that a suspended group tries. */
+/** Returns true if the blocks include the probe: the single block that a suspended group tries. */
 export function isProbe ({ suspension }: GroupState, spans: readonly Span[]): boolean {
   return suspension != null && spans.some(({ lease }) => lease > suspension.lease)
 }
 
-/** Records that the single block has failed: the previous one, if it became a dead letter, isn't the cause either. */
+/**
+ * Continues the suspension after the probe has failed. If the previous probe was set aside as a dead letter, it wasn't
+ * the cause of the failures, so it comes back.
+ */
 export function suspendLonger (work: Work, reason: string): void {
   const { suspension, deadLetters } = work.state
   const letter = deadLetters.get(suspension?.setAside ?? -1)
@@ -139,7 +160,10 @@ function shortened (reason: string): string {
   return reason.slice(0, DEAD_LETTER_REASON_LENGTH_MAX).toWellFormed()
 }
 
-/** In order `key`, each key that wasn't tried yet may have a bad block of its own, so the pause doesn't grow. */
+/**
+ * Returns the pause before the next probe, which usually doubles. In order `key`, it stays the same after a block that
+ * was tried for the first time, because each key may have a bad block of its own.
+ */
 function nextDelayMs ({ suspension, settings, isProbeNew }: GroupState): number {
   const { delayMs } = suspension!
 
@@ -147,8 +171,9 @@ function nextDelayMs ({ suspension, settings, isProbeNew }: GroupState): number 
 }
 
 /**
- * Turns as many blocks into dead letters as there is capacity for, and returns the others. Excludes a block whose
- * failure means that all blocks fail.
+ * Turns blocks that have failed too often into dead letters, and returns the blocks that remain. It stops when the
+ * group has no room for more dead letters. It also stops at a block whose failure completes a row of
+ * `FAILED_IN_ROW_MAX`, because the group is about to be suspended.
  */
 function giveUp (work: Work, spans: readonly Span[], reason: string): Span[] {
   const { state: { failedInRow, settings: { maxDeliveries } } } = work
@@ -166,7 +191,7 @@ function giveUp (work: Work, spans: readonly Span[], reason: string): Span[] {
   return []
 }
 
-/** Turns as many blocks into dead letters as there is capacity for. The others are neither done nor failed. */
+/** Turns blocks that a handler has rejected into dead letters. Returns the blocks for which the group has no room. */
 export function moveAllToDeadLetters (work: Work, spans: readonly Span[], reason: string): Span[] {
   for (const [index, span] of spans.entries()) {
     for (let height = span.from; height < span.to; height++) {
@@ -180,7 +205,7 @@ export function moveAllToDeadLetters (work: Work, spans: readonly Span[], reason
   return []
 }
 
-/** The coordinator fills in the token and the time, and encrypts the reason. */
+/** Adds a dead letter. The coordinator later fills in its token and its time, and encrypts the reason. */
 function moveToDeadLetters (work: Work, height: Height, failures: number, reason: string, failed: boolean): void {
   put(work, {
     type: 'deadLettered',

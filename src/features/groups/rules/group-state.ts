@@ -1,9 +1,15 @@
 /**
- * A group's state, which follows from its commands. Invariants: a data block of the source below `next` is either in
- * one of the spans or done; a block is held by one session at most; in order `key` and `strict` all held blocks of a
- * key are held by one session.
+ * The state of a group, which follows from the commands in its stream.
  *
- * Any number of blocks with the same properties form one span: in order `any` there is no work per block.
+ * The group has read its source up to the position `next`. Each data block below that position is done, is a dead
+ * letter, is deferred, or is in `spans`. A block in `spans` is either held by one session, which has a lease for it, or
+ * free. In order `key` and `strict`, all held blocks of a key are held by the same session. Consecutive blocks with the
+ * same properties form one span, so in order `any` the work doesn't grow with the number of blocks.
+ *
+ * The number of blocks in `spans` is limited to a window. In order `key`, one slow key could fill the window, and stop
+ * all other keys. So the later blocks of such a key are deferred: they leave the state, which only remembers the height
+ * at which they begin. Once the key's earlier blocks are done, the deferred ones are recalled by reading the source
+ * again.
  */
 import { invariant } from '../../../base/errors.js'
 import { countOf, heightsOf, joined } from '../../../chain/heights.js'
@@ -26,26 +32,27 @@ import type {
 } from './types.js'
 
 /**
- * The most blocks that were read and aren't done before no more are read, give or take a frame. This limits the size of
- * a snapshot, and the coordinator's memory. If blocks have keys, these are kept for each block.
+ * The window: the group reads no more blocks while this many aren't done, give or take a frame. That limits the size of
+ * a snapshot, and the coordinator's memory. An ordered group has a smaller window, because it tracks the key of each
+ * block.
  */
 const WINDOW_BLOCKS = 1_048_576
 const KEYED_WINDOW_BLOCKS = 65_536
 /**
- * Most spans. No new blocks are read once half as many exist, so that members can settle the blocks that they hold one
- * by one; spans beyond the limit are merged when they are given back.
+ * The maximum number of spans. No new blocks are read once half as many exist, so that members can still settle their
+ * blocks one by one. A settlement that would exceed the limit is refused, and its blocks are given back together.
  */
 export const SPANS_MAX = 131_072
-/** most keys whose later blocks are deferred */
+/** the maximum number of keys that have deferred blocks */
 const DEFERRED_MAX = 16_384
 
-/**
- * after so many different blocks have failed in a row without an acknowledgement, the blocks aren't considered the
- * cause
- */
+/** After this many different blocks have failed in a row, the group assumes an outage, and is suspended. */
 export const FAILED_IN_ROW_MAX = 5
 
-/** The free blocks below a height, which no member can have: each is delayed, or follows a delayed one of its key. */
+/**
+ * The oldest free blocks of an ordered group that no member can get now, because each is delayed, or follows a delayed
+ * block of its key. They end at the height `to`.
+ */
 export interface StuckBlocks {
   to: Height
   /** the keys of these blocks */
@@ -60,62 +67,72 @@ export class GroupState {
   /** position up to which the source was read */
   next: SourcePosition
   leases = 0
-  /** number of the last lease before the group was moved, or before this state began: older leases are invalid */
+  /**
+   * The number of the last lease before the group was moved, or before the snapshot from which this state was restored.
+   * An acknowledgement for such an old lease only counts if it is still the block's latest lease.
+   */
   leasesBeforeMove = 0
-  /** number of the last lease before the group was moved: transactions can't acknowledge blocks of older ones */
+  /**
+   * The number of the last lease before the group was moved. Transactions can't acknowledge blocks of leases up to it.
+   */
   leasesAtMove = 0
-  /** the streams that its transactions may have written to, which an erasure can't search */
+  /**
+   * The streams that transactions may have written to while they acknowledged this group's blocks. An erasure can't
+   * find copies in these streams, so it only names them.
+   */
   readonly targets = new Set<StreamId>()
   /**
-   * the different blocks that failed since the last acknowledgement, at most `FAILED_IN_ROW_MAX`, and how often each
-   * had failed before
+   * The blocks that have failed since the last acknowledgement, at most `FAILED_IN_ROW_MAX`. Each height maps to the
+   * number of failures that the block had before this row.
    */
   readonly failedInRow = new Map<Height, number>()
-  /** set while blocks are delivered one at a time, because all of them fail */
+  /** is set while the group only tries single blocks, because all blocks fail */
   suspension: Suspension | undefined
-  /** why the last block of a suspended group failed; empty if that is unknown. It may quote data, and isn't stored */
+  /**
+   * Why the last block of a suspended group failed; empty if that is unknown. The text may quote data, so it isn't
+   * stored.
+   */
   failureReason = ''
-  /** when the next single block may be delivered while the group is suspended */
+  /** the earliest time of the next probe while the group is suspended */
   probeAtMs = 0
-  /** true if no member had held the last single block before */
+  /** true if the last probe was a block that no member had held before */
   isProbeNew = false
   /** why an admin, or a full list of dead letters, has paused the group; empty if it isn't paused */
   paused = ''
   lost = 0
-  /** in the order in which they were added */
+  /** the dead letters by height, in the order in which they were added */
   readonly deadLetters = new Map<Height, KeyedDeadLetter>()
-  /** the source ends with the backlog */
+  /** true if the source has ended, so that no blocks follow those in the backlog */
   sourceEnded = false
   readonly spans = new SpanList()
-  /** blocks in all spans */
+  /** the number of blocks in all spans */
   blocks = 0
   /** number of blocks that no session holds */
   free = 0
-  /** number of blocks that a session holds or has held */
+  /** the number of free blocks that a session has held before */
   cameBack = 0
   readonly sessions = new Map<string, Session>()
-  /** there may be free blocks that were never held and aren't reserved */
+  /** false if every free block that was never leased is known to be reserved for a session, which saves a search */
   hasStrays = true
   /** blocks of the source that weren't added to the state yet */
   backlog: SourceBlocks[] = []
-  /** the blocks after the backlog already exist */
+  /** true if the source already has more blocks after the backlog */
   hasMore = false
   /**
-   * sessions that hold blocks that may have killed another member, or receive such blocks once they hold nothing else
+   * The sessions that test suspects: blocks that a member held when it crashed. A tester gets no other blocks, so that
+   * another crash narrows down the cause. It gets the suspects once it has settled everything else.
    */
   readonly testers = new Set<string>()
   nowMs: number
-  /**
-   * keys whose blocks after a certain height were removed from the state, to be read again later; only in order `key`
-   */
+  /** For each key with deferred blocks: the height from which they have to be read again, and their number. */
   readonly deferred = new Map<number, { from: Height, blocks: number }>()
-  /** the deferred keys without any other blocks: they are read again next */
+  /** the deferred keys that have no other blocks left, so that their deferred blocks are read again next */
   readonly recalls = new Set<number>()
-  /** blocks of all deferred keys */
+  /** the number of deferred blocks of all keys */
   deferredBlocks = 0
   /** when to look for more keys to defer, at the earliest */
   deferAgainMs = 0
-  /** what a search in order can skip; undefined after a change that may have freed one of these blocks */
+  /** caches the blocks that a search in an ordered group can skip; undefined after a change that may affect them */
   stuck: StuckBlocks | undefined
   readonly #keys: KeyIndex
 
@@ -230,7 +247,7 @@ export class GroupState {
         break
       case 'moved':
         this.#remove([...this.spans])
-        // the move redelivers the blocks that this would have redelivered
+        // The group will read the dead letters after its new position again, like all other blocks there.
         for (const height of [...this.deadLetters.keys()].filter(height => height >= command.to.height)) {
           this.deadLetters.delete(height)
         }
@@ -272,7 +289,7 @@ export class GroupState {
         this.probeAtMs = this.nowMs + command.delayMs
         break
       case 'snapshot':
-        // it contains nothing new
+        // A snapshot only repeats the state that the earlier commands have produced.
         break
     }
   }
@@ -300,7 +317,7 @@ export class GroupState {
     return this.#keys.get(key)?.held ?? 0
   }
 
-  /** Returns how many blocks these would add to the state. */
+  /** Returns how many blocks would be added to the state if these were taken. Blocks of deferred keys don't count. */
   sizeOf ({ from, to, isData, keys }: SourceBlocks): number {
     if (!isData) {
       return 0
@@ -312,8 +329,8 @@ export class GroupState {
   }
 
   /**
-   * Returns the keys with the most waiting blocks, and the heights from which to defer them so that other keys have
-   * half of the window.
+   * Returns the keys that have more than their share of half the window, each with the height from which its blocks can
+   * be deferred.
    */
   deferrable (): KeyFrom[] {
     const most = Math.max(1, Math.floor(this.windowBlocks / 2 / Math.max(1, this.#keys.size)))
@@ -323,7 +340,8 @@ export class GroupState {
         const seen = found.get(key) ?? { blocks: 0, from: undefined }
         found.set(key, seen)
         if (span.isLeased || span.failures > 0 || span.most > 0) {
-          seen.from = undefined // deferring would forget that
+          // Only later blocks can be deferred, because deferring would forget this span's lease or failures.
+          seen.from = undefined
         } else {
           const first = Math.max(from + Math.max(0, most - seen.blocks), this.#keys.get(key)!.doneTo)
           seen.from ??= first < to ? first : undefined
@@ -339,8 +357,8 @@ export class GroupState {
   }
 
   /**
-   * Returns the dead letters that failed while nothing succeeded. Each is returned only once, since several bad blocks
-   * may be adjacent.
+   * the dead letters that have failed since the last success, and so may be victims of an outage. A letter that already
+   * had an extra delivery is left out, because several bad blocks can follow each other, and would come back forever
    */
   get doubtfulDeadLetters (): KeyedDeadLetter[] {
     return [...this.failedInRow.keys()].flatMap(height => this.deadLetters.get(height) ?? []).filter(({ deliveries }) =>
@@ -383,7 +401,10 @@ export class GroupState {
     this.next = to
   }
 
-  /** Removes the blocks of these keys from the state, to be read again later. None of them is done or has failed. */
+  /**
+   * Removes the blocks of these keys from the given heights on, to be read again later. None of them is held or has
+   * failed.
+   */
   #defer (keys: readonly KeyFrom[]): void {
     const froms = new Map(keys.map(({ key, from }) => [key, from]))
     const runs: Run[] = []
@@ -422,7 +443,7 @@ export class GroupState {
     for (const [key, deferred] of searched) {
       deferred.from = end
       if (end === this.next.height) {
-        // blocks that weren't found are no longer in the source
+        // The search has reached the end, so the deferred blocks that weren't found are no longer in the source.
         this.lost += deferred.blocks
         this.deferredBlocks -= deferred.blocks
         this.deferred.delete(key)
@@ -449,7 +470,7 @@ export class GroupState {
     const key = span.keys?.[0] ?? NO_KEY
     this.#remove([run])
     this.deadLetters.set(height, { height, key, token, timestamp, deliveries, encryptedReason })
-    // a handler that rejects a block explicitly is working
+    // A block that the handler has rejected doesn't count towards a suspension, because the handler evidently works.
     if (this.suspension != null && failed) {
       this.suspension = { ...this.suspension, setAside: height }
     } else if (failed) {
@@ -465,10 +486,7 @@ export class GroupState {
     }
   }
 
-  /**
-   * Ends the row of failures after a success, or an explicit retry: earlier failures no longer suggest that all blocks
-   * fail.
-   */
+  /** Forgets the recent failures, and ends a suspension. This follows a success, or an admin's `resume` or move. */
   #endRow (): void {
     this.failedInRow.clear()
     this.suspension = undefined
@@ -493,7 +511,8 @@ export class GroupState {
       this.#count(span)
       this.spans.add(entry.isLeased ? this.#lease(span, entry.session, entry.lease) : span)
       if (entry.lease > 0) {
-        // blocks of the key between the returned ones may be done
+        // A snapshot doesn't say which blocks are done. Blocks of the key before these may be, so they must not be
+        // deferred.
         this.#keys.each(span, (key, _, to) => {
           this.#keys.get(key)!.doneTo = to
         })
@@ -508,7 +527,7 @@ export class GroupState {
     }
   }
 
-  /** @param lease - the last one; 0 if no member has held the blocks */
+  /** Adds free blocks. @param lease - the number of their last lease; 0 if no member has held them */
   #add ({ from, to }: Run, keys: Int32Array, lease = 0, failures = 0): void {
     const span = {
       from,
@@ -525,14 +544,14 @@ export class GroupState {
     this.#count(span)
   }
 
-  /** Returns a dead letter to the state. */
+  /** Turns a dead letter into a free block again, with the given number of failures. */
   #redeliver (height: Height, failures: number): void {
     const { key } = this.deadLetters.get(height)!
     this.deadLetters.delete(height)
     this.#add({ from: height, to: height + 1 }, Int32Array.of(key), 1, failures)
     const ofKey = this.#keys.get(key)
     if (ofKey != null) {
-      ofKey.doneTo = this.next.height // later blocks of its key may be done
+      ofKey.doneTo = this.next.height // Later blocks of the key may be done, so deferring must not read them again.
     }
   }
 
@@ -566,7 +585,7 @@ export class GroupState {
     this.#unstick(span)
   }
 
-  /** Call this when free blocks appear or disappear. */
+  /** Drops the cache `stuck` if it covers this span. Call this when free blocks appear or disappear. */
   #unstick ({ from }: Span): void {
     if (from < (this.stuck?.to ?? 0)) {
       this.stuck = undefined
@@ -626,7 +645,7 @@ export function positionAfter ({ to: height, hash, horizon }: SourceBlocks): Sou
   return horizon == null ? { height, hash } : { height, hash, horizon }
 }
 
-/** Returns how many blocks of a span are held or have been held. */
+/** Returns the number of a span's blocks if they have ever been leased, and otherwise 0. */
 function hadBlocks ({ lease, from, to }: Span): number {
   return lease > 0 ? to - from : 0
 }

@@ -1,7 +1,14 @@
 /**
- * Assigns blocks to members: as many as each has credit for, returned blocks first, otherwise whole frames. A partly
- * assigned frame stays with its member while other frames are available, because reading one of its blocks means
- * reading and verifying all of it.
+ * Decides which member gets which blocks. Each member gets as many as it has credit for, and blocks that came back from
+ * other members go first.
+ *
+ * New blocks are taken from the source in whole frames. A member has to read and verify a whole frame to get one of its
+ * blocks, so in order `any` the rest of the frame is reserved for that member. This reservation is called a claim.
+ * Another member only gets half of a claim if the claim is old, or if there is nothing else to do. In an ordered group
+ * there are no claims: a member gets the oldest free blocks whose keys no other member holds.
+ *
+ * If a member crashes, one of its blocks may be the cause. These blocks become suspects, and are leased in halves to
+ * members that hold nothing else, until the guilty block is alone and its failure can be counted.
  */
 import { mayHoldUpKey } from './failures.js'
 import { countOf, joined, without } from '../../../chain/heights.js'
@@ -18,27 +25,27 @@ import type { GroupAnswer, Suspension } from './types.js'
 import type { Work } from './work.js'
 
 /**
- * a member with this much credit is fast, and reads long ranges of whole frames: so it waits until a part of its credit
- * is free
+ * A member with at least this credit counts as fast. It only gets a new lease when `LEASE_PART` of its credit is free,
+ * so that it can read long ranges of whole frames.
  */
 const FAST_CREDIT = 1_024
 const LEASE_PART = 1 / 4
 /** how long the rest of a partly assigned frame is reserved for its member, while other frames are available */
 const CLAIM_MS = 5_000
 
-/** pause after deferring keys has freed little or nothing */
+/** the pause before the next attempt to defer keys, in ms, after an attempt has freed too little of the window */
 const DEFER_PAUSE_MS = 1_000
-/** the least part of the window that deferring has to free to be worthwhile */
+/** Deferring has to free at least this part of the window to count as a success. */
 const DEFERRED_PART = 1 / 8
 
-/** How far a session's search for blocks in order has got: blocks below are its own, or have to wait. */
+/** How far the search for one session's blocks has got in an ordered group. Each free block below `at` has to wait. */
 interface Cursor {
   at: Height
-  /** keys with earlier blocks that this session can't have */
+  /** the keys that this session must not get, because an earlier block of the key isn't available to it */
   readonly waiting: Set<number>
 }
 
-/** Assigns blocks to all members with credit. Members served last are served last the next time. */
+/** Leases blocks to all members that have credit. A member that gets blocks moves to the end of the line. */
 export function handOut (work: Work): void {
   const { state } = work
   if (state.paused !== '') {
@@ -49,11 +56,11 @@ export function handOut (work: Work): void {
     return
   }
   const isAny = state.settings.order === 'any'
-  // so that no member has to wait for blocks that others hold
+  // No member gets more than its share of the window, so that a few members can't fill it while others get nothing.
   const share = Math.ceil(state.windowBlocks / Math.max(1, state.sessions.size))
-  // a member could have had every free block, including reserved ones, and still has credit
+  // `isDry` becomes true once a member still has credit after it could take every free block, including claimed ones.
   let isDry = false
-  // reservations only get newer here: once there is no old one, there is none for the other members
+  // Claims only get newer in this loop. So once one member finds no old claim, the others needn't look for one.
   let hasOldClaims = isAny
   for (const [id, session] of [...state.sessions]) {
     const { isAttached, held } = session
@@ -81,7 +88,7 @@ export function handOut (work: Work): void {
           continue
         }
         if (!isShort(credit, session.held) || (state.hasMore && !isFull(state))) {
-          break // it has enough for now, or gets more immediately
+          break // The member has enough for now, or more of the source is about to arrive.
         }
         sharesClaims = !isFull(state) || !halve(state, session, 0)
       }
@@ -95,12 +102,12 @@ export function handOut (work: Work): void {
       session.held < credit && isAny && state.testers.size === 0 &&
       (isDry || (state.free === 0 && (isFull(state) || state.backlog.length === 0)))
     ) {
-      return // no other member can have the blocks that this one didn't get
+      return // No block is left, so the other members would get nothing either.
     }
   }
 }
 
-/** Assigns a single block while the group is suspended. */
+/** Leases the probe, a single block, while the group is suspended. It waits until the previous probe is settled. */
 function probe (work: Work, { lease: before }: Suspension): void {
   const { state } = work
   if (
@@ -114,7 +121,8 @@ function probe (work: Work, { lease: before }: Suspension): void {
       continue
     }
     let free = available(work, id, undefined, Infinity, true)
-    // a block that wasn't tried yet is the best test, unless it has to wait for an earlier one of its key
+    // A block that wasn't tried yet is the best test. If no such block is first in its key, more of the source is
+    // taken.
     const hasUntried = firstOfKeys(state, free).some(isUntried)
     if (!hasUntried && (!isFull(state) || defer(work)) && take(work, session, session.held + 1)) {
       free = available(work, id, undefined, Infinity, true)
@@ -131,8 +139,9 @@ function probe (work: Work, { lease: before }: Suspension): void {
 }
 
 /**
- * Returns the block to try: one that wasn't tried yet, the successor of one that was set aside, the one that is nearest
- * to being set aside, or else the one that has waited longest, so a different one each time.
+ * Chooses the probe. A block that wasn't tried yet comes first. If a block was set aside, the next block of its key
+ * comes second, and otherwise the block that is closest to being set aside. The last choice is the block that has
+ * waited longest, so that a different block is tried each time.
  */
 function bestProbe (state: GroupState, spans: readonly Span[]): Span {
   const oldest = spans.find(isUntried) ??
@@ -148,12 +157,15 @@ function bestProbe (state: GroupState, spans: readonly Span[]): Span {
   return preferred[0] ?? oldest
 }
 
-/** A dead letter that has come back has no delay either, but it has failures. */
+/**
+ * Returns true if the blocks were never tried. A dead letter that has come back has no delay either, but it has
+ * failures.
+ */
 function isUntried ({ notBeforeMs, failures }: Span): boolean {
   return notBeforeMs === 0 && failures === 0
 }
 
-/** Leaves out blocks that follow another one of their key. */
+/** Returns only the first block of each key. In order `any`, it returns all blocks. */
 function firstOfKeys (state: GroupState, spans: readonly Span[]): readonly Span[] {
   if (state.settings.order === 'any') {
     return spans
@@ -175,7 +187,7 @@ function hasRoom (credit: number, held: number): boolean {
   return credit - held >= (credit < FAST_CREDIT ? 1 : credit * LEASE_PART)
 }
 
-/** Returns true for a member that can't wait until others have completed their frames. */
+/** Returns true if a member holds so few blocks that it should get a part of another member's claim. */
 function isShort (credit: number, held: number): boolean {
   return held < (credit < FAST_CREDIT ? credit : credit * LEASE_PART)
 }
@@ -223,8 +235,8 @@ function defer (work: Work): boolean {
 
 function lease (work: Work, session: string, picked: readonly Span[]): void {
   const { state, answers } = work
-  // blocks with the same number of attempts form one lease, which contains that number. If blocks have an order, leases
-  // follow it too
+  // A lease states the number of attempts, so blocks with different numbers need separate leases. In an ordered group,
+  // only neighbours are combined, so that the leases and their fences follow the order of the blocks.
   const triedAlike = state.settings.order === 'any'
     ? [...groupedBy(picked, ({ failures }) => failures).values()]
     : inARow(picked, ({ failures }) => failures)
@@ -261,30 +273,36 @@ function pick (
 ): Span[] {
   const { state, broken } = work
   if (held === 0) {
-    state.testers.delete(id) // it has survived all the blocks that it held
+    state.testers.delete(id) // The member has settled all its blocks without crashing, so its test is over.
   }
   if (state.free === 0 || (broken === 'returned-first' && isFull(state))) {
     return []
   }
 
   const hasSuspects = state.cameBack > 0 && state.spans.hasSuspects()
-  // a session without blocks needn't wait until others have completed theirs
+  // Usually only one session at a time is kept idle for the suspects. A session without blocks can test them
+  // immediately.
   if (hasSuspects && (held === 0 || state.testers.size === 0 || state.testers.has(id))) {
     const suspects = available(work, id, true, credit, true)
     if (suspects.length > 0) {
       state.testers.add(id)
-      // it holds nothing else, so if it dies, one of these is the cause
+      // A tester only gets suspects while it holds nothing else. If it then crashes, one of the suspects is the cause.
       return held > 0 ? [] : firstOf(suspects, suspects[0]!.most)
     }
   }
   if (state.testers.has(id) && heldBy(state, id).every(({ most }) => most === 0)) {
-    state.testers.delete(id) // others hold them by now
+    state.testers.delete(id) // Other sessions have taken the suspects meanwhile.
   }
 
   return state.testers.has(id) ? [] : available(work, id, false, credit - held, sharesClaims, cursor)
 }
 
-/** Returns up to `most` free blocks that may be assigned, in order: a key's blocks wait for the earlier ones. */
+/**
+ * Returns up to `most` free blocks that a session may get now, the oldest first.
+ *
+ * @param isSuspect - true for suspects only, false for other blocks only, and undefined for both
+ * @param sharesClaims - true if the session may also get blocks that other sessions have claimed
+ */
 function available (
   { state, broken }: Work,
   session: string,
@@ -297,7 +315,7 @@ function available (
     !span.isLeased && (isSuspect == null || span.most > 0 === isSuspect) && span.notBeforeMs <= state.nowMs
   const isAny = state.settings.order === 'any'
   if (isAny && state.cameBack === 0 && !state.hasStrays && !sharesClaims) {
-    return claimed(state, session, most) // by far the most blocks are assigned here
+    return claimed(state, session, most) // This is by far the most common case.
   }
   if (isAny && !sharesClaims) {
     const untouched = state.hasStrays
@@ -373,7 +391,10 @@ function availableInOrder (
   return found
 }
 
-/** Returns the oldest blocks as far as they wait for delays. They are examined once, not for each later block. */
+/**
+ * Returns the oldest free blocks that have to wait for a delay. The result is cached in the state, so that they aren't
+ * examined again for each later block.
+ */
 function stuckBlocks (state: GroupState): StuckBlocks {
   if (state.stuck == null || state.stuck.untilMs <= state.nowMs) {
     state.stuck = { to: 0, keys: new Set(), untilMs: Infinity }
@@ -411,8 +432,8 @@ function unclaimed (state: GroupState, spans: readonly Span[]): Span[] {
 }
 
 /**
- * Gives a session half of the rest of the oldest reservation that has lasted long enough. Returns false if there is
- * none.
+ * Gives a session the first half of what is left of the oldest claim of another session. Only claims that are at least
+ * `leastMs` old count. Returns false if there is no such claim.
  */
 function halve (state: GroupState, session: Session, leastMs: number): boolean {
   let oldest: Session | undefined
@@ -456,8 +477,8 @@ function firstOf (spans: readonly Span[], count: number): Span[] {
 }
 
 /**
- * Reads data blocks of the source into the state: whole frames, whose last block determines the new position, as many
- * as the session has credit for, or one. Returns false if there are none.
+ * Moves frames from the backlog into the state, and claims them for a session. It takes as many whole frames as the
+ * session has credit for, and usually at least one. Returns false if it has taken no data block.
  */
 function take (work: Work, session: Session, credit: number): boolean {
   const { state } = work
@@ -466,7 +487,7 @@ function take (work: Work, session: Session, credit: number): boolean {
   if (
     isFast && state.hasMore && state.knownEnd.height - state.next.height < Math.min(credit * LEASE_PART, credit - held)
   ) {
-    return false // more arrives immediately
+    return false // More of the source is about to arrive, which makes a larger lease possible.
   }
   const runs: Run[] = []
   const keys: Int32Array[] = []

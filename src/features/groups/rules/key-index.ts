@@ -15,7 +15,7 @@ interface KeyBlocks {
   /** number of held blocks, all by one session */
   held: number
   session: string
-  /** blocks of the key below this height may be done while earlier ones are not */
+  /** Blocks of the key below this height may be done, so they must not be deferred and read again. */
   doneTo: Height
 }
 
@@ -60,8 +60,9 @@ export class KeyIndex {
   }
 
   /**
-   * Removes free blocks. Returns the keys that have no blocks left. @param isDone - false if the blocks will be read
-   * again
+   * Removes free blocks, and returns the keys that have no blocks left.
+   *
+   * @param isDone - false if the blocks will be read again
    */
   remove (span: Span, isDone: boolean): readonly number[] {
     const emptied: number[] = []

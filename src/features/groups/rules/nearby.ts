@@ -1,6 +1,6 @@
 import type { Height } from '../../../chain/index.js'
 
-/** Blocks that are at most so far apart are read together, because they are probably in the same frame. */
+/** Blocks that are at most this many heights apart are read together, because they are probably in the same frame. */
 const GAP_BLOCKS_MAX = 16
 
 /** Splits items with ascending heights into lists whose blocks are read with one request each. */

@@ -4,18 +4,18 @@ import type { GroupPause } from './types.js'
 /** A member's session, as the coordinator knows it: not part of the committed state. */
 export interface Session {
   credit: number
-  /** number of blocks that it holds */
+  /** the number of blocks that the member holds */
   held: number
   heardMs: number
-  /** false from a change of coordinator until the session contacts the new one */
+  /** false while the session is only known from the group's stream, because it hasn't contacted this coordinator yet */
   isAttached: boolean
-  /** it was notified that the source has ended */
+  /** true if the member was notified that the source has ended */
   hasEnded: boolean
-  /** the pause that it was notified of */
+  /** the pause of which the member was last notified */
   toldPause?: GroupPause
   /**
-   * the part of the source that it has begun to read: reserved for it for a while, so that not every member reads every
-   * frame
+   * The frames that the member has begun to read. Their other blocks are reserved for it for a while, so that not every
+   * member has to read every frame.
    */
   claim?: FrameClaim
 }

@@ -14,7 +14,7 @@ import type { Span } from './span-list.js'
 import type { GroupEvent, KeyedDeadLetter, SettledLease } from './types.js'
 import type { GroupRule, Work } from './work.js'
 
-/** The runs split by whether a session may still settle them. */
+/** The blocks that a session has reported, divided by whether it may still settle them. */
 interface Spoken {
   readonly own: readonly Span[]
   /** blocks that another session has, or has had since */
@@ -22,11 +22,13 @@ interface Spoken {
 }
 
 /**
- * Returns the parts of the runs that a session may still settle: no other session has held them since. Blocks that are
- * no longer in the state were acknowledged before, so that is a repeat.
+ * Divides reported blocks into those that the session may still settle, and those that it has lost. It may settle a
+ * block that no other session has held since. A block that is no longer in the state is in neither list, because the
+ * report is then a repetition.
  *
- * @param isDone - a handled block is done even if the session has lost it meanwhile, or holds it again under a newer
- *   lease. If blocks have an order, a lost block must be the next one of its key
+ * @param isDone - true for an acknowledgement, which is accepted more often, because the work has been done. It also
+ *   counts if the session holds the block under a newer lease. In an ordered group, a block that the session no longer
+ *   holds must be the next block of its key
  */
 function sort (
   state: GroupState,
@@ -52,7 +54,9 @@ function sort (
   return { own, lost: [...without(here, joined(own)), ...unknown] }
 }
 
-/** Returns the leased blocks, and of the others those whose key has no earlier block left. */
+/**
+ * Returns the given blocks that may be acknowledged: those that are leased, and free ones that are first in their key.
+ */
 function nextOfTheirKeys (state: GroupState, spans: readonly Span[]): Span[] {
   const runs = joined(spans)
   const waiting = new Set<number>()
@@ -71,7 +75,13 @@ function nextOfTheirKeys (state: GroupState, spans: readonly Span[]): Span[] {
   })
 }
 
-/** Settles all leases of a message together, so that work that grows with the number of blocks is done only once. */
+/**
+ * Applies one report of a member, and answers with the blocks that the member has lost. All leases of the report are
+ * settled together, so that the searches through the member's blocks are done only once.
+ *
+ * Blocks that come back are handled before acknowledgements. In an ordered group, a block that comes back takes the
+ * member's later blocks of the same key with it, and an acknowledgement of such a later block must then be refused.
+ */
 export function settle (work: Work, { id, session, leases }: Extract<GroupEvent, { type: 'settle' }>): void {
   const { state, answers, broken } = work
   hearAgain(state, session)
@@ -90,16 +100,17 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
   }
 
   const released = leases.filter(({ how }) => how !== 'done')
-  // a rejected block comes back too if the group has no room for its dead letter
+  // A rejected block also comes back if the group has no room for its dead letter.
   const mayOverflow = state.deadLetters.size + countOf(released.flatMap(({ runs }) => runs)) > DEAD_LETTERS_MAX
   const failing = released.filter(({ how }) => how === 'deadLettered' ? mayOverflow : how !== 'trimmed')
   const later = laterOfTheirKeys(work, session, heldOfLeases(state, session, failing))
   giveBackAsTheyAre(work, later, 0)
-  // a member may list each block separately: those that agree in everything form one command
+  // A member may list each block separately. Blocks with the same result, delay and reason are combined into one
+  // command.
   for (const alike of groupedBy(released, ({ how, delayMs, reason }) => `${how} ${delayMs} ${reason}`).values()) {
     release(work, alike[0]!, distinct(alike.flatMap(ownOf).filter(({ isLeased }) => isLeased)))
   }
-  // acknowledged blocks after an unacknowledged one of their key were returned along with that one
+  // Acknowledgements come last, so that they no longer count for blocks that were taken back above.
   const acknowledged = leases.filter(({ how }) => how === 'done').map(lease => ({
     lease: lease.lease,
     own: ownOf(lease)
@@ -108,7 +119,7 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
   if (done.length > 0) {
     acknowledge(work, done)
   }
-  // the session would have handled these again
+  // The session got these blocks again under a newer lease. It is told to drop them, or it would handle them twice.
   const again = inOrder(
     acknowledged.flatMap(({ lease, own }) => own.filter(({ isLeased, lease: last }) => isLeased && last !== lease))
   )
@@ -123,8 +134,9 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
 
 export function acknowledge (work: Work, done: readonly Span[]): void {
   const { failedInRow, doubtfulDeadLetters, settings } = work.state
-  // dead letters that failed both before and after another block's success are at fault; a group that allows one
-  // failure must not try any block twice
+  // This success suggests that an outage has ended, so the dead letters that only failed since the previous success get
+  // one more delivery. A letter that had also failed before that success is really bad. With `maxDeliveries` 1, no
+  // block is ever tried twice.
   const isDoubtful = ({ height }: KeyedDeadLetter): boolean =>
     settings.maxDeliveries > 1 && failedInRow.get(height) === 0
   restore(work, failedInRow.size === 0 ? [] : doubtfulDeadLetters.filter(isDoubtful))
@@ -140,7 +152,7 @@ function heldOfLeases (state: GroupState, session: string, leases: readonly Sett
   return distinct(held)
 }
 
-/** In order, each once. */
+/** Sorts spans by height, and drops those that overlap their predecessor. */
 function distinct (spans: readonly Span[]): Span[] {
   return inOrder(spans).filter((span, index, all) => index === 0 || span.from >= all[index - 1]!.to)
 }
@@ -157,15 +169,18 @@ function release (work: Work, { how, delayMs, reason }: SettledLease, held: read
   } else if (reason === ABANDONED) {
     suspect(work, held, reason)
   } else {
-    // it was tried, and its member is alive to report that
+    // The member is alive and has reported the failure itself, so the blocks aren't suspected of crashing it.
     fail(work, held, { delayMs, most: 0, reason })
   }
 }
 
-/** If settling would create too many spans, returns all blocks that the session holds in that range unchanged. */
+/**
+ * Refuses a report that would split the state into too many spans. All blocks that the session holds in the reported
+ * range are given back together, without counting a failure. Returns the reported blocks, which the session has lost.
+ */
 function giveBackWhole (work: Work, session: string, leases: readonly SettledLease[]): Run[] {
   const runs = inOrder(leases.flatMap(({ runs }) => runs))
-  // if blocks have an order, the session can't keep later ones
+  // In an ordered group, the session can't keep any later blocks either.
   const to = work.state.settings.order === 'any' ? joined(runs).at(-1)!.to : Infinity
   const held = work.state.within([{ from: runs[0]!.from, to }]).filter(span =>
     span.isLeased && span.session === session
@@ -183,8 +198,8 @@ function inOrder<T extends Run> (runs: readonly T[]): T[] {
 }
 
 /**
- * Returns the blocks that a session holds after blocks of the same key that it returns: they have to wait for those, so
- * the session can't keep them.
+ * Returns the session's blocks that follow one of the `given` blocks in the same key. The session is giving those
+ * blocks back, and they have to be handled first, so it can't keep the later ones.
  */
 function laterOfTheirKeys ({ state, broken }: Work, session: string, given: readonly Span[]): Span[] {
   if (state.settings.order === 'any' || given.length === 0 || broken === 'key-order') {
@@ -202,7 +217,7 @@ function laterOfTheirKeys ({ state, broken }: Work, session: string, given: read
     }
   }
   if ([...keys].every(([key, { blocks }]) => state.heldOf(key) === blocks)) {
-    return [] // by far the most common case: it holds no other blocks of these keys
+    return [] // This is by far the most common case: the session holds no other blocks of these keys.
   }
 
   return blocksWhere(
@@ -211,7 +226,7 @@ function laterOfTheirKeys ({ state, broken }: Work, session: string, given: read
   )
 }
 
-/** A late message of a session that has ended doesn't start it again. */
+/** Notes that a session is alive. Unlike `hear`, it ignores a late message of a session that has already ended. */
 function hearAgain (state: GroupState, id: string): void {
   const session = state.sessions.get(id)
   if (session != null) {
@@ -220,8 +235,8 @@ function hearAgain (state: GroupState, id: string): void {
 }
 
 /**
- * Takes back the blocks with which a consumer has ended. A single block has failed. Among several blocks it is unknown
- * which one was the cause, so they are delivered again in halves.
+ * Takes back the blocks that a consumer held when it crashed or gave up. A single block counts as failed. Among several
+ * blocks the cause is unknown, so they become suspects, and are delivered again in halves.
  */
 export function suspect (work: Work, held: readonly Span[], reason: string): void {
   const { state, broken } = work

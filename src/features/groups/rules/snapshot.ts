@@ -1,12 +1,14 @@
 import type { GroupState } from './group-state.js'
 import type { EntryRun, GroupSnapshot } from './types.js'
 
-/** a snapshot of more spans than this leaves out which session had each, and rounds the remaining delays */
+/**
+ * With more spans than this, a snapshot omits the last holder of free blocks, and rounds their delays, to stay small.
+ */
 const EXACT_SPANS_MAX = 8_192
 
 /**
- * Returns the whole state, for the next coordinator. If there are too many spans to fit a block, it leaves out which
- * member had each, and rounds delays up by an eighth at most.
+ * Returns the whole state, for the next coordinator. If there are very many spans, it omits which member last held each
+ * free span, and rounds the delays up by at most an eighth. More spans are then alike, and can be stored together.
  */
 export function snapshotOf (state: GroupState): GroupSnapshot {
   const { settings, next, leases, failedInRow, suspension, paused, lost, deadLetters, spans, deferred } = state

@@ -6,11 +6,11 @@ import type { Run } from '../../../chain/heights.js'
 import type { AlikeRun } from './types.js'
 
 /**
- * Consecutive data blocks that were read and aren't done, with the same properties except for their keys. Immutable: a
- * change replaces it.
+ * Consecutive data blocks that were read and aren't done, and that have the same properties except for their keys. A
+ * span is immutable, so a change replaces it.
  */
 export interface Span extends AlikeRun {
-  /** when they may be delivered again; 0 for immediately */
+  /** the earliest time at which the blocks may be delivered again; 0 means immediately */
   readonly notBeforeMs: number
 }
 
@@ -22,11 +22,13 @@ const CHUNK_SPANS = 256
 
 /** The properties of a chunk that a search needs. */
 interface Summary {
-  /** free blocks that no member has had yet */
+  /** true if the chunk has free blocks that no member has held yet */
   readonly hasUntouched: boolean
-  /** free blocks that may have killed a member */
+  /** true if the chunk has free blocks that a member held when it crashed */
   readonly hasSuspects: boolean
-  /** when the first and the last of the returned free blocks may be delivered; Infinity and -Infinity without any */
+  /**
+   * the earliest and the latest end of a delay among the free blocks that came back; Infinity and -Infinity without any
+   */
   readonly firstDueMs: number
   readonly lastDueMs: number
 }
@@ -80,8 +82,8 @@ export class SpanList {
   }
 
   /**
-   * Replaces what the ascending runs cover, piece by piece; removes a piece if `change` returns undefined. All of the
-   * runs must be in the list.
+   * Calls `change` with each part of a span that the runs cover, and replaces that part with the result. A result of
+   * undefined removes the part. The runs must be ascending, and all their blocks must be in the list.
    */
   change (runs: readonly Run[], change: (piece: Span) => Span | undefined): void {
     let index = 0
@@ -168,7 +170,7 @@ export class SpanList {
     return found
   }
 
-  /** Returns the `blocks` blocks that a session holds. */
+  /** Returns the spans that a session holds. @param blocks - their number of blocks, after which the search stops */
   heldBy (session: string, blocks: number): Span[] {
     const held: Span[] = []
     let left = blocks
@@ -187,7 +189,7 @@ export class SpanList {
     return held.reverse()
   }
 
-  /** Returns how many spans at most are added if the runs change. */
+  /** Returns an upper limit for the number of spans that a change of these runs would add. */
   splitsBy (runs: readonly Run[]): number {
     let splits = 0
     for (const { from, to } of runs) {
@@ -241,7 +243,7 @@ export class SpanList {
     return due
   }
 
-  /** Returns true if a span contains both the height and the one before it. */
+  /** Returns true if one span contains both this height and the height before it. */
   #isInside (height: Height): boolean {
     const spans = this.#chunks[this.#chunkAt(height)]?.spans ?? []
     this.visited++
@@ -307,7 +309,7 @@ export class SpanList {
   }
 }
 
-/** Returns the part of a span between two heights, which must not be empty. */
+/** Returns the part of a span within `[from, to)`. That part must not be empty. */
 export function partOf (span: Span, from: Height, to: Height): Span {
   const first = Math.max(span.from, from)
   const end = Math.min(span.to, to)
@@ -317,7 +319,8 @@ export function partOf (span: Span, from: Height, to: Height): Span {
   }
   const { from: start, keys, lease, session, isLeased, failures, most, notBeforeMs } = span
 
-  // field by field: a message can split a span into tens of thousands
+  // The fields are copied one by one, which is faster than a spread. One message can split a span into tens of
+  // thousands.
   return {
     from: first,
     to: end,
@@ -358,7 +361,7 @@ function joinedSpan (a: Span, b: Span): Span | undefined {
     return { ...a, to: b.to }
   }
 
-  // their keys are adjacent in memory if they were read together
+  // The spans are only joined if their keys are adjacent in memory, which is the case if they were read together.
   return a.keys.buffer === b.keys.buffer && a.keys.byteOffset + a.keys.byteLength === b.keys.byteOffset
     ? { ...a, to: b.to, keys: new Int32Array(a.keys.buffer, a.keys.byteOffset, a.keys.length + b.keys.length) }
     : undefined

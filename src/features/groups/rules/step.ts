@@ -1,7 +1,10 @@
 /**
- * The coordinator's reaction to events. Commands take effect here immediately, but their answers are only sent once
- * they are committed, so everything that a member has received remains true for the next coordinator. If they can't be
- * committed, the state is discarded.
+ * The rules of a group, as a function without I/O: `step` applies one event to the state, and returns commands and
+ * answers.
+ *
+ * The commands have already taken effect in the state when `step` returns. The coordinator appends them to the group's
+ * stream, and only sends the answers after that commit. So everything that a member has been told remains true for the
+ * next coordinator, which replays the stream. If the commit fails, the coordinator discards the state.
  */
 import { invariant } from '../../../base/errors.js'
 import { giveBackAsTheyAre, resumeIfRoom } from './failures.js'
@@ -22,13 +25,13 @@ import type { GroupRule, Work } from './work.js'
 /** most blocks that one member may hold */
 export const CREDIT_MAX = 131_072
 /**
- * most blocks that a member of an ordered group may hold: to return one, all of them are searched for later blocks of
- * its key
+ * The maximum number of blocks that a member of an ordered group may hold. It is lower, because each time the member
+ * gives a block back, all its blocks are searched for later blocks of the same key.
  */
 const ORDERED_CREDIT_MAX = 16_384
 /** how long members have to contact a new coordinator before it gives their blocks to others */
 export const ATTACH_MS = 1_000
-/** the reason of a failure whose member is gone */
+/** the reason that is recorded for a block whose member has crashed */
 const DIED = 'its member ended without reporting a result'
 
 /** Applies `event` to `state`. @param broken - a rule to violate, only for tests */
@@ -69,8 +72,8 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
     case 'settle':
       settle(work, event)
       if (event.credit != null) {
-        // only now: otherwise a member that was considered dead would get the blocks again that it has just reported as
-        // done
+        // The credit is only set after the settlement. Otherwise a member whose session had expired would get the same
+        // blocks again that it has just reported as done.
         setCredit(state, { session: event.session, blocks: event.credit })
       }
       break
@@ -119,9 +122,9 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
 }
 
 /**
- * Returns true if only the present coordinator may send an answer, although nothing was committed with it: a replaced
- * coordinator may report blocks as lost whose lease it doesn't know. An empty block in the group's stream proves that
- * this one is still the coordinator.
+ * Returns true if the answers may only be sent after a write, even if the step had no commands. A coordinator that was
+ * replaced without noticing doesn't know the newer leases, and would wrongly report their blocks as lost. Writing an
+ * empty block to the group's stream proves that this coordinator is still the current one.
  */
 export function needsProof (answers: readonly GroupAnswer[]): boolean {
   return answers.some(answer => answer.type === 'settled' && answer.lost.length > 0)
@@ -138,13 +141,16 @@ export function whyNotUnhandled (state: GroupState, block: HandledBlock): string
     return 'it was already handled, or the group has taken it back'
   }
 
-  // earlier blocks of its key may have been returned with it
+  // An ordered group needs the very same lease, because earlier blocks of the key may have been taken back with this
+  // one.
   return state.settings.order !== 'any' && (!span.isLeased || span.lease !== fence - state.settings.fenceBase)
     ? 'the group has taken it back'
     : undefined
 }
 
-/** Returns true if a block may have left the state to be read again later: it can't be acknowledged until then. */
+/**
+ * Returns true if a block may be deferred. It then isn't in the state, and can't be acknowledged until it is recalled.
+ */
 export function mayBeDeferred (state: GroupState, block: HandledBlock): boolean {
   return isSinceMove(state, block) && (state.deferred.get(block.key | 0)?.from ?? Infinity) <= block.height
 }
@@ -153,7 +159,10 @@ function isSinceMove ({ settings, leasesAtMove }: GroupState, { fence }: Handled
   return fence - settings.fenceBase > leasesAtMove
 }
 
-/** Acknowledges blocks whichever member has them now, also if they have become dead letters. */
+/**
+ * Acknowledges the blocks of a committed transaction, even if another member holds them, or they are dead letters by
+ * now.
+ */
 function acknowledgeHandled (work: Work, blocks: readonly HandledBlock[]): void {
   const { state } = work
   const leases = new Map(
@@ -182,8 +191,8 @@ export function takeOver (state: GroupState, nowMs: number): void {
 }
 
 /**
- * Returns the keys whose deferred blocks should be read now, and where; undefined if there are none, or they aren't
- * needed yet.
+ * Returns the keys whose deferred blocks should be read again now, and the range of the source to search. Returns
+ * undefined if there are no such keys, or the group is paused.
  */
 export function neededKeys (
   state: GroupState
@@ -199,7 +208,7 @@ export function neededKeys (
   return { keys: new Set(state.recalls), range: { from, to: state.next.height } }
 }
 
-/** Returns the blocks that a session holds according to what it was sent. */
+/** Returns the leases that a session holds, as the messages that announce them. */
 export function holdings (state: GroupState, session: string): Array<Extract<GroupAnswer, { type: 'leased' }>> {
   return [...groupedBy(heldBy(state, session), ({ lease }) => lease)].map(([lease, spans]) =>
     leaseOf(state, session, lease, spans)
@@ -207,8 +216,8 @@ export function holdings (state: GroupState, session: string): Array<Extract<Gro
 }
 
 /**
- * Returns true if more of the source should be read: there is less of it than the largest credit of a member, and space
- * for it.
+ * Returns true if more of the source should be read: some member has more credit than the backlog has blocks, and the
+ * window has room.
  */
 export function needsSource (state: GroupState): boolean {
   const ahead = state.knownEnd.height - state.next.height
@@ -248,10 +257,10 @@ function setCredit (
   session.credit = Math.min(blocks, state.settings.order === 'any' ? CREDIT_MAX : ORDERED_CREDIT_MAX)
   if (isFirst === true) {
     session.hasEnded = false
-    session.toldPause = state.pause // its coordinator has just reported that
+    session.toldPause = state.pause // The coordinator sends the current pause at the start of each subscription.
   }
   if (session.credit === 0) {
-    // it can't continue, so another member takes over and may find out why
+    // The member accepts no blocks, so other members take over its claim, and its test of suspects.
     session.claim = undefined
     state.hasStrays = true
     state.testers.delete(id)
@@ -295,12 +304,15 @@ function skip (work: Work, heights: readonly Height[]): void {
   put(work, { type: 'skipped', runs })
 }
 
-/** Counts the blocks beyond a cut that aren't done as lost. The caller reads the source again from the new position. */
+/**
+ * Handles a recovery that has cut off the end of the source. The unfinished blocks beyond the cut count as lost. The
+ * caller then reads the source again from the group's new position.
+ */
 function cutOff (work: Work, { cut, to }: Extract<GroupEvent, { type: 'cut' }>): void {
   const { state } = work
   state.backlog = []
   if (state.next.height < cut) {
-    return // the group meets the recovery's seal like any other block
+    return // The group hasn't reached the cut yet, and will read the recovery's seal like any other block.
   }
 
   const letters = [...state.deadLetters.keys()].filter(height => height >= cut && height < to.height)
@@ -315,7 +327,7 @@ function cutOff (work: Work, { cut, to }: Extract<GroupEvent, { type: 'cut' }>):
   put(work, { type: 'taken', runs: [], keys: new Int32Array(0), to })
 }
 
-/** Notifies the members that hold them that these blocks no longer exist. */
+/** Notifies the members that hold any of these blocks that they have lost them. */
 function notifyLost ({ answers }: Work, spans: readonly Span[]): void {
   for (const [session, held] of groupedBy(spans.filter(({ isLeased }) => isLeased), ({ session }) => session)) {
     answers.push({ type: 'lost', session, runs: joined(held) })
@@ -330,7 +342,9 @@ function move (work: Work, { to }: Extract<GroupEvent, { type: 'move' }>): void 
   goOn(state)
 }
 
-/** There is more to do although the source has ended: members are notified again when that is done. */
+/**
+ * Call this when a group gets new work after its source has ended. Members are notified of the end again afterwards.
+ */
 function goOn ({ sessions }: GroupState): void {
   for (const session of sessions.values()) {
     session.hasEnded = false
@@ -351,7 +365,8 @@ function notifyEnded ({ state, answers }: Work): void {
 }
 
 /**
- * Notifies members that the group's pause begins or ends. The reason why its single blocks fail may change meanwhile.
+ * Notifies members when a pause begins, ends, or changes its kind. A new reason for the failures of a suspended group
+ * causes no message.
  */
 function notifyPaused ({ state, answers }: Work): void {
   const { pause } = state

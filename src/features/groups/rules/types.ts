@@ -14,25 +14,31 @@ export type GroupChange = Partial<Pick<GroupSettings, 'sessionTimeoutMs' | 'maxD
 export interface GroupSettings {
   /** the stream whose blocks are delivered */
   readonly source: StreamId
-  /** never changes: blocks that were completed out of order can't be put into one */
+  /** The order can't be changed, because blocks that were already completed out of order can't be put back in order. */
   readonly order: GroupOrder
   /** session timeout: how long a member may be silent before its blocks are given to others */
   readonly sessionTimeoutMs: number
   /** after so many failures a block becomes a dead letter; 0: never */
   readonly maxDeliveries: number
-  /** added to a lease's number to get its fencing token: larger in a group that was created again or recovered */
+  /**
+   * Is added to a lease's number to get its fencing token. It is a time, so it is larger in a group that was created
+   * again or recovered.
+   */
   readonly fenceBase: number
 }
 
 /**
- * A position in the source, with the hash of the block below it: another stream with the same name has another hash
- * there.
+ * A position in the source. It includes the hash of the block below it, so that a group notices if its source was
+ * replaced by another stream with the same name.
  */
 export interface SourcePosition {
   readonly height: Height
   /** 64 hex digits */
   readonly hash: string
-  /** among the survivors of a compacted source: deletes below this height don't concern the group, or were reported */
+  /**
+   * Is only set in the compacted part of a source. Tombstones that were dropped below this height don't concern the
+   * group, or were already reported as missed.
+   */
   readonly horizon?: Height | undefined
 }
 
@@ -40,15 +46,15 @@ export interface SourcePosition {
 export type GroupCommand =
   | { readonly type: 'created', readonly settings: GroupSettings, readonly start: SourcePosition }
   /**
-   * data blocks below `to.height` were read; `keys` are theirs in their order, 0 for none, if the group's order is
-   * `key`
+   * The group has read the source up to `to`, and has found the data blocks in `runs`. In order `key`, `keys` has the
+   * key hash of each of these blocks, or 0 for a block without a key.
    */
   | { readonly type: 'taken', readonly runs: readonly Run[], readonly keys: Int32Array, readonly to: SourcePosition }
   | { readonly type: 'leased', readonly session: string, readonly runs: readonly Run[] }
   | { readonly type: 'acked', readonly runs: readonly Run[] }
   /**
-   * `most`: most of these blocks in their next lease; 0: any number. `isPostponed`: a handler chose the delay, so the
-   * failure doesn't suggest that other blocks fail as well
+   * Blocks are free again. `most` limits how many of them their next lease may have; 0 means any number. `isPostponed`
+   * is true if a handler chose the delay, so that the failure is no sign of an outage.
    */
   | {
     readonly type: 'released',
@@ -59,8 +65,9 @@ export type GroupCommand =
     readonly isPostponed?: boolean
   }
   /**
-   * `token` is the block's, empty if it can no longer be read. `failed`: the block failed `maxDeliveries` times, its
-   * handler didn't reject it. `reason` may quote the block, so only `encryptedReason` is stored
+   * A block becomes a dead letter. `token` is empty if the block can no longer be read. `failed` is true if the block
+   * failed `maxDeliveries` times, and false if its handler rejected it. `reason` may quote the block, so only
+   * `encryptedReason` is stored.
    */
   | {
     readonly type: 'deadLettered',
@@ -74,17 +81,22 @@ export type GroupCommand =
   }
   /** dead letters are redelivered */
   | { readonly type: 'retried', readonly runs: readonly Run[] }
-  /** an admin has skipped these blocks, dead letters or not */
+  /** An admin has skipped these blocks, which may be dead letters. */
   | { readonly type: 'skipped', readonly runs: readonly Run[] }
-  /** the source has trimmed these, and everything from the group's position up to `to`, before they were handled */
+  /**
+   * The source has trimmed blocks before they were handled: those in `runs`, and all from the group's position to `to`.
+   */
   | { readonly type: 'trimmed', readonly runs: readonly Run[], readonly to: SourcePosition }
   | { readonly type: 'moved', readonly to: SourcePosition }
   /**
-   * these keys have so many waiting blocks that the later ones leave the state: they are read again once the earlier
-   * ones are done
+   * These keys have so many waiting blocks that their later blocks leave the state. The later blocks are read again
+   * once the earlier ones are done.
    */
   | { readonly type: 'deferred', readonly keys: readonly KeyFrom[] }
-  /** deferred blocks of these keys were read again up to a height: `runs` were found, and `keys` are theirs */
+  /**
+   * The source was searched up to `to` for deferred blocks of the `wanted` keys. `runs` were found, with the keys
+   * `keys`.
+   */
   | {
     readonly type: 'recalled',
     readonly wanted: Int32Array,
@@ -96,17 +108,17 @@ export type GroupCommand =
   | { readonly type: 'paused', readonly reason: string }
   | { readonly type: 'resumed' }
   /**
-   * Several blocks in a row failed and none was acknowledged, so the blocks aren't the cause. After `delayMs` the group
-   * hands out a single block, until one is acknowledged. `reason` may quote a block, so it isn't stored
+   * Several blocks in a row have failed, so the group assumes an outage. After `delayMs` it leases a single block, and
+   * it repeats that until a block is acknowledged. `reason` may quote a block, so it isn't stored.
    */
   | { readonly type: 'suspended', readonly reason?: string, readonly delayMs: number }
-  /** dead letters that failed only while nothing succeeded: each is delivered once more */
+  /** These dead letters may be victims of an outage, so each is delivered once more. */
   | { readonly type: 'restored', readonly runs: readonly Run[] }
   /** transactions that acknowledge blocks may write to these streams too */
   | { readonly type: 'targets', readonly targets: readonly StreamId[] }
   | { readonly type: 'snapshot', readonly snapshot: GroupSnapshot }
 
-/** A key, and the height from which its blocks are meant. */
+/** A key, and the height from which its blocks are deferred. */
 export interface KeyFrom {
   readonly key: number
   readonly from: Height
@@ -124,12 +136,13 @@ export interface AlikeRun extends Run {
   readonly keys?: Int32Array
   /** number of the last lease, 0 if there was none */
   readonly lease: number
-  /** the session that holds them, or held them last */
+  /** the session that holds the blocks, or held them last */
   readonly session: string
   readonly isLeased: boolean
   readonly failures: number
   /**
-   * most blocks of the next lease; 0: any number. A member died while holding them, and one of them may be the cause
+   * The maximum number of blocks in their next lease; 0 means any number. It is set for suspects: a member crashed
+   * while it held these blocks, and one of them may be the cause.
    */
   readonly most: number
 }
@@ -142,11 +155,11 @@ export interface EntryRun extends AlikeRun {
 /** A block that failed too often or was rejected, until an admin retries or skips it. */
 export interface KeyedDeadLetter {
   readonly height: Height
-  /** 0 for none */
+  /** the hash of the block's key; 0 if it has none */
   readonly key: number
-  /** of the block, empty if it can't be read any longer */
+  /** the block's token; empty if the block can no longer be read */
   readonly token: string
-  /** when it became a dead letter: distinguishes it from an earlier one of the same block */
+  /** when the block became a dead letter, which distinguishes this letter from an earlier one of the same block */
   readonly timestamp: Timestamp
   readonly deliveries: number
   /** see `encryptReason`; undefined if the block couldn't be read */
@@ -156,7 +169,7 @@ export interface KeyedDeadLetter {
 /** A block that failed since the last acknowledgement. */
 export interface FailedBlock {
   readonly height: Height
-  /** how often it had failed before that */
+  /** how often the block had failed before the last acknowledgement */
   readonly failuresBefore: number
 }
 
@@ -164,11 +177,12 @@ export interface FailedBlock {
 export interface Suspension {
   /** pause before the next block */
   readonly delayMs: number
-  /** number of the last lease before this pause: a later one is the single block's */
+  /** the number of the last lease before this pause. A lease with a higher number is that of the probe */
   readonly lease: number
   /**
-   * A single block that became a dead letter because it had failed `maxDeliveries` times before. If the next one, which
-   * is tried immediately, succeeds, this one caused the failures; otherwise it comes back
+   * The height of a probe that became a dead letter, because it had failed `maxDeliveries` times. The next probe is
+   * tried immediately. If that succeeds, the dead letter was the cause of the failures. Otherwise the dead letter comes
+   * back.
    */
   readonly setAside?: Height
 }
@@ -195,8 +209,8 @@ export interface GroupSnapshot {
 export type Settlement = 'done' | 'returned' | 'failed' | 'deadLettered' | 'trimmed'
 
 /**
- * The result of blocks of a lease: `failed` counts as a failure, `deadLettered` was rejected by the member, `trimmed`
- * is no longer in the source.
+ * A member's result for some blocks of a lease. `returned` gives them back without a failure, `failed` counts a
+ * failure, `deadLettered` means that the handler has rejected them, and `trimmed` that the source no longer has them.
  */
 export interface SettledLease {
   readonly lease: number
@@ -207,7 +221,7 @@ export interface SettledLease {
   readonly reason: string
 }
 
-/** Consecutive blocks of the source: either all data, or none. */
+/** Consecutive blocks of the source. Either all of them are data blocks, or none is. */
 export interface SourceBlocks extends Run, Pick<SourcePosition, 'horizon'> {
   readonly isData: boolean
   /** key of each block, 0 for none, if the group's order is `key` */
@@ -225,7 +239,7 @@ export interface HandledBlock {
 }
 
 export type GroupEvent =
-  /** the present time; comes before all other events of that time */
+  /** The clock has reached this time. A tick precedes every other event. */
   | { readonly type: 'tick', readonly nowMs: number }
   /** more of the source, directly after the previous blocks; `hasMore`: the next blocks already exist */
   | { readonly type: 'source', readonly blocks: readonly SourceBlocks[], readonly hasMore: boolean }
@@ -235,11 +249,11 @@ export type GroupEvent =
   | { readonly type: 'trim', readonly to: SourcePosition }
   /** a recovery has cut off the source's blocks from `cut` on, and it continues at `to` */
   | { readonly type: 'cut', readonly cut: Height, readonly to: SourcePosition }
-  /** a heartbeat of a member that may hold up to `blocks` blocks; `isFirst`: it has received nothing yet */
+  /** A heartbeat of a member that may hold up to `blocks` blocks. `isFirst` is true at the start of a subscription. */
   | { readonly type: 'credit', readonly session: string, readonly blocks: number, readonly isFirst?: boolean }
-  /** a member left, or its connection ended without that */
+  /** A member has left the group, or its connection has ended before it could leave. */
   | { readonly type: 'gone', readonly session: string, readonly hasLeft: boolean }
-  /** all leases that one message of a member settles, and its new credit @default unchanged */
+  /** A member reports the results of blocks. If `credit` is given, it is the member's new credit. */
   | {
     readonly type: 'settle',
     readonly id: number,
@@ -270,21 +284,24 @@ export type GroupAnswer =
     readonly runs: readonly Run[],
     readonly deliveries: number
   }
-  /** the session no longer holds these */
+  /** The session has lost these blocks. */
   | { readonly type: 'lost', readonly session: string, readonly runs: readonly Run[] }
   /** the source has ended, and all of it is done */
   | { readonly type: 'ended', readonly session: string }
-  /** the group's pause has begun, changed or, without `pause`, ended */
+  /** The group's pause has begun or changed. If `pause` is undefined, it has ended. */
   | { readonly type: 'paused', readonly session: string, readonly pause: GroupPause | undefined }
-  /** `lost`: blocks that another session has by now, or has had since; everything else was settled as requested */
+  /**
+   * A report is committed. `lost` has its blocks that another session holds, or has held since. The others were
+   * settled.
+   */
   | { readonly type: 'settled', readonly id: number, readonly lost: readonly Run[] }
 
 /** Why a group delivers no blocks at the moment. */
 export interface GroupPause {
   readonly reason: string
   /**
-   * `true`: blocks failed in a row, and the group resumes as soon as a single one, which it tries from time to time,
-   * succeeds. `false`: an admin has to resume it
+   * True if several blocks in a row have failed. The group then tries a single block from time to time, and resumes as
+   * soon as one succeeds. False if an admin has paused the group, or it has too many dead letters.
    */
   readonly resumesItself: boolean
 }
@@ -298,6 +315,6 @@ export interface GroupReady {
 export interface CommittedPosition {
   readonly group: string
   readonly stream: StreamId
-  /** all below it is done */
+  /** the group has done all blocks below this height */
   readonly height: Height
 }

@@ -15,6 +15,7 @@ export interface Work {
   readonly broken: GroupRule | undefined
 }
 
+/** Applies a command to the state, and adds it to the commands that the coordinator will write. */
 export function put ({ state, commands }: Work, command: GroupCommand): void {
   state.apply(command)
   commands.push(command)

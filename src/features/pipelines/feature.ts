@@ -3,7 +3,7 @@ import { CopyFinder } from './node/copy-finder.js'
 import { COPIES } from './protocol/calls.js'
 import type { Feature } from '../../node/feature.js'
 
-/** Pipelines run in clients. A node only finds them for an erasure. */
+/** Pipelines run in clients. A node's only task is to list the pipelines that have copied a stream, for an erasure. */
 export const pipelines: Feature = {
   name: 'pipelines',
   create (core) {
@@ -15,7 +15,7 @@ export const pipelines: Feature = {
       }
     })
 
-    // a pipeline's copies are blocks of its target, which are erased there
+    // The feature holds no data itself. A pipeline's copies are ordinary blocks of its target, and are erased there.
     return { services: [], protocols: [copies], copies: 'none' }
   }
 }

@@ -7,32 +7,32 @@ import type { TargetPlace } from './pb/pipeline.pb.js'
 
 const DOMAIN = fromText('catenary/pipeline/1')
 
-/** A pipeline's position in one partition of its source. */
+/** A pipeline's position in one partition of its source, and in each partition of its target. */
 export interface PipelinePlace {
   /** height in the source below which all blocks are done */
   readonly upTo: Height
-  /** by the target's partition */
+  /** what the pipeline has written to each partition of the target, by partition number */
   readonly targets: readonly TargetPlace[]
 }
 
 /** A checkpoint: a block of a pipeline's own stream. */
 export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
-  /** id of the instance, 32 hex digits */
+  /** the random id of the instance that wrote the checkpoint, 32 hex digits */
   readonly run: string
   readonly peer: string
   readonly source: StreamId
   readonly target: StreamId
-  /** height in the source where it began */
+  /** the height in the source at which the pipeline began */
   readonly begun: Height
-  /** the horizon of a compacted source at that time */
+  /** the horizon that a compacted source had when the pipeline began */
   readonly horizon?: Height | undefined
-  /** number of starts and changes of the instance */
+  /** how many times an instance has started the pipeline or taken it over */
   readonly runs: number
   /** true if no instance is working */
   readonly released: boolean
   /**
-   * true if the position and the start come from another peer's checkpoint, and haven't been compared with the target
-   * yet
+   * True if the position and the start may be wrong, and haven't been compared with the target yet. That is the case if
+   * they come from another peer's checkpoint, or from before a recovery of the target.
    */
   readonly doubted: boolean
 }
@@ -47,7 +47,7 @@ export function heightBehind (sequence: Sequence): Height {
   return Number(sequence)
 }
 
-/** Encodes a checkpoint and signs it as the peer that works. */
+/** Encodes a checkpoint, and signs it with the key of the working instance. */
 export async function signPipelineCheckpoint (
   checkpoint: PipelineCheckpoint,
   stream: StreamId,
@@ -57,8 +57,8 @@ export async function signPipelineCheckpoint (
 }
 
 /**
- * Returns true if that peer wrote the checkpoint for this stream: any client that may append to the stream can write
- * one.
+ * Returns true if `peer` has signed the checkpoint for this stream. The check is needed because any client that may
+ * append to the pipeline's stream can write a checkpoint.
  */
 export async function isCheckpointOf (
   peer: string,

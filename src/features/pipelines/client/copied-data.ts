@@ -1,4 +1,4 @@
-/** What a pipeline makes of a block, and where that goes. By default it copies the content. */
+/** Computes what a pipeline writes for a block, and to which partition. By default, it copies the block's content. */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
@@ -7,8 +7,9 @@ import type { StreamBlock } from '../../../client/read/block.js'
 import type { BlockData } from '../../../client/write/block-data.js'
 
 /**
- * Returns the data for one block, or nothing. It is called once for each block. After a crash, an outage of the target
- * or a takeover by a client with another key, it is called again for some, and must then return the same key.
+ * Returns the data to write for one block, or nothing to leave the block out. It is usually called once for each block.
+ * It is called again for some blocks after a crash, an outage of the target, or a takeover by a client with another
+ * key. It must then return a record with the same key, so that the result goes to the same partition.
  */
 export type MapBlock = (block: StreamBlock) => BlockData | null | undefined | Promise<BlockData | null | undefined>
 
@@ -61,8 +62,9 @@ function isThenable<T> (value: T | PromiseLike<T>): value is PromiseLike<T> {
 type Described = { readonly settings: Pick<Settings, 'name' | 'content' | 'placedKeys'> }
 
 /**
- * Returns the map of a copy. Records stay as they are, bytes become the value of a record, and of a record its value is
- * written into a stream of bytes. A tombstone has no value, so the copy stops there.
+ * Returns the map of a pipeline that only copies. Between streams of the same kind, the data stays as it is. Bytes
+ * become the value of a record, and a record's value is written into a stream of bytes. A tombstone has no value, so
+ * copying it into a stream of bytes stops the pipeline.
  */
 function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapBlock {
   if (source.content === target.content || (source.content !== 'records' && target.content !== 'records')) {
@@ -84,7 +86,8 @@ function copyBetween ({ settings: source }: Described, { settings: target }: Des
 }
 
 /**
- * Rejects data that a map returned as it was read, if the target would take it for something else.
+ * Catches a common mistake: a map that returns `block.data` unchanged, although only one of the two streams has
+ * records. The target would misread these bytes.
  *
  * @throws {InvalidArgumentError} with the remedy
  */

@@ -6,8 +6,9 @@ import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 
 /**
- * A dead-letter stream has a series of producers, because the letters come in any order. So many are looked for beyond
- * the last one that was seen: the blocks of the first ones may have been trimmed.
+ * A dead-letter stream is written by a series of producers, because the letters come in any order. The search looks for
+ * this many producers beyond the last one that it has seen, because the blocks of the first producers may have been
+ * trimmed.
  */
 const PRODUCERS_AHEAD = 64
 
@@ -17,32 +18,37 @@ interface Origin {
   /** heights in the source, ascending */
   readonly ranges: readonly HeightRange[]
   readonly pipelines: readonly string[]
-  /** also returns blocks that are already erased, of which others may have been made @default false */
+  /** also returns blocks that are already erased, because they may have copies in further streams @default false */
   readonly withErased?: boolean
-  /** also returns the blocks for which this returns true, whatever they were made of. It gets no erased ones */
+  /**
+   * Selects further blocks of the pipelines, whichever source blocks they were made of. It isn't called for erased
+   * blocks.
+   */
   readonly isAlsoWanted?: (data: Uint8Array, sourceHeight: Height) => boolean
 }
 
 export interface DerivedBlock {
   readonly height: Height
   readonly token: string
-  /** height of the block in the source that it was made of */
+  /** the height of the source's block from which this block was made */
   readonly sourceHeight: Height
   readonly isErased: boolean
 }
 
-/** Returns the name of one of the producers that write a dead-letter stream. Row 0 is the first one's own name. */
+/**
+ * Returns the name of one of the producers that write a dead-letter stream. The producer in row 0 has the name `first`.
+ */
 export function producerNameInSeries (first: string, row: number): string {
   return row === 0 ? first : `${first}\0${row}`
 }
 
-/** Returns the blocks in `target` that were made of these blocks. Reads all of the target, if there is a pipeline. */
+/** Returns the blocks in `target` that the pipelines have made of the given blocks. It reads the whole target. */
 export async function derivedFrom (
   { source, ranges, pipelines, withErased = false, isAlsoWanted }: Origin,
   target: Pick<Partition, 'batches'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
-  /** by producer id: the name of its series, and its place in it */
+  /** for each producer id: the name of the first producer in its series, and its own row */
   const producers = new Map<string, { readonly first: string, readonly row: number }>()
   const ends = new Map<string, number>()
   const lookAhead = (first: string, from: number): void => {
@@ -64,7 +70,7 @@ export async function derivedFrom (
         continue
       }
       lookAhead(producer.first, producer.row + 1)
-      // such a block's sequence is one more than the height that it was made of
+      // The sequence of a pipeline's block is the height of its source block plus one.
       for (const cursor = new BlockCursor(frame); cursor.next();) {
         if (
           ((withErased || !cursor.isErased) && isIn(ranges, cursor.sequence - 1)) ||

@@ -1,6 +1,7 @@
 /**
- * Requests the erasure of what a pipeline or a group has made of blocks that were erased in its source. Forwards only
- * erasures that are due, so that one which is canceled never reaches the target.
+ * Passes erasures on from a source to its copies. When blocks of the source are erased, it requests the erasure of what
+ * a pipeline or a group has made of them in the target. It waits until an erasure is due, so that a canceled erasure
+ * never reaches the target.
  */
 import PQueue from 'p-queue'
 import { pause } from '../../../base/deadline.js'
@@ -20,9 +21,12 @@ import type { Partition } from '../../../client/partition.js'
 
 /** interval between two lists of the source's erasures, in ms */
 export const LOOK_EVERY_MS = 10_000
-/** pause after a failure that an operator has to mend, in ms: the next attempt reads the whole target again */
+/**
+ * The pause after a failure that an operator has to fix, in ms. It is long, because each attempt reads the whole
+ * target.
+ */
 const REFUSED_MS = 10 * 60_000
-/** most blocks in one request: well below the 10,000 per day that the permission `erase` allows */
+/** the maximum number of blocks in one request, well below the 10,000 per day that the permission `erase` allows */
 const BLOCKS_AT_ONCE = 2_048
 const SEARCHED_AT_ONCE = 4
 
@@ -67,11 +71,11 @@ export class ErasureForwarder {
   async run (signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const isRefused = !await this.forwardOrWarn(signal)
-      await pause(this.#options.clock, isRefused ? REFUSED_MS : LOOK_EVERY_MS, signal).catch(() => {/* it ends */})
+      await pause(this.#options.clock, isRefused ? REFUSED_MS : LOOK_EVERY_MS, signal).catch(() => {/* aborted */})
     }
   }
 
-  /** Like `forward`, but doesn't throw. Warns and returns false after a failure that an operator has to mend. */
+  /** Like `forward`, but doesn't throw. Warns and returns false after a failure that an operator has to fix. */
   async forwardOrWarn (signal: AbortSignal): Promise<boolean> {
     const { source, targets: [target] } = this.#options
     try {
@@ -103,7 +107,8 @@ export class ErasureForwarder {
       return
     }
 
-    // asked after the list: a block that is read from now on has no data
+    // This is asked after the erasures were listed. A block that the pipeline reads later has no data, so it gets no
+    // copy.
     const coming = await unwritten(signal)
     const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
     const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
@@ -128,7 +133,8 @@ export class ErasureForwarder {
           )
         }
         this.#openErasures--
-        // several erasures can become due at the same height
+        // Several erasures can become due at the same height, and `#erasedTo` may only pass that height after all of
+        // them.
         if (failure == null && ready[index + 1]?.due !== erasure.due) {
           this.#erasedTo = erasure.due! + 1
         }
@@ -164,7 +170,10 @@ export class ErasureForwarder {
     }
   }
 
-  /** Returns the due erasures that aren't forwarded yet. A majority confirms them if one node lists any. */
+  /**
+   * Returns the due erasures that aren't forwarded yet. It first asks a single node, which is cheap. Only if that node
+   * reports a change does it ask a majority.
+   */
   async #open (signal: AbortSignal): Promise<Erasure[]> {
     const { source } = this.#options
     if ((dueOf(await source.erasures.list({ signal })).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
@@ -172,7 +181,8 @@ export class ErasureForwarder {
     }
     const due = await source.erasures.confirmedDue(signal)
     if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
-      this.#erasedTo = 0 // the source's nodes were restored from older disks, and its catalog uses the heights again
+      // The source's nodes were restored from older disks, so their catalog uses the same heights again.
+      this.#erasedTo = 0
     }
 
     return due.filter(erasure => erasure.due! >= this.#erasedTo)
@@ -182,7 +192,10 @@ export class ErasureForwarder {
     return `${this.#options.source.id.slice(0, 16)}/${height}`
   }
 
-  /** Requests an erasure with the delay of the source's, or with the usual one if a shorter one isn't permitted. */
+  /**
+   * Requests the erasure of copies, with the same delay as the source's erasure had. If the target doesn't permit so
+   * short a delay, it uses the default delay.
+   */
   async #request (
     target: Target,
     copies: readonly DerivedBlock[],

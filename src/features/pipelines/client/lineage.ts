@@ -15,7 +15,10 @@ export interface LineageOptions {
   readonly source: Partition
   readonly target: Partition
   readonly name: string
-  /** returns what this partition of the target should have for a block, to verify the data and the omitted blocks */
+  /**
+   * Returns what this partition of the target should have for a source block. If it is given, the data and the omitted
+   * blocks are verified too.
+   */
   readonly made?: ((block: StreamBlock) => Promise<Uint8Array | undefined>) | undefined
   /** height in the source where the pipeline began */
   readonly begun: Height
@@ -35,7 +38,7 @@ export interface LineageReport {
   readonly ofLostBlocks: number
   /** number of the target's blocks whose data, or that of their source blocks, was erased since */
   readonly erased: number
-  /** `map` was called again for each block, with the same results */
+  /** true if `map` was called again for each block, and returned the same results */
   readonly isMapChecked: boolean
 }
 
@@ -56,7 +59,10 @@ export async function checkLineage (
   let notCheckable = 0
   let ofLostBlocks = 0
   let erased = 0
-  /** false if the target's first blocks were trimmed, and with them the results of the source's first ones */
+  /**
+   * false while source blocks can't be checked for omissions, because their results may have been trimmed from the
+   * target
+   */
   let isWhole = await firstUncompacted(target, signal) === 0
   let last: Sequence = 0
   let at: Height = 0
@@ -145,7 +151,7 @@ export async function firstKept (source: Partition, signal: AbortSignal | undefi
   }
 }
 
-/** Returns the height from which a stream has all its blocks. */
+/** Returns the height from which a stream still has all its blocks, because none was trimmed or compacted. */
 async function firstUncompacted (stream: Partition, signal: AbortSignal | undefined): Promise<Height> {
   return await horizonOf(stream, signal) || await firstKept(stream, signal)
 }

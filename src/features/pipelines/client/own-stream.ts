@@ -9,19 +9,19 @@ import type { Producer } from '../../../client/write/sequence-writer.js'
 const SEGMENT_BYTES = 1024 * 1024
 const KEPT_BYTES = 4 * 1024 * 1024
 
-/** the run in the checkpoint of a dead-letter stream; those of pipelines are random */
+/** the instance id in the checkpoint of a dead-letter stream. The instances of pipelines have random ids */
 export const DEAD_LETTERS_RUN = '00'.repeat(16)
 
 export interface OwnStreamOptions {
   readonly target: Partition
-  /** of the pipeline */
+  /** the pipeline's name */
   readonly name: string
   readonly streams: StreamsOfCluster
 }
 
 /**
- * Opens a pipeline's own stream, and creates it if it doesn't exist. A client that may append to it may write to the
- * target as that pipeline.
+ * Opens a pipeline's own stream, which has its checkpoints, and creates it if it doesn't exist. A client that may
+ * append to this stream may also write to the target under the pipeline's producer.
  */
 export async function openPipelineStream (
   { target, name, streams }: OwnStreamOptions,
@@ -39,7 +39,7 @@ export async function openPipelineStream (
   }, signal)
 }
 
-/** Opens a stream, and creates it with these settings if it doesn't exist. An existing one keeps its own. */
+/** Opens a stream, and creates it with these settings if it doesn't exist. An existing stream keeps its settings. */
 export async function openOrCreate (
   streams: StreamsOfCluster,
   name: string,
@@ -57,7 +57,10 @@ export async function openOrCreate (
   return await streams.createPartition(name, settings, { ifExists: 'open', acceptDifferences: true, signal })
 }
 
-/** Writes the origin of the copies in the form of a pipeline's checkpoint, which `pipeline verify` uses. */
+/**
+ * Records from which stream a target's copies come, unless that is recorded already. The record has the form of a
+ * pipeline's checkpoint, so that `pipeline verify` and erasures find the copies.
+ */
 export async function recordOrigin (
   own: Partition,
   source: StreamId,
@@ -91,7 +94,10 @@ export async function recordOrigin (
   )
 }
 
-/** Returns the producer of what the pipeline `name` makes of the partition `source`. It belongs to no client's key. */
+/**
+ * Returns the producer under which the pipeline `name` writes its results for the partition `source`. It doesn't depend
+ * on a client's key, so any instance can continue it.
+ */
 export function producerOf (name: string, source: StreamId): Producer {
   const producerName = pipelineProducerName(name, source)
 

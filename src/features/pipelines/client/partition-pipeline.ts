@@ -1,8 +1,10 @@
 /**
- * Transforms one partition of a pipeline's source, exactly once. Each written block has the height of its source block
- * plus one as its sequence, under a producer that only this partition's pipeline uses. So each partition of the target
- * shows the progress itself, and rejects duplicates of any instance. The pipeline's own stream records the lowest
- * height whose result any of them may still lack.
+ * Transforms one partition of a pipeline's source, so that the target gets each result exactly once.
+ *
+ * All results are written under a producer that belongs to this pipeline and this source partition. A result's sequence
+ * is the height of its source block plus one. So the target itself shows how far the pipeline has got, and it rejects
+ * duplicates, whichever instance sends them. The checkpoints in the pipeline's own stream record the lowest height
+ * whose result may still be missing in some partition of the target. A new instance continues from there.
  */
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
@@ -39,14 +41,16 @@ export interface PartitionPipelineOptions {
   readonly targets: readonly Partition[]
   /** the target's first partition, which has the pipeline's own stream */
   readonly firstTarget: Partition
-  /** returns the only partition of the target that it writes to, as long as the blocks keep their partitions */
+  /** Returns the only partition of the target that this pipeline writes to; undefined if it may write to several. */
   readonly onlyTarget: () => number | undefined
   readonly route: RouteBlock
   /** where a new pipeline begins */
   readonly from: From
-  /** the partition was added after the pipeline had begun, which therefore needs all its blocks */
+  /** true if the source partition was added after the pipeline had begun. The pipeline then reads it from its start */
   readonly isAdded: boolean
-  /** returns heights in the target's partitions, above which a new pipeline writes */
+  /**
+   * Returns the current end of each partition of the target. A new pipeline has written nothing below these heights.
+   */
   readonly targetEnds: () => Promise<readonly Height[]>
   readonly onProgress: (upTo: Height) => void
 }
@@ -58,18 +62,18 @@ const ASKED_AT_ONCE = 8
 /** minimum time between two checkpoints, in ms */
 const CHECKPOINT_PAUSE_MS = 1_000
 /**
- * number of these pauses between two scans of other writers' blocks in the target: once they are trimmed, it can't be
- * checked that none of them was the pipeline's
+ * After this many pauses between checkpoints, the pipeline checks that the target's new blocks are all from other
+ * writers. It must do so regularly, because the check is no longer possible once these blocks are trimmed.
  */
 const LOOK_PAUSES = 60
-/** limit for blocks in flight when a pipeline is stopped, in ms */
+/** how long a pipeline that is stopped waits for its blocks in flight, in ms */
 const DRAIN_MS = 5_000
 /** number of attempts to map and write a block */
 const MAP_TRIES = 6
 
 /**
- * Returns true if another instance has written, or the target is temporarily unreachable: the pipeline then reads its
- * position again.
+ * Returns true for an error after which the pipeline reads its position again and continues. That is the case if
+ * another instance has written, a recovery has cut off blocks, or a stream is temporarily unreachable.
  */
 function isPassing (err: unknown): boolean {
   return err instanceof HeldElsewhere || err instanceof SequenceGapError || err instanceof SequenceTakenError ||
@@ -98,9 +102,11 @@ export class PartitionPipeline {
   async run (signal: AbortSignal, closing: AbortSignal): Promise<void> {
     const { name, source, firstTarget: target, from, isAdded, targetEnds } = this.#options
     const { connector: { signer, verify }, streams } = target.context
-    // looked up once: keeps its value if the pipeline is deleted meanwhile and starts again
+    // The start is looked up only once, so that it stays the same if the pipeline is deleted meanwhile and starts
+    // again.
     let begun: Height | undefined = isAdded ? 0 : undefined
-    // blocks that were trimmed before it began don't matter
+    // `start` means the first block that is kept, because blocks that were trimmed before the pipeline began don't
+    // matter.
     const begin = async (): Promise<Height> => {
       if (from === 'start' && !isAdded) {
         return await firstKept(source, signal)
@@ -156,11 +162,14 @@ class Run {
   readonly #options: PartitionPipelineOptions
   readonly #clock: Clock
   readonly #lock: PipelineLock
-  /** as it was when the lock was taken */
+  /** the checkpoint as it was when this instance took the lock */
   readonly #noted: PipelineCheckpoint
   readonly #stopping: AbortSignal
   readonly #ending: AnySignal
-  /** by the target's partition. A lane is opened for its first block, unless it decides where the run begins */
+  /**
+   * The lanes by the target's partition. A lane is opened when it gets its first block. The lanes that determine where
+   * the run continues are opened at the start.
+   */
   readonly #lanes = new Map<number, TargetLane>()
   /** all blocks of the source below this height were left out, or given to a lane */
   #reached = 0
@@ -191,7 +200,9 @@ class Run {
     }
   }
 
-  /** the height below which every block is acknowledged or left out, and what the target has */
+  /**
+   * the height below which every source block is acknowledged or left out, and the last result in each target partition
+   */
   get #place (): PipelinePlace {
     const lacking = [...this.#lanes.values()].map(({ writer }) => (writer.firstUnacked ?? Infinity) - 1)
     const targets = this.#options.targets.map((_, index) =>
@@ -202,9 +213,9 @@ class Run {
   }
 
   /**
-   * Returns the height from which the run continues. The checkpoint of another peer isn't trusted: blocks that it
-   * wrongly reports as done would be missing in the target. So the pipeline then continues after its last block in each
-   * partition, and processes the blocks again that were left out since.
+   * Returns the height from which the run continues. A checkpoint of another peer isn't trusted, because any block that
+   * it wrongly reports as done would be missing in the target. In that case the run continues after the pipeline's last
+   * block in each target partition, and maps the blocks again that were left out since.
    */
   async #findPlace (begin: () => Promise<Height>): Promise<Height> {
     const { source, targets } = this.#options
@@ -215,19 +226,20 @@ class Run {
     )
     const lanes = await inParallel(deciding, ASKED_AT_ONCE, async index => ({ index, lane: await this.#open(index) }))
     const first = doubted ? Math.min(begun, await begin()) : begun
-    // for trimmed blocks the checkpoint is the only information
+    // Trimmed blocks can't be mapped again, so even a doubted checkpoint is believed for them.
     const floor = doubted ? Math.max(first, Math.min(upTo, await firstKept(source, this.#ending.signal))) : first
     if (doubted) {
       this.#lock.endDoubt(first)
     }
     const needs = lanes.map(({ index, lane }) => {
       const { last } = lane.place
-      // it also processes blocks again that were left out after a block which is no longer in the target
+      // If the target has lost results that the checkpoint counts, the run continues directly after the last result
+      // that is left.
       return Math.max(heightBehind(last), doubted || last < (noted[index]?.last ?? 0) ? floor : upTo)
     })
 
-    // a source may have grown since `onlyTarget` was decided, and the other partitions need all blocks after the
-    // checkpoint
+    // The source may have got more partitions since `onlyTarget` was decided. The other target partitions then need all
+    // blocks after the checkpoint.
     return Math.min(...needs, ...targets.length > 1 && !doubted ? [upTo] : [])
   }
 
@@ -284,11 +296,11 @@ class Run {
         this.#flush()
       }
       await this.#drained(signal)
-      await erasures.forwardOrWarn(signal) // the source has ended, so nothing else would
+      await erasures.forwardOrWarn(signal) // The source has ended, so this is the last chance to forward its erasures.
     } catch (err) {
       ended = this.#stopping.aborted ? undefined : { by: this.#failure ?? err }
       this.#ending.abort(err as Error)
-      // the blocks that were already mapped may be written, whatever the reason of the end
+      // The blocks that were already mapped get some time to be written, whatever has ended the run.
       await withDeadline(
         clock,
         DRAIN_MS,
@@ -296,7 +308,7 @@ class Run {
         async signal => {
           await this.#drained(signal)
         }
-      ).catch(() => {/* the next one finds out */})
+      ).catch(() => {/* the next run finds out which blocks were written */})
     } finally {
       this.#ending.abort(new Error('the pipeline has stopped'))
       await Promise.all([checkpointing, forwarding])
@@ -304,7 +316,7 @@ class Run {
     const limit = new AnySignal(clock.timeout(DRAIN_MS), closing)
     const last = { ...this.#place, ...erasures.state }
     await unlessAborted(lock.write(last, { released: true, signal: limit.signal }), limit.signal).catch(
-      () => {/* others notice that it sends no heartbeats */}
+      () => {/* other instances take over when the checkpoints stop */}
     )
     limit.release()
     if (ended != null) {
@@ -349,11 +361,11 @@ class Run {
     const { name, route } = this.#options
     const { signal } = this.#ending
     let tries = 0
-    /** false while the target is asked, whose errors aren't those of the map */
+    /** false while a lane is being opened, so that an error of the target isn't retried as an error of the map */
     let isMapping = true
     const lane = await retry(async () => {
       const routed = await (tries++ === 0 ? first : route)(block)
-      // a block that arrives after the last checkpoint would be mapped again by the next run
+      // After the run has ended, a result isn't written, because the last checkpoint wouldn't include it.
       signal.throwIfAborted()
       if (routed == null) {
         this.#reached = block.height + 1
@@ -382,12 +394,13 @@ class Run {
     let checkpointedMs = clock.nowMs()
     for (let pauses = 1;; pauses++) {
       await pause(clock, CHECKPOINT_PAUSE_MS, signal)
-      this.#flush() // the next batch of the source may take long
+      this.#flush() // Buffered results are sent now, because the source's next batch may take long.
       if (pauses % LOOK_PAUSES === 0) {
-        // in parallel: there may be much to read, and an instance without heartbeats loses its lock
+        // The check runs in the background. It may have much to read, and an instance that writes no checkpoints loses
+        // its lock.
         looking ??= inParallel([...this.#lanes.values()], 1, async lane => {
           await lane.look(signal).catch((err: unknown) => {
-            // after any other error, it looks again soon
+            // Other errors are ignored, because the check is repeated soon.
             if (err instanceof LostBlocksError) {
               this.#fail(err)
             }

@@ -23,7 +23,7 @@ import type { StreamBlock } from '../../../client/read/block.js'
 /** A pipeline's state in one partition of its source, at its last checkpoint. */
 export interface PipelineReport {
   readonly name: string
-  /** id of the stream that it reads */
+  /** the id of the stream that the pipeline reads */
   readonly source: StreamId
   /** height in the source below which all blocks are done */
   readonly upTo: Height
@@ -31,20 +31,23 @@ export interface PipelineReport {
   readonly end?: Height
   /** number of the source's blocks from `upTo` to `end` */
   readonly lag?: number
-  /** false if it was stopped, or hasn't written a checkpoint for so long that another instance may take over */
+  /** false if the pipeline was stopped, or has written no checkpoint for so long that another instance may take over */
   readonly isRunning: boolean
-  /** true if a group copies its dead letters this way. Then nothing runs, and `upTo` stays 0 @default false */
+  /**
+   * True if this is no real pipeline, but a group that copies its dead letters. No instance runs then, and `upTo` stays
+   * 0. @default false
+   */
   readonly isDeadLetters?: boolean
   /** peer id of the current or last instance */
   readonly peer: string
-  /** number of starts and changes of the instance */
+  /** how many times an instance has started the pipeline or taken it over */
   readonly runs: number
   /**
-   * number of the source's due erasures that it hasn't requested in the target yet; more than 0 for long if it lacks
-   * the permission `erase` there
+   * The number of the source's due erasures that the pipeline hasn't requested in the target yet. If it stays above 0,
+   * the pipeline probably lacks the permission `erase` on the target.
    */
   readonly openErasures: number
-  /** microseconds since 1970 */
+  /** the time of the last checkpoint, in microseconds since 1970 */
   readonly notedAt: Timestamp
 }
 
@@ -54,12 +57,12 @@ export interface PipelineReport {
 export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
   /** position in the source below which all blocks are done */
   readonly upTo: ExactPosition
-  /** by the partitions of the source that it has begun */
+  /** one report for each partition of the source on which the pipeline has begun */
   readonly partitions: ReadonlyArray<PipelineReport & { readonly partition: number }>
 }
 
 export interface VerifyPipelineOptions {
-  /** the stream that it reads, if that is in another cluster */
+  /** the stream that the pipeline reads. It is only needed if that stream is in another cluster */
   readonly source?: StreamHandle | undefined
   /** the pipeline's `map`, which is called again to verify the data and the omitted blocks */
   readonly map?: MapBlock | undefined
@@ -87,7 +90,11 @@ export class PipelineHandle {
     this.#target = target
   }
 
-  /** Returns the state at its last checkpoints. @throws {StreamNotFoundError} if it doesn't exist */
+  /**
+   * Returns the pipeline's state at its last checkpoints.
+   *
+   * @throws {StreamNotFoundError} if the pipeline doesn't exist
+   */
   async info (options?: CallOptions): Promise<PipelineInfo> {
     const { signal } = CALL_OPTIONS.info.of(options)
     const partitions = await this.#each(signal, async (part, partition) => ({
@@ -124,8 +131,8 @@ export class PipelineHandle {
   }
 
   /**
-   * Deletes the pipeline's checkpoints; its blocks stay in the target. Stop the pipeline before: a running one starts
-   * again after its last block.
+   * Deletes the pipeline's checkpoints. The blocks that it has written stay in the target. Stop the pipeline first,
+   * because a running pipeline would continue after its last block.
    */
   async delete (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.delete.of(options)
@@ -158,7 +165,11 @@ export async function listPipelines (target: Partitions, signal: AbortSignal | u
   return [...new Set((await partsOfPipelines(target, signal)).map(({ name }) => wholePipelineName(name)))]
 }
 
-/** Lists the own streams of pipelines. Those of a later partition belong to pipelines that write only to that one. */
+/**
+ * Lists the pipelines that write to a target, by the names of their own streams. A pipeline whose own stream belongs to
+ * partition 0 writes to the whole target. A pipeline whose own stream belongs to a later partition writes only to that
+ * partition.
+ */
 async function partsOfPipelines (
   target: Partitions,
   signal: AbortSignal | undefined
@@ -196,7 +207,11 @@ export class PartHandle {
     this.#target = target
   }
 
-  /** Returns the state at its last checkpoint. @throws {StreamNotFoundError} if it doesn't exist */
+  /**
+   * Returns the pipeline's state at its last checkpoint.
+   *
+   * @throws {StreamNotFoundError} if the pipeline doesn't exist
+   */
   async info (options?: CallOptions): Promise<PipelineReport> {
     const { signal } = CALL_OPTIONS.info.of(options)
     const { clock } = this.#target.context.options
@@ -246,7 +261,7 @@ export class PartHandle {
     }
     const sum = sumOf(reports)
 
-    // the first partition counts the blocks of the others as left out
+    // The check of partition 0 counts the blocks that went to other partitions as left out, so they are subtracted.
     return { ...sum, leftOut: Math.max(0, reports[0]!.leftOut - (sum.blocks - reports[0]!.blocks)) }
   }
 

@@ -1,7 +1,8 @@
 /**
- * Selects the one instance of a pipeline that works, by the pipeline's own stream: its last checkpoint names the
- * instance, and each checkpoint is conditional on the previous one. This only saves duplicate work: the target accepts
- * each block once, whichever instances write.
+ * Lets only one instance of a pipeline work at a time. The last checkpoint in the pipeline's own stream names the
+ * working instance, and each checkpoint is appended on the condition that no other has come first. The lock only saves
+ * duplicate work. Correctness doesn't depend on it, because the target accepts each block once, whichever instances
+ * write.
  */
 import { unlessAborted } from '../../../base/abort.js'
 import { InvalidArgumentError, StreamRemovedError, TailMismatchError } from '../../../base/errors.js'
@@ -18,12 +19,15 @@ export const SILENT_MS = 15_000
 
 export interface Instance {
   readonly run: string
-  /** key of the peer that runs it */
+  /** the key of the peer that runs the instance */
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly source: StreamId
   readonly target: StreamId
-  /** returns true if a recovery may have cut off blocks that a checkpoint from before it counts as written */
+  /**
+   * Returns true if the target has had a recovery since a checkpoint, which may have cut off blocks that it counts as
+   * written.
+   */
   readonly isOvertaken: (place: PipelinePlace) => Promise<boolean>
   /** returns the positions in source and target where a new pipeline begins */
   readonly start: () => Promise<Pick<PipelineCheckpoint, 'begun' | 'targets'>>
@@ -48,10 +52,11 @@ export class PipelineLock {
   }
 
   /**
-   * Waits until no other instance works. Doesn't wait for an earlier instance with the same key, which has presumably
-   * been stopped or killed.
+   * Takes the lock, after waiting until no other instance works. At its start, an instance doesn't wait for an earlier
+   * instance with the same key, which has presumably been stopped or killed.
    *
-   * @param isStart - false for an instance that has lost the lock to another: that one is working
+   * @param isStart - false if this instance has lost the lock before. The instance that took it is then known to be
+   *   working
    * @throws {InvalidArgumentError} if the pipeline reads another stream
    */
   static async take (
@@ -68,7 +73,8 @@ export class PipelineLock {
         throw new InvalidArgumentError(`${log.name} is of a pipeline that reads ${last.source}, not ${source}`)
       }
       if (last == null || last.released || isSilent || last.run === run || (isStart && last.peer === peer)) {
-        // the name may belong to another target now
+        // The checkpoint only counts if it is for this target. The target's name may have belonged to another stream
+        // before.
         const place = last?.target === target
           ? last
           : await start().then(begin => ({ ...begin, upTo: begin.begun, runs: 0 }))
@@ -87,7 +93,8 @@ export class PipelineLock {
           runs: place.runs + 1,
           released: false,
           doubted,
-          // another peer's word could keep erased data in the target
+          // A doubted checkpoint may wrongly claim that erasures were forwarded, which would keep erased data in the
+          // target.
           erasedTo: place === last && !doubted ? last.erasedTo : 0,
           openErasures: place === last ? last.openErasures : 0
         }
@@ -127,14 +134,17 @@ export class PipelineLock {
   }
 
   /**
-   * Writes a checkpoint. @throws {HeldElsewhere} also if the pipeline was deleted meanwhile, so that it begins again
+   * Writes a checkpoint.
+   *
+   * @throws {HeldElsewhere} if another instance has taken the lock. It is also thrown if the pipeline was deleted
+   *   meanwhile, so that the caller starts again
    */
   async write (
     place: PipelinePlace & Partial<ForwardedErasures>,
     { released = false, signal }: { readonly released?: boolean, readonly signal: AbortSignal }
   ): Promise<void> {
-    // an instance that is stopped during a write writes its last checkpoint after it, because the first may still
-    // succeed
+    // Writes are queued. If the instance is stopped during a write, that write may still succeed, so the last
+    // checkpoint has to wait for its token.
     const writing = this.#writing.then(async () => {
       const checkpoint = { ...this.#checkpoint, ...place, released }
       this.#token = (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {
@@ -142,7 +152,7 @@ export class PipelineLock {
       })).token
       this.#checkpoint = checkpoint
     })
-    this.#writing = writing.catch(() => {/* thrown below, if a caller still waits */})
+    this.#writing = writing.catch(() => {/* the error is thrown below, if a caller still waits */})
     try {
       await unlessAborted(writing, signal)
     } catch (err) {

@@ -28,10 +28,13 @@ export interface PipeOptions {
   /** the pipeline's name: an existing pipeline continues at its last position */
   readonly name: string
   /**
-   * Returns the data to write for a block, or nothing to leave the block out. @default a copy, into the same
-   * partition if both streams have the same number: records stay records,
-   * and between a stream of records and one of bytes the value is written; the pipeline stops at a tombstone, which has
-   * no value
+   * Returns the data to write for a block, or nothing to leave the block out.
+   *
+   * Without a map, the pipeline copies each block, into the same partition if both streams have the same number of
+   * partitions. Between a stream of records and a stream of bytes, it copies the record's value. It then stops at a
+   * tombstone, which has no value.
+   *
+   * @default a copy
    */
   readonly map?: MapBlock | undefined
   /** position in the source where a new pipeline begins @default 'start' */
@@ -55,7 +58,7 @@ export class Pipeline {
   readonly #options: ReturnType<typeof PIPE_OPTIONS.of>
   /** the position of each partition that was started */
   readonly #places: Array<Height | undefined> = []
-  /** the waits at the fences, by count */
+  /** the waits at the source's fences, by the number of partitions after the fence. All partitions share each wait */
   readonly #barriers = new Map<number, Promise<void>>()
   /** the number of partitions that the source had when the pipeline began */
   #firstCount = 1
@@ -82,7 +85,7 @@ export class Pipeline {
     }
   }
 
-  /** @throws {InvalidArgumentError} if it would read its own results, and so never end */
+  /** @throws {InvalidArgumentError} if the pipeline would read its own results, and so never end */
   #checkApart (): void {
     const written = new Set(this.#target.all.map(({ id }) => id))
     const both = this.#source.all.find(({ id }) => written.has(id))
@@ -128,7 +131,7 @@ export class Pipeline {
           running.add(part)
         }
         idle = new AnySignal(signal)
-        await pause(this.#source.context.options.clock, LOOK_EVERY_MS, idle.signal).catch(() => {/* seen below */})
+        await pause(this.#source.context.options.clock, LOOK_EVERY_MS, idle.signal).catch(() => {/* ends early */})
         idle.release()
         await this.#source.refresh(signal).catch(rethrowUnlessRetryable)
       } while (!signal.aborted && (running.size > 0 || this.#places.length < this.#source.count))
@@ -142,7 +145,7 @@ export class Pipeline {
     }
   }
 
-  /** Returns where the partitions begin that the source had at the first run. */
+  /** Returns where a new pipeline begins in the partitions that the source had at the pipeline's first run. */
   async #start (signal: AbortSignal): Promise<Place> {
     const { name, from } = this.#options
     await Promise.all([this.#source.refresh(signal), this.#target.refresh(signal)])
@@ -160,7 +163,7 @@ export class Pipeline {
         index === 0 || begunAt == null || genesis == null || decodeGenesis(genesis).createdAt < begunAt
       ).length
     if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
-      return from // a token is looked up only if the pipeline is new
+      return from // A token is looked up later, and only if the pipeline is new.
     }
     if (begunAt != null && (from === 'end' || from instanceof Date)) {
       return new Date(Math.min(from === 'end' ? Infinity : +from, begunAt / 1000))
@@ -198,7 +201,10 @@ export class Pipeline {
     }).run(signal, closing)
   }
 
-  /** The partitions of the source share the answer: earlier heights only make a search longer. */
+  /**
+   * Returns the end of each partition of the target. Concurrent callers share one answer. That is safe, because a
+   * height that is too low only makes a later search longer.
+   */
   async #endsOfTarget (signal: AbortSignal): Promise<Height[]> {
     this.#targetEnds ??= this.#target.each(async partition => (await partition.tail({ signal })).end).finally(() => {
       this.#targetEnds = undefined
@@ -206,14 +212,17 @@ export class Pipeline {
     return await this.#targetEnds
   }
 
-  /** Resolves when the target has everything that the source got before it had this many partitions. */
+  /**
+   * Resolves when the pipeline has processed everything that the source got before it had `count` partitions. Waiting
+   * for this keeps the order of a key that has moved to another partition.
+   */
   async #passFence (count: number, signal: AbortSignal): Promise<void> {
     if (this.#source.count < count) {
       await this.#source.refresh(signal, count)
     }
     const waiting = this.#barriers.get(count) ?? this.#source.each(async (stream, source) => {
       const part = new PartHandle(this.#target, pairName(this.#options.name, source))
-      // the other partition may run in another process, so its checkpoint counts
+      // Another process may be running that partition, so its progress is read from its checkpoints.
       for (let fence: Height | undefined;; await pause(this.#source.context.options.clock, FENCE_LOOK_MS, signal)) {
         fence ??= await fenceOf(stream, count, signal).catch(rethrowUnlessRetryable)
         if (fence === 0 || (fence != null && await doneUpTo(part, signal) >= fence)) {

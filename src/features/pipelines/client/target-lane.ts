@@ -12,7 +12,7 @@ import type { TargetPlace } from './pb/pipeline.pb.js'
 export const UNWRITTEN: TargetPlace = { last: 0, end: 0 }
 
 export interface LaneOptions {
-  /** of the pipeline */
+  /** the pipeline's name */
   readonly name: string
   readonly producer: Producer
   readonly target: Partition
@@ -25,11 +25,11 @@ export class TargetLane {
   #place: TargetPlace
 
   /**
-   * Finds the pipeline's last block in the partition. The target decides that, and the checkpoint only tells where to
-   * search if the master has forgotten the pipeline.
+   * Opens a lane, after finding the pipeline's last block in the target partition. Usually the target's master knows
+   * that block. If the master has forgotten the producer, the partition is searched from the height in the checkpoint.
    *
    * @param noted - what the checkpoint says about this partition
-   * @throws {PipelineStoppedError} if the blocks that would tell it were trimmed
+   * @throws {PipelineStoppedError} if the blocks that would have to be searched were trimmed
    */
   static async open (
     options: LaneOptions,
@@ -40,7 +40,8 @@ export class TargetLane {
     const { target, producer } = options
     const end = doubted ? (await target.tail({ fresh: true, signal })).end : noted.end
     const follows = await lastSequenceOf(target, producer, signal)
-    // a new pipeline has written nothing; any other may have written after its last checkpoint
+    // A new pipeline has written nothing, so it needs no search. Any other pipeline may have written after its last
+    // checkpoint.
     const found = follows === 0 && (doubted || runs > 1)
       ? await search(options, doubted ? UNWRITTEN : noted, signal)
       : { last: follows, end }
@@ -64,9 +65,11 @@ export class TargetLane {
   }
 
   /**
-   * Records up to where the partition has none of the pipeline's blocks after the last one.
+   * Checks that the pipeline has written nothing after its last known block, and moves `place.end` forward. A later
+   * search then has less to read, and doesn't depend on blocks that may be trimmed.
    *
-   * @throws {LostBlocksError} if a recovery may have cut that one off: without new blocks, no write would show it
+   * @throws {LostBlocksError} if a recovery may have cut off the pipeline's last block. An idle pipeline wouldn't
+   *   notice that otherwise
    */
   async look (signal: AbortSignal): Promise<void> {
     const { target, producer } = this.#options
@@ -80,7 +83,7 @@ export class TargetLane {
       throw new LostBlocksError(target.id, recovery.id, recovery.cut, recovery.resumeAt)
     }
     const last = await lastSequenceOf(target, producer, signal)
-    // others may write faster than it reads
+    // The search stops at the current end, because other producers may write faster than it reads.
     const seen = last === 0 ? await search(this.#options, place, signal, end) : { last, end }
     if (seen.last === this.place.last) {
       this.#place = { last: seen.last, end: Math.max(seen.end, this.place.end) }

@@ -8,7 +8,9 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { StreamCopies, CopyingPipeline } from '../protocol/copies.pb.js'
 
-/** time for reading the checkpoints of all pipelines, in ms: less than a client waits for an answer */
+/**
+ * the time limit for reading the checkpoints of all pipelines, in ms. It is shorter than a client waits for the answer
+ */
 const READ_TIMEOUT_MS = 4_000
 
 export interface CopyFinderOptions {
@@ -27,7 +29,7 @@ export class CopyFinder {
     this.#options = options
   }
 
-  /** Returns the pipelines that read the stream or, through any number of others, its copies. */
+  /** Returns the pipelines that read the stream, those that read their targets, and so on. */
   async copiesOf (stream: StreamId): Promise<StreamCopies> {
     const { catalog, clock } = this.#options
     const signal = clock.timeout(READ_TIMEOUT_MS)
@@ -48,7 +50,8 @@ export class CopyFinder {
   }
 
   /**
-   * Returns one entry for each partition of the target; none if it isn't the own stream of a pipeline that has begun.
+   * Returns the pipeline that has its checkpoints in `own`, with one entry for each partition of its target. Returns
+   * nothing if `own` is another kind of stream, or has no checkpoint yet.
    */
   async #pipelineOf (own: NamedStream, signal: AbortSignal): Promise<CopyingPipeline[]> {
     const targetName = kindOf(own.name).name === 'pipeline' ? parentOf(own.name) : undefined
@@ -71,7 +74,8 @@ export class CopyFinder {
       const { token } = await own.tail({ signal })
       return token == null ? undefined : decodePipelineCheckpoint((await own.fetch(token, { signal })).data).source
     } catch (err) {
-      // otherwise any writer of such a stream could make all searches incomplete
+      // A stream without a valid checkpoint counts as no pipeline. Otherwise any client that may write to it could make
+      // every search incomplete.
       if ([InvalidArgumentError, StreamRemovedError, UpgradeNeededError].some(kind => err instanceof kind)) {
         return undefined
       }

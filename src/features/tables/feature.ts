@@ -65,7 +65,8 @@ export const tables: Feature = {
         },
         appendIf: async (owner, request) => await conditions.append(owner, request)
       },
-      // the core erases survivors and key indexes together with the segments that have them
+      // The feature has no copies of its own to erase. The core erases survivors and key indexes together with their
+      // segments.
       copies: 'none'
     }
   }

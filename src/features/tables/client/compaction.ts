@@ -7,7 +7,7 @@ import type { Partition } from '../../../client/partition.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { CompactionResult } from '../protocol/compaction.pb.js'
 
-/** Does the work of `Stream.compact`. */
+/** Implements `Stream.compact`. */
 export async function compact (partitions: Partitions, signal: AbortSignal | undefined): Promise<CompactionResult> {
   await partitions.eachCurrent(signal, async (stream, signal) => {
     if (partitions.count > 1 && (await stream.provenDescriptor(signal)).settings.compact == null) {
@@ -40,7 +40,7 @@ async function compactOne (partition: Partition, signal: AbortSignal | undefined
   }
 }
 
-/** Keeps the master from compacting the partition for three minutes, or ends that. */
+/** Keeps the master from compacting the partition for three minutes. With `release`, it ends that hold. */
 export async function holdCompaction (partition: Partition, release: boolean, signal: AbortSignal): Promise<void> {
   const calls = partition.context.connector.dialer(COMPACTION)
   await partition.callMaster(
@@ -49,7 +49,7 @@ export async function holdCompaction (partition: Partition, release: boolean, si
   )
 }
 
-/** Makes the master of a companion trim it. Only nodes may. */
+/** Asks the master of a companion to trim the generations that are no longer needed. Only nodes may call this. */
 export async function askToTend (companion: Partition, beforePlan: boolean, signal: AbortSignal): Promise<void> {
   const calls = companion.context.connector.dialer(COMPACTION)
   await companion.callMaster(

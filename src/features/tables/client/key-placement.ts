@@ -1,4 +1,7 @@
-/** Turns on `placedKeys`, which is only true of a stream whose existing records were checked as well. */
+/**
+ * Checks a stream's existing records before `placedKeys` is turned on. That setting promises that every key is in the
+ * partition that its hash selects, and masters only check the records that are written later.
+ */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { partitionCountOf, wholeNameOf } from '../../../chain/index.js'
 import { partitionOfRecord } from '../../../chain/partitioner.js'
@@ -18,7 +21,11 @@ export class KeyPlacement {
     this.#partitions = partitions
   }
 
-  /** Returns true if a change turns it on. New lags of a compacted topic don't, so that its writers may continue. */
+  /**
+   * Returns true if a change turns `placedKeys` on, explicitly or by adding a key index or compaction. Changing only
+   * the lags of a topic that is already compacted doesn't turn it on, so that Kafka clients can go on placing keys as
+   * they like.
+   */
   isAskedBy (change: ChangeableSettings): boolean {
     const { keyIndex, compact = false, placedKeys } = Object(change) as ChangeableSettings
     const { all, first } = this.#partitions
@@ -27,7 +34,11 @@ export class KeyPlacement {
     return placedKeys ?? (isImplied && all.some(({ settings }) => settings.placedKeys !== true))
   }
 
-  /** Reads the records that it hasn't read yet. @throws {InvalidArgumentError} for a misplaced key */
+  /**
+   * Checks the records that no earlier call has checked.
+   *
+   * @throws {InvalidArgumentError} for a key in the wrong partition
+   */
   async check (signal: AbortSignal | undefined): Promise<void> {
     await this.#partitions.eachCurrent(signal, async (stream, signal) => {
       const { settings } = stream

@@ -10,7 +10,10 @@ import type { Trust } from '../../../client/validators.js'
 import type { RecordData } from '../../../client/write/block-data.js'
 
 export interface TableReadOptions {
-  /** `node`: accept the word of one node, as the option of `connect` does @default the client's */
+  /**
+   * With `node`, the answer of a single node is accepted, as with the same option of `connect`. @default the client's
+   * setting
+   */
   readonly trust?: Trust | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -27,16 +30,21 @@ export interface WatchOptions extends KeysOptions {
 
 export interface GetOptions extends TableReadOptions {
   /**
-   * true: the result includes everything acknowledged before the call, and a majority confirms it; false: one node
-   * answers, which may lag or lie @default true
+   * If true, the result includes every write that was acknowledged before the call, and a majority confirms it. If
+   * false, a single node answers, which may lag behind or lie. @default true
    */
   readonly fresh?: boolean | undefined
-  /** add a proof that the record is in the stream, which doesn't show that it is the latest one @default false */
+  /**
+   * Adds a proof that the record is in the stream. The proof doesn't show that it is the key's latest record. @default
+   * false
+   */
   readonly proof?: boolean | undefined
 }
 
 export interface DeleteOptions {
-  /** height of the key's latest record: the call fails if it is another one, or if the option is set to undefined */
+  /**
+   * The height that the key's latest record must have, or the call fails. Setting the option to undefined is an error.
+   */
   readonly ifHeight?: Height | undefined
   /** what has to happen before the acknowledgement @default 'quorum' */
   readonly ack?: Ack | undefined
@@ -57,7 +65,7 @@ const READ_TABLE = { trust, signal: abortSignal } satisfies OptionTable<TableRea
 const GET_TABLE = { ...READ_TABLE, fresh: flag.or(true), proof: flag.or(false) } satisfies OptionTable<GetOptions>
 const KEYS_TABLE = { ...READ_TABLE, prefix: recordKey } satisfies OptionTable<KeysOptions>
 const DELETE_TABLE = { ifHeight: height, ack, signal: abortSignal } satisfies OptionTable<DeleteOptions>
-/** they are checked when the record is encoded */
+/** accepts any value, because headers are checked when the record is encoded */
 const headers = custom<NonNullable<RecordData['headers']>>('headers', () => true)
 
 export const TABLE_OPTIONS = {

@@ -5,39 +5,45 @@ import { BusyError, CatenaryError, ClosedError, DeadlineError } from '../../../b
 import { toHex } from '../../../chain/index.js'
 import type { Clock } from '../../../base/clock.js'
 
-/** Most searches that run concurrently. More aren't faster, and thousands would time out together. */
+/** The maximum number of concurrent searches. More wouldn't be faster, and thousands would time out together. */
 const READS_MAX = 64
-/** the least share of these that a partition gets */
+/** the number of concurrent searches that each partition may have at least */
 const READS_PER_PARTITION_MIN = 4
 /** limit for the data of all unfinished calls, which is as much as a writer accepts */
 const QUEUE_BYTES_MAX = 128 * 1024 * 1024
-/** what a call counts in addition to its data */
+/** the bytes that each call counts against `QUEUE_BYTES_MAX`, in addition to its data */
 const CALL_BYTES = 1024
-/** how long a call keeps its place while it waits for the user's code, which may be waiting for a later call */
+/**
+ * How long a call keeps its place while it waits for the user's code, in ms. That code may itself be waiting for a
+ * later call, which would be a deadlock.
+ */
 const KEEP_PLACE_MS = 1_000
-/** stands for all keys of a partition; the names of keys are hexadecimal */
+/** the name that stands for all keys of a partition. It can't collide with a key's name, which is hexadecimal */
 const ALL_KEYS = '*'
 
 export interface TableCall {
   readonly partition: number
-  /** undefined if it reads all keys */
+  /** undefined if the call reads all keys */
   readonly key?: Uint8Array
   /** Reads run concurrently, and so do writes. A write that depends on the current value runs `alone`. */
   readonly kind: 'read' | 'write' | 'alone'
-  /** the size of the data that it keeps */
+  /** the size of the data that the call keeps in memory */
   readonly bytes: number
   readonly signal: AbortSignal | undefined
 }
 
 /** What a call may do when it is its turn. */
 export interface Turn {
-  /** Makes a request, unless the call has waited behind one of this kind that found the partition unavailable. */
+  /**
+   * Makes a request. If an earlier request of the same kind found the partition unavailable while this call was
+   * waiting, it throws that error instead.
+   */
   readonly send: <T>(kind: 'read' | 'write', request: () => Promise<T>) => Promise<T>
   /** Waits for the user's code, and lets later calls pass if that could be a deadlock. */
   readonly waitFor: <T>(work: () => T | Promise<T>) => Promise<T>
 }
 
-/** Consecutive calls of one kind that concern the same key. */
+/** Consecutive calls of one kind for the same key. They run concurrently, after the previous run of that key. */
 interface Run {
   /** the key in hexadecimal, or `ALL_KEYS` */
   readonly name: string
@@ -53,11 +59,11 @@ interface Lane {
   /** the last unfinished run of each key */
   readonly runs: Map<string, Run>
   readonly reads: PQueue
-  /** resolves when the writer has got the last write */
+  /** resolves when the latest write has been passed to the writer, so that writes keep their order */
   written?: Promise<void>
   /** the number of successful requests */
   answers: number
-  /** the error for the calls with a number below `before` */
+  /** for reads and for writes: the error with which all calls fail whose number is below `before` */
   readonly failed: { [kind in 'read' | 'write']?: { readonly err: Error, readonly before: number } }
 }
 
@@ -83,8 +89,8 @@ export class TableQueue {
   }
 
   /**
-   * Runs a call after the earlier ones that could change its result, or whose results it could change. If its signal
-   * aborts, it rejects immediately, but later calls still wait for what it has sent.
+   * Runs a call after the earlier ones that could change its result, or whose results it could change. If the call's
+   * signal aborts, the promise rejects immediately, but later calls still wait for the requests that it has sent.
    *
    * @throws {BusyError} if the queue is full
    */
@@ -105,7 +111,7 @@ export class TableQueue {
     return await unlessAborted(running, call.signal)
   }
 
-  /** Resolves when all calls so far have finished, or when the signal aborts: their writes aren't sent then. */
+  /** Resolves when all calls so far have finished. If the signal aborts first, their unsent writes fail. */
   async drain (signal: AbortSignal): Promise<void> {
     const before = this.#next++
     await unlessAborted(Promise.allSettled(this.#unfinished), signal).catch(() => {
@@ -170,7 +176,8 @@ export class TableQueue {
       lane.answers++
       return result
     } catch (err) {
-      // otherwise each waiting call would try until its own deadline, and a write might overtake the one that failed
+      // The calls that are waiting fail too. Otherwise each of them would try until its own deadline, and a later write
+      // might overtake the write that has failed.
       const isUnavailable = err instanceof CatenaryError && err.retryable && err !== signal?.reason
       if (isUnavailable && lane.failed[kind] === failure && (kind === 'write' || lane.answers === answers)) {
         lane.failed[kind] = {

@@ -5,13 +5,13 @@ import { tableKeyOf } from './table-watch.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { TableChange, TableKey } from './table-watch.js'
 
-/** Begins the names of keys that aren't UTF-8: no decoded text has half of a surrogate pair. */
+/** Begins the name of a key that isn't UTF-8. No text key can begin with it, because it is half of a surrogate pair. */
 const BYTES_MARK = '\ud800'
 
 /**
  * A table in memory: a read-only map from each key to its latest record. It follows the stream, so it lags a moment
- * behind writes, and longer while the stream is unavailable. If it can't follow any longer, every use throws the
- * reason.
+ * behind writes, and longer while the stream is unavailable. If the view can no longer follow the stream, every use of
+ * it throws the reason.
  */
 export class TableView implements Iterable<[TableKey, StreamBlock]> {
   readonly #following: AnySignal
@@ -23,7 +23,7 @@ export class TableView implements Iterable<[TableKey, StreamBlock]> {
     this.#following = new AnySignal(signal)
   }
 
-  /** Resolves at the first `ready`. @internal */
+  /** Opens a view, and resolves once it has loaded the table. @internal */
   static async open (
     watch: (signal: AbortSignal) => AsyncIterable<TableChange>,
     signal: AbortSignal | undefined
@@ -96,7 +96,7 @@ export class TableView implements Iterable<[TableKey, StreamBlock]> {
     return this.#records
   }
 
-  /** After a reset, the old content stays visible until the new one is complete. */
+  /** Applies changes to the view. After a reset, the old content stays visible until the new content is complete. */
   async #follow (changes: AsyncIterable<TableChange>, onReady: () => void): Promise<void> {
     let records = new Map<string, StreamBlock>()
     for await (const change of changes) {

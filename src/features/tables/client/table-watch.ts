@@ -1,4 +1,7 @@
-/** Turns the records of a table's partitions into changes, and starts again when a reader's copy may be wrong. */
+/**
+ * Turns the records of a table's partitions into changes. If records that the caller has received are trimmed or lost,
+ * the caller's copy of the table may be wrong, so the watch yields `reset` and starts again.
+ */
 import { AnySignal } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import {
@@ -47,7 +50,10 @@ interface Cursor {
   height: Height | undefined
   /** the partition's horizon when the watch began at its start */
   horizon: Height | undefined
-  /** the lowest height from which the caller may have a record; `unknown` until a resumed watch gets a batch */
+  /**
+   * The lowest height from which the caller may have a record. A trim beyond it requires a reset. It is `unknown` until
+   * a resumed watch gets its first batch.
+   */
   first: Height | 'unknown' | undefined
 }
 
@@ -55,7 +61,10 @@ interface Cursor {
 interface Reading {
   readonly cursor: Cursor
   readonly batches: AsyncGenerator<ReadBatch, void, undefined>
-  /** the height after the last record that existed when the read began, or that has replaced such a record */
+  /**
+   * The height that the read must reach before the watch is ready. It is the partition's end when the read began, or a
+   * later horizon, because a compaction may have replaced records by newer ones.
+   */
   end: Height
 }
 
@@ -140,7 +149,8 @@ export class TableWatch {
         const { cursor } = reading
         const horizon = batch instanceof SurvivorBatch ? batch.horizon : 0
         if (cursor.first === 'unknown') {
-          // the earlier watch has seen all trims before this segment. Survivors don't tell which these were
+          // The earlier watch has seen all trims before this segment, so its records begin at the segment's start
+          // height. A batch of survivors doesn't show that height, so 0 is assumed.
           cursor.first = horizon > 0 ? 0 : startHeightOf(decodeDescriptor(batch.descriptorBytes!))
         }
         checkNotTrimmed(batch, cursor.first)
@@ -173,8 +183,11 @@ export class TableWatch {
   }
 
   /**
-   * @throws {LostBlocksError} if a recovery has cut off records before the position, which a read by height would skip
-   * @throws {TrimmedError} if the position is trimmed, which a read accepts if no record is after it
+   * Begins the read of one partition. It checks the position itself, because an ordinary read would miss the first two
+   * cases.
+   *
+   * @throws {LostBlocksError} if a recovery has cut off records before the position
+   * @throws {TrimmedError} if the position is trimmed
    * @throws {InvalidArgumentError} if the position is after the end
    */
   async #open (cursor: Cursor, signal: AbortSignal): Promise<Reading> {
@@ -206,7 +219,8 @@ export class TableWatch {
 /** @throws {TrimmedError} if a batch shows that a record that was yielded is no longer kept */
 function checkNotTrimmed (batch: ReadBatch, first = Infinity): void {
   const last = batch instanceof SurvivorBatch ? undefined : batch.frames.at(-1)
-  // a read may continue after a trim without getting its seal, if that was all it had left to read
+  // The descriptor is checked even without a seal, because a read can continue after a trim without getting the trim's
+  // seal.
   const descriptor = last?.kind === BlockKind.seal
     ? decodeSealFrame(last).successor
     : decodeDescriptor(batch.descriptorBytes!)
@@ -215,7 +229,7 @@ function checkNotTrimmed (batch: ReadBatch, first = Infinity): void {
   }
 }
 
-/** Yields the batches of all readings in the order of their arrival. Each reads one ahead. */
+/** Yields the batches of all readings in the order of their arrival. Each reading fetches one batch ahead. */
 async function* merged (
   readings: readonly Reading[]
 ): AsyncGenerator<{ readonly reading: Reading, readonly batch: ReadBatch }, void, undefined> {

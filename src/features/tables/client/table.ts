@@ -38,12 +38,12 @@ import type { Turn } from './table-queue.js'
 import type { TableChange, TableKey } from './table-watch.js'
 import type { Partition } from '../../../client/partition.js'
 
-/** most keys of one `getMany`, which all have to fit into the queue */
+/** checks the keys of `getMany`. Their number is limited, because all of them have to fit into the queue */
 const keysToGet = listOf(recordKey, 100_000).needed
 const encode = bytesFor('records')
 /**
- * After a conflict, `update` pauses for a random multiple of the attempt's duration, whose limit doubles up to this. So
- * contending clients take turns however slow the cluster is.
+ * After a conflict, `update` pauses for a random multiple of the time that the attempt took. The highest multiple
+ * doubles with each conflict, up to this factor. So contending clients take turns, however slow the cluster is.
  */
 const PAUSE_FACTOR_MAX = 64
 const PAUSE_MS_MAX = 2_000
@@ -69,7 +69,7 @@ interface Part {
  * Calls take effect in the order in which they were made, also if they aren't awaited: a read sees all earlier writes
  * and no later one, and the records of a partition are in the order of their calls. Calls wait in a queue, and their
  * deadlines begin with their turn. Each throws a {@link BusyError} if the queue is full. If a partition is unavailable
- * until the deadline of one, those that wait behind it fail too.
+ * until a call's deadline, the calls that wait behind that call fail too.
  *
  * With several partitions, calls for a key throw an {@link InvalidArgumentError} unless the stream has `placedKeys`.
  */
@@ -95,7 +95,7 @@ export class Table {
    * Returns the latest record of a key; undefined if the key is absent or deleted. Erased records don't count.
    *
    * @throws {UnconfirmedError} if no majority of the shards gives the same answer until the deadline
-   * @throws {BusyError} if nodes are still indexing the stream then
+   * @throws {BusyError} if the nodes are still indexing the stream at the deadline
    * @throws {NotAllowedError} {@link StreamUnavailableError}
    */
   async get (key: TableData, options: GetOptions & { readonly proof: true }): Promise<ProvenRecord | undefined>
@@ -122,7 +122,7 @@ export class Table {
   }
 
   /**
-   * Returns all keys that have a value, sorted by their bytes. Later writes wait until it has read the table.
+   * Returns all keys that have a value, sorted by their bytes. Later writes wait until this call has read the table.
    *
    * @throws as `Stream.stream` does
    */
@@ -177,10 +177,10 @@ export class Table {
 
   /**
    * Replaces a key's value atomically: reads it, calls `change`, and writes the result unless the key has changed
-   * meanwhile. In that case it starts again, so `change` may be called several times.
+   * meanwhile. In that case the update starts again, so `change` may be called several times.
    *
-   * Later writes wait for it. If `change` takes over a second and the table was called meanwhile, they go first,
-   * because `change` itself may be waiting for one of them.
+   * Later writes wait for the update. If `change` takes over a second, later calls of the table go first, because
+   * `change` itself may be waiting for one of them.
    *
    * @param change - gets the latest record, or undefined; returns the new value, or null to delete the key
    * @throws {DeadlineError} if no acknowledgement arrived in time; the change may have been written
@@ -235,8 +235,8 @@ export class Table {
 
   /**
    * Yields the changes that lead to the table's content, then `ready`, and then each later change, until the signal
-   * aborts or the stream is locked. After `reset`, discard everything: it starts again. To resume it later, pass its
-   * `position` as `from`. If that position can't be continued, the watch yields `reset`.
+   * aborts or the stream is locked. After `reset`, discard all keys, because the whole table follows again. To resume a
+   * watch later, pass its `position` as `from`. If that position can't be continued, the watch yields `reset`.
    *
    * @throws as `Stream.stream` does. After the first `ready`, it waits for an unavailable stream instead
    */
@@ -277,7 +277,9 @@ export class Table {
     return this.#queue.isEmpty
   }
 
-  /** Waits for the calls so far, and gives up their writes at the limit. Later calls remain possible. @internal */
+  /**
+   * Waits for the calls so far. Writes that aren't done by the time limit fail. Later calls remain possible. @internal
+   */
   async close (options: CloseOptions | undefined): Promise<void> {
     const limit = closeLimit(this.#context.options.clock, options)
     await this.#queue.drain(limit.signal)
@@ -292,7 +294,7 @@ export class Table {
       async turn => await turn.send('read', async () => await this.#find(part, key, options))
     )
 
-    // `calls.run` would take twice the memory while it waits
+    // `calls.run` would do the same, but takes twice the memory for each waiting call.
     return await unlessAborted(reading, this.#context.calls.closing)
   }
 
@@ -351,12 +353,17 @@ export class Table {
   }
 }
 
-/** It takes no signal, because later calls must wait for its outcome. */
+/**
+ * Appends a record. It takes no signal, because later calls must wait for the outcome even if this call was aborted.
+ */
 async function append (part: Part, turn: Turn, data: Uint8Array, options: AppendOptions): Promise<AppendResult> {
   return await turn.send('write', async () => await part.appender.append(data, options))
 }
 
-/** Proves a record by its token. A survivor has left the chain that its token names, so it is proven by its height. */
+/**
+ * Proves a record by its token. If a compaction has removed the segment that the token names, the record is proven by
+ * its height.
+ */
 async function proveRecord (
   stream: { prove(blocks: ProveOptions): Promise<Proof> },
   { height, token }: StreamBlock,

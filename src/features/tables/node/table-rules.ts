@@ -16,7 +16,10 @@ export interface KeyIndexObstacles {
   readonly shards: Pick<Core['shards'], 'isLocked'>
 }
 
-/** Returns false if a stream is locked or has grown, or if any partition was ever archived. */
+/**
+ * Returns true if a stream can still get a key index. It can't if it is locked, if partitions were added to it, or if
+ * any of its partitions was ever archived.
+ */
 export function mayGetKeyIndex ({ catalog, shards }: KeyIndexObstacles, stream: StreamId): boolean {
   const named = catalog.byStream(stream)
 
@@ -52,7 +55,7 @@ export async function checkTableSettings (
  * Checks that a compaction may remove records from the kept segments below a number.
  *
  * @param descriptor - names the first segment that is kept
- * @throws {InvalidArgumentError} if one of them was written while the stream wasn't erasable
+ * @throws {InvalidArgumentError} if one of these segments was written while the stream wasn't erasable
  */
 export async function checkCompactable (
   stream: Partition,

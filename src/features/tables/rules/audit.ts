@@ -1,4 +1,7 @@
-/** Compares a companion with the survivors of a plan, block by block, and derives what the shards vote for. */
+/**
+ * Compares a companion with the survivors of a plan, block by block. The result is the generation that the shards vote
+ * for.
+ */
 import { CompactionError } from '../../../base/errors.js'
 import {
   BlockCursor,
@@ -22,12 +25,15 @@ import type {
 } from '../../../chain/index.js'
 import type { EncodedSurvivor, Marks } from './marks.js'
 
-/** Parts have at least 1 MiB at first. That doubles after every so many parts, up to 16 MiB. */
+/**
+ * A generation is divided into parts, which its manifest lists. The first parts have at least 1 MiB. The size doubles
+ * after every this many parts, up to 16 MiB.
+ */
 const PARTS_OF_ONE_SIZE = 1024
 const PART_BYTES_MIN = 1024 * 1024
 const DOUBLINGS_MAX = 4
 
-/** A companion's blocks that are exactly the survivors of a plan. */
+/** The figures and the manifest of a generation whose blocks are exactly the survivors of its plan. */
 export interface Audit
   extends Pick<Compacted, 'records' | 'bytes' | 'firstTombstone' | 'oldest' | 'start' | 'deletesEnd'>
 {
@@ -35,8 +41,8 @@ export interface Audit
 }
 
 /**
- * Returns the manifest and the figures of a generation. An erasure that becomes due meanwhile can make it fail: a voter
- * couldn't tell the copy of an erased record from a forged one.
+ * Returns the manifest and the figures of a generation. The audit can fail because an erasure has become due meanwhile,
+ * since a voter can't tell the copy of an erased record from a forged one.
  *
  * @param companion - all frames after the plan
  * @throws {CompactionError} naming the first height that differs
@@ -113,7 +119,7 @@ class Tally {
     this.#firstTombstone ??= isTombstone(data) && keyOfRecord(data) != null ? height : undefined
   }
 
-  /** Call it after adding the frame's survivors. */
+  /** Adds a frame of the companion. Call this after `addSurvivor` for all survivors in the frame. */
   addFrame ({ length, end, lastHash }: Frame): void {
     const { height: lastHeight, timestamp: lastTime } = this.#last!
     const index = this.#parts.length - Number(this.#partBytes > 0)
@@ -143,7 +149,8 @@ export function generationOf (
   place: Pick<Compacted, 'companion' | 'planHeight' | 'manifestHeight' | 'manifestHash'>
 ): CheckedGeneration {
   const horizon = firstKept?.height ?? 0
-  // the earlier generation counts until its tombstones are dropped: otherwise frequent compactions would keep all
+  // Tombstones are dropped by the age of the compaction that first saw them. That time is kept until they are dropped.
+  // If each compaction replaced it, frequent compactions would keep all tombstones forever.
   const aged = before != null && before.agedBelow > plan.dropBelow
     ? { agedBelow: before.agedBelow, agedSince: before.agedSince }
     : { agedBelow: before == null ? 0 : horizon, agedSince: before?.time ?? 0 }

@@ -9,8 +9,9 @@ const SLOTS_MIN = 1024
 const LOAD_MAX = 0.75
 
 /**
- * Maps keys to the ordinal and size of their last record, in a bounded amount of memory. It keeps 128 bits of each
- * key's hash, and only accepts its share of all keys.
+ * Maps keys to the ordinal and the size of their last record, in a bounded amount of memory. It keeps 128 bits of each
+ * key's hash instead of the key. If a stream has too many keys, they are divided into shares by their hashes, and one
+ * table only accepts the keys of one share.
  */
 export class KeyTable {
   readonly #bytesMax: number
@@ -83,7 +84,10 @@ export class KeyTable {
   }
 }
 
-/** Returns the offset of the slot that has the hash at `words[from]`, or else of the free one where it belongs. */
+/**
+ * Returns the offset of the slot with the hash that begins at `words[from]`. If no slot has that hash, it returns the
+ * free slot where the hash belongs.
+ */
 function slotOf (slots: Uint32Array, words: Uint32Array, from: number): number {
   const mask = slots.length / SLOT_WORDS - 1
   for (let slot = words[from]! & mask;; slot = (slot + 1) & mask) {

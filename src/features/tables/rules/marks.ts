@@ -1,7 +1,8 @@
 /**
- * Finds the survivors of a plan. A survivor is the last record of its key below the horizon, unless it is erased or has
- * expired. Records without a key survive, and so does a tombstone that is the last record of all: Kafka clients that
- * never receive the last offset don't reach the end.
+ * Finds the survivors of a plan: the records that a compaction keeps. A record survives if it is the last record of its
+ * key below the horizon, and is neither erased nor expired. Records without a key survive too. An expired tombstone
+ * survives if it is the very last record, because Kafka clients only reach the end of a partition once they have
+ * received its last offset.
  */
 import {
   BlockCursor,
@@ -22,9 +23,9 @@ const BLOCK_BYTES = 28
 
 /** The verified frames of records that a plan compacts, in order. Each call starts a new pass. */
 export interface CompactionInput {
-  /** those of the previous generation, as the companion has them */
+  /** Yields the frames of the previous generation, as the companion has them. */
   generation(): AsyncIterable<Frame>
-  /** those from the previous horizon up to the new one, each with the id of its segment */
+  /** Yields the frames from the previous horizon up to the new horizon, each with the id of its segment. */
   dirty(): AsyncIterable<{ readonly frame: Frame, readonly segment: Uint8Array }>
 }
 
@@ -41,7 +42,10 @@ export class Marks {
   /** numbers of records in the input, including erased ones, and of survivors */
   records = 0
   survivors = 0
-  /** true if a dirty record is a tombstone, which only ages once it is compacted */
+  /**
+   * true if a record above the previous horizon is a tombstone. Such a compaction is needed, because tombstones only
+   * begin to age once they are compacted
+   */
   hasNewTombstones = false
   /** the heights after the last record that has expired by age, and after the last tombstone that is dropped */
   start: Height = 0
@@ -114,7 +118,7 @@ export class Marks {
     }
     let old = 0
     let previous: Frame | undefined
-    // one frame behind, so that the last one is known
+    // Each frame is marked only when the next one arrives, so that the last frame can be treated differently.
     for await (const frame of this.#input.generation()) {
       old += previous == null ? 0 : this.#markOld(previous, old, table, { isFirst, isLast: false })
       previous = frame

@@ -1,9 +1,12 @@
 /** Decides when a stream is compacted, up to which horizon, and what has expired by then. */
 import type { CompactionPlan, Descriptor, FirstKept, Height, Timestamp } from '../../../chain/index.js'
 
-/** A compaction for the sake of space needs more dirty bytes than this, and than the generation has. */
+/**
+ * A compaction that only saves space needs more dirty (not yet compacted) bytes than this, and more than the generation
+ * has.
+ */
 const DIRTY_BYTES_MIN = 1024 * 1024
-/** These bytes must also fill so many segments, or have waited so long, in ms. */
+/** The dirty bytes must also fill this many segments, or have waited this long, in ms. */
 const DIRTY_SEGMENTS = 4
 const DIRTY_MS = 3_600_000
 
@@ -17,11 +20,13 @@ export interface DirtyPart {
   readonly segments: readonly DirtySegment[]
   /** the first record that no compaction has looked at; undefined if there is none */
   readonly first: { readonly height: Height, readonly timestamp: Timestamp } | undefined
-  /** the dirty bytes at which a compaction wasn't worth its cost; 0 if none was tried */
+  /** the number of dirty bytes when a compaction last turned out not to be worth its cost; 0 if none has */
   readonly triedBytes: number
 }
 
-/** `seal`: the open segment has waited for long enough, and must be sealed first. */
+/**
+ * What the master does next. `seal` means that the open segment has to be sealed first, so that it can be compacted.
+ */
 export type Decision = 'wait' | 'seal' | { readonly horizon: FirstKept, readonly bytes: number }
 
 /** Returns what has expired in a stream at a time. */
@@ -30,7 +35,8 @@ export function expiredAt (
   now: Timestamp
 ): Pick<CompactionPlan, 'dropBelow' | 'expiredBefore'> {
   const before = now - (compact?.tombstoneMs ?? Infinity) * 1000
-  // any other bound of the retention keeps more
+  // Records only expire if the retention has nothing but an age. A retention by bytes or segments may keep older
+  // records.
   const isAging = retention != null && retention.ageMs > 0 && retention.bytes === 0 && retention.segments === 0
 
   let dropBelow = 0
@@ -43,7 +49,10 @@ export function expiredAt (
   }
 }
 
-/** Returns for how many ms a compaction has been required by `maxLagMs`; a negative number if it isn't yet. */
+/**
+ * Returns how long ago `maxLagMs` required a compaction, in ms. The result is negative if no compaction is required
+ * yet.
+ */
 export function overdueMs (descriptor: Descriptor, first: DirtyPart['first'], now: Timestamp): number {
   const { settings: { compact, retention }, compacted } = descriptor
   const { maxLagMs, tombstoneMs } = compact!
@@ -79,7 +88,8 @@ export function decide (descriptor: Descriptor, { segments, first, triedBytes }:
     waitedMs >= compact!.maxLagMs ||
     (bytes > Math.max(DIRTY_BYTES_MIN, compacted?.bytes ?? 0, 2 * triedBytes) &&
       (bytes >= DIRTY_SEGMENTS * segmentBytes || waitedMs >= DIRTY_MS))
-  // no record before a segment is younger than its base
+  // The horizon is the start of the newest segment that began at least `minLagMs` ago, so all records below it are old
+  // enough.
   const index = Math.max(
     0,
     segments.findLastIndex(({ baseTimestamp }) => baseTimestamp <= now - compact!.minLagMs * 1000)

@@ -18,7 +18,7 @@ import type { CompactionInput } from '../../rules/marks.js'
 
 /** A compaction works for this long, in ms, and then pauses as long: it takes at most half of the event loop. */
 const SLICE_MS = 5
-/** the longest pause, in ms: a longer slice has mostly waited for others */
+/** The longest pause, in ms. A slice that took longer has mostly waited for I/O, and so needs no longer pause. */
 const PAUSE_MS_MAX = 20
 
 /** A plan or a manifest with its place in the companion. */
@@ -29,7 +29,10 @@ export interface CompanionEntry {
   readonly manifest?: GenerationManifest
 }
 
-/** Returns the plan or the manifest at a height of a companion; undefined if another block or none is there. */
+/**
+ * Returns the plan or the manifest at a height of a companion; undefined if there is no block, or another kind of
+ * block.
+ */
 export async function entryAt (
   companion: Partition,
   height: Height,
@@ -39,7 +42,7 @@ export async function entryAt (
     const [block] = batch.blocks()
     if (block?.sequence === 0) {
       const entry = { height, hash: Uint8Array.from(block.hash), ...decodeCompanionBlock(block.data, height) }
-      // trimming only protects the plans that begin a segment
+      // A plan only counts if it begins a segment, because trims of the companion only protect such plans.
       return entry.plan == null || decodeDescriptor(batch.descriptorBytes!).baseHeight === height ? entry : undefined
     }
   }
@@ -55,7 +58,7 @@ export class CompactionJob {
   readonly #signal: AbortSignal
   #sliceMs: number
 
-  /** @param base - a proven segment of the source, whose descriptor the plan is for */
+  /** @param base - a proven segment of the source. The plan must match its descriptor */
   constructor (
     node: { readonly self: string, readonly clock: Clock },
     source: Partition,
@@ -70,8 +73,10 @@ export class CompactionJob {
   }
 
   /**
-   * @throws {CompactionError} if the plan's horizon isn't a segment of the stream
-   * @throws {InvalidArgumentError} if a record below it isn't erasable
+   * Finds the records that survive a plan.
+   *
+   * @throws {CompactionError} if the plan's horizon isn't the start of a segment of the stream
+   * @throws {InvalidArgumentError} if a record below the horizon isn't erasable
    */
   async mark (plan: CompactionPlan): Promise<Marks> {
     const { descriptor: { firstKept, compacted, number } } = this.#base
@@ -91,7 +96,11 @@ export class CompactionJob {
     return await Marks.of(input, plan)
   }
 
-  /** Compares the blocks after a plan with its survivors. @throws {CompactionError} */
+  /**
+   * Compares the companion's blocks after a plan with the marked survivors.
+   *
+   * @throws {CompactionError} if they differ
+   */
   async audit (marks: Marks, companion: Partition, { height, hash }: CompanionEntry, until: Height): Promise<Audit> {
     const batches = companion.frames({
       from: height + 1,

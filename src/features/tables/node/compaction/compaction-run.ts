@@ -42,7 +42,7 @@ import type { StreamCreator } from '../../../../node/services/stream-creator.js'
 import type { CompanionEntry } from './compaction-job.js'
 import type { CompactionVoter } from './compaction-voter.js'
 
-/** most bytes of survivors that aren't acknowledged */
+/** the maximum size of the survivors that were sent to the companion, and aren't acknowledged yet */
 const IN_FLIGHT_BYTES = 4 * 1024 * 1024
 const REQUEST_MS = 5_000
 /** how long a voter may be unable to answer, and how long the next segment may take to open here, in ms */
@@ -65,11 +65,11 @@ export interface CompactionRunOptions {
 /** What the compactor asks of a run. */
 export interface CompactionOrder {
   readonly horizon: FirstKept
-  /** a plan that an earlier master has begun is only finished if it reaches this height */
+  /** A plan that an earlier master has begun is only finished if its horizon is at least this height. */
   readonly horizonMin: Height
   /** the plans up to this height in the companion have failed */
   readonly failedTo: Height
-  /** returns false if the result isn't worth writing it */
+  /** Returns false if the compaction would save too little to be worth writing the survivors. */
   readonly isWorth: (marks: Marks) => boolean
   /** @throws if the stream must not be compacted now */
   readonly checkAllowed: () => void
@@ -93,7 +93,7 @@ export async function masteredTail (
 }
 
 export class CompactionRun {
-  /** the height of its plan in the companion, once there is one */
+  /** the height of this run's plan in the companion; undefined until the plan is written */
   planHeight: Height | undefined
   readonly #options: CompactionRunOptions
   readonly #base: DescribedSegment
@@ -109,9 +109,9 @@ export class CompactionRun {
   }
 
   /**
-   * Returns the generation that it has committed; undefined if it wasn't worth it.
+   * Compacts the stream, and returns the committed generation; undefined if the compaction wasn't worth it.
    *
-   * @throws {CompactionError} if the plan can't be finished; other errors if it can be resumed
+   * @throws {CompactionError} if the plan can't be finished. After any other error, a later run can resume the plan
    */
   async run (): Promise<CheckedGeneration | undefined> {
     const { client, clock } = this.#options
@@ -131,7 +131,8 @@ export class CompactionRun {
     const first = begun ?? await this.#writePlan(companion, plan, marks)
     this.planHeight = first.height
     await this.#copy(companion, first, marks)
-    // it checks like every voter, because another node may have written under the plan's producer
+    // The master audits the companion like every voter, because another node may have written under the plan's
+    // producer.
     const audit = await job.audit(marks, companion, first, (await companion.tail({ signal })).end)
     const { height: manifestHeight, hash: manifestHash } = await this.#append(companion, { manifest: audit.manifest })
     const place = { companion: companion.id, planHeight: first.height, manifestHeight, manifestHash }
@@ -154,7 +155,7 @@ export class CompactionRun {
     const { dropBelow, expiredBefore } = expiredAt(descriptor, clock.nowMicros())
     const { plan } = last ?? {}
 
-    // any node can write a plan
+    // Any node can write a plan, so this master only continues a plan that it could have made itself.
     return plan != null && isPlanFor(plan, descriptor) && plan.dropBelow <= dropBelow &&
         plan.expiredBefore <= expiredBefore && plan.horizon.height >= this.#order.horizonMin &&
         plan.horizon.height <= this.#order.horizon.height
@@ -233,7 +234,10 @@ export class CompactionRun {
     }
   }
 
-  /** Seals the open segment once a majority has audited the generation. Repeats that if another seal comes first. */
+  /**
+   * Commits a generation by sealing the open segment, once a majority of its shards has audited the generation. If
+   * another seal comes first, it tries again with the next segment.
+   */
   async #commit (plan: CompactionPlan, generation: CheckedGeneration): Promise<void> {
     const { self, voter } = this.#options
     voter.accept(this.#base.stream, plan, generation)
@@ -261,7 +265,10 @@ export class CompactionRun {
     }
   }
 
-  /** Asks only as many shards as are needed, because each repeats the work. Another one replaces each that fails. */
+  /**
+   * Gets `count` shards to audit a generation. It asks no more shards than that, because each audit repeats all the
+   * work. If a shard fails, the next one is asked.
+   */
   async #findAuditors (shards: readonly Shard[], count: number, generation: CheckedGeneration): Promise<string[]> {
     const { peers } = this.#options
     const waiting = shards.toSorted((a, b) => Number(peers.isUp(b.peerId)) - Number(peers.isUp(a.peerId)))
@@ -321,14 +328,17 @@ export class CompactionRun {
   }
 }
 
-/** Another change of the stream has come first, which is no fault. */
+/**
+ * A trim, a recovery or a change of settings has made the plan obsolete. This is expected, and isn't logged as an
+ * error.
+ */
 export class OvertakenError extends CompactionError {}
 
 type CompanionBlock = Parameters<typeof encodeCompanionBlock>[0]
 
 /**
- * Appends a plan or a manifest, and returns its height. It has no producer, because erasures take every sequence for a
- * survivor's height. So a retry may write it twice.
+ * Appends a plan or a manifest, and returns its height. The block has no producer, because an erasure would take its
+ * sequence for the height of a survivor. A retry may therefore write the block twice.
  */
 async function appendToCompanion (companion: Partition, block: CompanionBlock, signal: AbortSignal): Promise<Height> {
   const builder = new FrameBuilder({ clock: companion.context.options.clock })

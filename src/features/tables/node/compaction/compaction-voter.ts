@@ -1,4 +1,7 @@
-/** Checks generations for the masters of other nodes: it repeats the marking, and compares the companion. */
+/**
+ * Audits a compaction for the stream's master, before this node votes for it. The voter finds the survivors itself, and
+ * compares them with what the master has written to the companion.
+ */
 import PQueue from 'p-queue'
 import { BusyError, CompactionError, InvalidArgumentError } from '../../../../base/errors.js'
 import { lruCache } from '../../../../base/lru-cache.js'
@@ -21,11 +24,17 @@ import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { CatalogStream } from '../../../../node/components/catalog-stream.js'
 import type { CheckCompactionRequest } from '../../protocol/compaction.pb.js'
 
-/** how far the master's clock may be ahead, in ms: the voter waits until its own clock agrees with the plan */
+/**
+ * How far the master's clock may be ahead, in ms. Within this limit, the voter waits until its own clock agrees with
+ * the plan.
+ */
 const CLOCK_APART_MS = 60_000
 /** A check is given up if its master hasn't asked for this long, in ms. */
 const ABANDONED_MS = 60_000
-/** most streams whose audited generation is remembered; its seal follows within moments */
+/**
+ * the maximum number of streams whose audited generation is remembered. Each is only needed until its seal, moments
+ * later
+ */
 const AUDITED_MAX = 1_024
 
 export interface CompactionVoterOptions {
@@ -73,7 +82,11 @@ export class CompactionVoter {
     return plan != null && isPlanFor(plan, descriptor) && descriptor.settings.compact != null ? generation : undefined
   }
 
-  /** Audits a generation; returns false if that still runs. @throws {CompactionError} if it refuses */
+  /**
+   * Audits a generation. Returns true when the audit has passed, and false while it is still running.
+   *
+   * @throws {CompactionError} if the generation is wrong
+   */
   async check (request: CheckCompactionRequest): Promise<boolean> {
     const { shards, clock } = this.#options
     const { stream, planHeight, manifestHeight } = request
@@ -121,7 +134,7 @@ export class CompactionVoter {
   ): Promise<true> {
     const { client, catalog, catalogStream } = this.#options
     signal.throwIfAborted()
-    // so that it knows the erasures that the master knew
+    // The voter must know every erasure that the master knew, or it would expect records that the master has left out.
     await catalogStream.catchUp()
     const source = await client.openPartition(stream, { signal })
     const base = await source.provenSegment(signal)

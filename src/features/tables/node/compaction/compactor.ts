@@ -35,11 +35,14 @@ const PAUSE_MS_MIN = 10_000
 const PAUSE_MS_MAX = 24 * 3_600_000
 /** how long a hold lasts unless it is renewed, in ms */
 const HOLD_MS = 3 * 60_000
-/** number of plans that a client's request tries: an erasure at the wrong moment spoils one */
+/**
+ * The number of plans that are tried for a client's request. An erasure that becomes due during a compaction spoils its
+ * plan.
+ */
 const PLANS_MAX = 3
-/** most requests of clients whose results a stream remembers */
+/** the maximum number of clients' requests that can wait for the compaction of one stream */
 const REQUESTS_MAX = 16
-/** A compaction that isn't overdue must shrink its input to this share. */
+/** Unless a compaction is overdue, it is only written if it shrinks its input to this share or less. */
 const SHRINKS_TO = 0.75
 
 export interface CompactorOptions extends CompactionRunOptions {
@@ -53,9 +56,12 @@ export interface CompactorOptions extends CompactionRunOptions {
   readonly log: Logger
 }
 
-/** What the master remembers of a stream. The next master can do without it. */
+/**
+ * What the master remembers about a stream's compactions. It is only in memory, because the next master can do without
+ * it.
+ */
 class Progress {
-  /** requests of clients by their nonces, and those that wait */
+  /** the results of clients' requests by their nonces, and the requests that wait for the next run */
   readonly results = new Map<string, Promise<CompactionResult>>()
   readonly waiting: Array<PromiseWithResolvers<CompactionResult>> = []
   /** when each peer's hold ends */
@@ -67,7 +73,7 @@ class Progress {
   failedTo: Height = -1
   pauseMs = 0
   retryAtMs = 0
-  /** the state of the stream for which its companion was trimmed and changed */
+  /** the generation and the replication for which the stream's companion was last trimmed and changed */
   tended: string | undefined
 }
 
@@ -102,7 +108,7 @@ export class Compactor extends Job {
         )
     )
     events.on('master:elected', ({ descriptor: { compacted, firstKept, settings } }) => {
-      // a trim may have removed the generation
+      // A trim may have removed the stream's generation, whose blocks can then be trimmed from the companion.
       if (compacted == null && firstKept != null && settings.keyIndex === true) {
         clock.defer(() => {
           this.wake()
@@ -119,9 +125,10 @@ export class Compactor extends Job {
   }
 
   /**
-   * Compacts a stream now. Returns undefined if that takes long: the same nonce then asks for the result.
+   * Compacts a stream now. Returns undefined if the compaction is still running after a moment. The client then repeats
+   * the request with the same nonce to get the result.
    *
-   * @param charge - called with the stream's name for each new request; what it throws refuses it
+   * @param charge - is called with the stream's name for each new request, and throws to refuse the request
    */
   async compact (
     owner: SegmentOwner,
@@ -145,7 +152,7 @@ export class Compactor extends Job {
       ;[...results.keys()].slice(0, -2 * REQUESTS_MAX).forEach(old => results.delete(old))
     }
     if (waiting.length > 0) {
-      this.wake() // also on a repetition: a run skips a stream that is between two segments
+      this.wake() // A repeated request wakes the job too, because a run skips a stream that is between two segments.
     }
 
     return await resultSoon(results.get(nonce)!, this.#options.clock).catch((err: unknown) => {
@@ -154,7 +161,10 @@ export class Compactor extends Job {
     })
   }
 
-  /** Keeps a stream's generation for a peer, as a backup needs it, or ends that. */
+  /**
+   * Keeps a stream from being compacted for a while, so that a backup can copy it. With `release`, it ends the peer's
+   * hold.
+   */
   hold ({ stream }: SegmentOwner, peer: string, release: boolean): void {
     const { holds } = this.#progressOf(stream)
     if (release) {
@@ -190,7 +200,8 @@ export class Compactor extends Job {
           return
         }
         if (!(err instanceof NotMasterError) && !this.#isHeld(progress)) {
-          // only a plan that has failed leaves blocks behind
+          // The pause may grow longer after a failed plan, because each such plan leaves useless blocks in the
+          // companion.
           progress.pauseMs = Math.min(
             err instanceof CompactionError ? PAUSE_MS_MAX : HOLD_MS,
             Math.max(PAUSE_MS_MIN, 2 * progress.pauseMs)
@@ -207,7 +218,10 @@ export class Compactor extends Job {
     }
   }
 
-  /** Returns the open segments that this node masters of streams that are compacted, or were. */
+  /**
+   * Returns the open segments that this node is master of, for the streams that are compacted or still have a
+   * companion.
+   */
   #mastered (): SegmentOwner[] {
     const { shards, catalog } = this.#options
 
@@ -265,7 +279,7 @@ export class Compactor extends Job {
     const { number, baseHeight: height } = owner.descriptor
     const horizon = { number, id: owner.segment, height }
     const bytes = this.#dirtyBytes(owner) + (owner.descriptor.compacted?.bytes ?? 0)
-    // every commit adds a segment, so a stream beyond its quota must shrink by it
+    // Every compaction adds a segment. So a stream that is beyond its quota is only compacted if that makes it smaller.
     const isWorth: CompactionOrder['isWorth'] = marks => !owner.sealing.isOn || marks.bytes <= SHRINKS_TO * bytes
 
     let generation: CheckedGeneration | undefined
@@ -285,7 +299,7 @@ export class Compactor extends Job {
       }
     }
     const { horizon: firstKept, compacted } = generation ?? { ...owner.descriptor, horizon: owner.descriptor.firstKept }
-    // it may have moved to another node with the seal
+    // The seal may have moved the stream to other nodes, so that it has no open segment here.
     const tail = this.#options.shards.tail(stream)
     const bytesAfter = (tail == null ? 0 : this.#dirtyBytes(tail)) + (compacted?.bytes ?? 0)
 
@@ -328,8 +342,8 @@ export class Compactor extends Job {
   }
 
   /**
-   * Has the companion trimmed once for each generation, and changed once for each replication: the master that has
-   * committed these may have failed before.
+   * Asks the companion's master to trim old generations, and to adopt the stream's replication. It asks once for each
+   * generation and replication, because the master that committed them may have failed before it could ask.
    */
   async #tend (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {
     const { catalog, client } = this.#options
@@ -378,7 +392,7 @@ export class Compactor extends Job {
       baseTimestamp,
       bytes: (id === segment ? store : shards.owner(id)?.store)?.usedBytes ?? Math.max(
         storage.fileBytes(id) ?? descriptor.settings.segmentBytes,
-        // a packed file is smaller than its frames
+        // A compressed file is smaller than its frames, so their size is taken from the descriptors if possible.
         all[index + 1]?.number === number + 1 ? (all[index + 1]!.baseBytes ?? 0) - baseBytes : 0
       )
     }))
@@ -390,7 +404,7 @@ export class Compactor extends Job {
     return this.#dirtySegments(owner).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Returns the peers whose holds last. */
+  /** Returns the peers whose holds haven't expired. */
   #holdersOf ({ holds }: Progress): string[] {
     return [...holds].filter(([, untilMs]) => untilMs > this.#options.clock.nowMs()).map(([peer]) => peer)
   }

@@ -29,12 +29,13 @@ export interface CompanionOptions {
   readonly clock: Clock
 }
 
-/** Returns the settings of a stream's companion. Its kind lets it accept survivors of any size. */
+/** Returns the settings of a stream's companion, the internal stream that stores the survivors of its compactions. */
 export function companionSettings ({ name, replication, segmentBytes, compression }: Settings): Settings {
   return {
     name: companionName(name),
     replication,
-    // its open segment is mostly empty, and reserves all of its space
+    // The companion gets smaller segments, because its open segment is mostly empty, but reserves all of its disk
+    // space.
     segmentBytes: Math.max(FIRST_SEGMENT_BYTES, Math.floor(segmentBytes / 4)),
     frameBytesMax: FRAME_BYTES_MAX,
     durability: 'sync',
@@ -64,10 +65,10 @@ export async function plansIn (
 }
 
 /**
- * Returns how far a companion may be trimmed, and the replication that it should have. It relies on a proven descriptor
- * of its stream. An outdated one only keeps more.
+ * Returns how far a companion may be trimmed, and which replication it should have. Both follow from a proven
+ * descriptor of the compacted stream. An outdated descriptor is safe, because it only keeps more.
  *
- * @param end - the companion's end before this call: what is appended later stays
+ * @param end - the companion's end before this call. Blocks that are appended later are never trimmed
  */
 export async function companionAllowance (
   shard: VotingShard,
@@ -92,7 +93,7 @@ export async function companionAllowance (
  * Trims a companion up to the generation of its stream, and gives it the stream's replication.
  *
  * @param owner - the master of the companion's open segment
- * @param beforePlan - also ends that segment
+ * @param beforePlan - also seals that segment, so that the next plan begins a new one
  */
 export async function tendCompanion (
   owner: SegmentOwner,
@@ -135,7 +136,7 @@ export async function passReplicationOn (
   }
 }
 
-/** Returns the height of the first plan that may still become the generation of a stream that has none. */
+/** Returns the height of the first plan that may still be committed, for a stream that has no generation at present. */
 async function firstUsablePlan (
   { stream, descriptor }: VotingShard,
   source: Descriptor,
@@ -143,7 +144,7 @@ async function firstUsablePlan (
   signal: AbortSignal
 ): Promise<Height | undefined> {
   if (!segments.isWhole(stream)) {
-    return 0 // any of the unknown segments may have one
+    return 0 // Any of the segments that this node doesn't know may begin with such a plan.
   }
   const plans = await plansIn(
     await client.openPartition(stream, { signal }),
@@ -152,7 +153,8 @@ async function firstUsablePlan (
   )
   const number = source.firstKept?.number ?? 0
 
-  // a plan with a previous generation is from before the trim that has removed it, or this descriptor is outdated
+  // A plan with a higher base means that `source` is outdated, so that plan is kept. A plan with the same base that
+  // builds on a generation is obsolete, because a trim has removed that generation.
   return plans.find(({ plan }) =>
     plan!.baseNumber > number || (plan!.baseNumber === number && plan!.baseManifest == null)
   )

@@ -1,6 +1,9 @@
 import type { Clock } from '../../../../base/clock.js'
 
-/** how long a request waits for long work, in ms: well below the timeout of its sender, which then asks again */
+/**
+ * How long a request waits for long work, in ms. This is well below the sender's timeout, and the sender then asks
+ * again.
+ */
 const WAIT_MS = 1_000
 
 /** Returns the result of work if it ends soon, and otherwise undefined. The work continues. */

@@ -1,6 +1,10 @@
 /**
- * Compare-and-set for the keys of one frame. The master decides in the turn in which it places the frame, by its open
- * segment including uncommitted blocks. If a key isn't there, the earlier segments decide, which can't change.
+ * Decides conditional appends, which depend on the latest records of keys (`ifHeight` and `ifAbsent`).
+ *
+ * The master checks the conditions in the same turn in which it gives the frame its height, so no other append can come
+ * between. It looks for each key in its open segment, including uncommitted blocks. If the key isn't there, its latest
+ * record is in an earlier segment, which can no longer change. The check itself can't wait for a disk or a search. If
+ * it needs either, the append is refused internally, and is tried again once the answer is known.
  */
 import { readableOf } from '../../../../actors/sealed/readable.js'
 import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
@@ -26,7 +30,10 @@ import type { KeyConflict } from '../../../../replication/types.js'
 import type { KeyIndexer } from './key-indexer.js'
 import type { KeySearch } from './key-search.js'
 
-/** Each attempt but the last waits for one thing: an index, a frame on disk, or a search of earlier segments. */
+/**
+ * The maximum number of attempts. Each failed attempt waits for an index, a frame on disk, or a search of earlier
+ * segments.
+ */
 const ATTEMPTS_MAX = 16
 
 export interface KeyConditionsOptions {
@@ -69,7 +76,8 @@ export class KeyConditions {
 
     for (let owner = first, attempt = 1;; attempt++) {
       let waiting: Promise<unknown> | undefined
-      // the owner of a later segment calls this if the frame doesn't fit
+      // `judging` may differ from `owner`: if the frame doesn't fit into the segment, the next segment's owner calls
+      // this.
       const judge = (judging: SegmentOwner): KeyConflict | undefined => {
         const latest = conditions.map(one =>
           this.#latestIn(judging, one.key) ??
@@ -95,7 +103,10 @@ export class KeyConditions {
     }
   }
 
-  /** Returns the latest record of a key in an open segment, or a promise after which it can be returned. */
+  /**
+   * Returns the latest record of a key in an open segment. If something has to be loaded first, it returns a promise
+   * instead, after which the caller asks again.
+   */
   #latestIn (owner: SegmentOwner, key: Uint8Array): Latest | Promise<void> {
     const { keyIndexer: { open }, catalog } = this.#options
     const { store, read } = readableOf(owner, catalog)
@@ -110,7 +121,7 @@ export class KeyConditions {
       }
       const cursor = new BlockCursor(parseFrame(read(height, store.end, 1)[0]!))
       while (cursor.next() && cursor.height < height) {
-        // continue to the block
+        // The cursor only has to advance to the block.
       }
       if (!cursor.isErased && hasKeyDigest(cursor.data, key, owner.descriptor.settings)) {
         return { height, data: cursor.data }

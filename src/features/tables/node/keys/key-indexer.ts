@@ -24,7 +24,7 @@ const SLICE_BYTES = 1024 * 1024
 const PAUSE_MS = 10
 /** how long a stream counts as in use after a search, in ms */
 const IN_USE_MS = 10 * 60_000
-/** when a client should repeat a search that has waited for an index in vain, in ms */
+/** how long a client should wait, in ms, before it repeats a search whose index wasn't ready */
 const RETRY_AFTER_MS = 200
 
 export interface KeyIndexerOptions {
@@ -41,7 +41,7 @@ export interface KeyIndexerOptions {
 export class KeyIndexer extends Job {
   readonly open: OpenKeys
   readonly #options: KeyIndexerOptions
-  /** for searches; the job indexes one more segment at a time */
+  /** builds the indexes that searches wait for, one at a time. The background job builds one more beside them */
   readonly #queue = new PQueue({ concurrency: 1 })
   readonly #building = new Map<SegmentId, Promise<void>>()
   /** when each stream was last searched */
@@ -54,7 +54,7 @@ export class KeyIndexer extends Job {
     options.events.on('segment:held', ({ segment }) => {
       this.open.drop(segment)
       if (this.#searchedMs.size > 0 && this.#searchedMs.has(options.segments.get(segment)?.stream ?? '')) {
-        // its owner ends in this turn
+        // The job is woken in the next turn, because the segment's owner only ends in this one.
         options.clock.defer(() => {
           this.wake()
         })
@@ -94,7 +94,7 @@ export class KeyIndexer extends Job {
     })
     const built = await storage.searchKeys(segment, hash, newestFirst)
     if (built == null) {
-      throw late() // an erasure has removed it
+      throw late() // An erasure has removed the new index again.
     }
 
     return built
@@ -116,7 +116,8 @@ export class KeyIndexer extends Job {
     const missing = [...segments.streams].filter(stream => this.#isIndexed(stream))
       .flatMap(stream => segments.of(stream).toReversed()).filter(({ segment }) => !storage.hasKeys(segment))
     for (const { segment } of missing) {
-      // an index that has given way to a segment is only built again when a search needs it, or there is room
+      // An index may have been deleted to make room for a segment. So the job only builds indexes while there is room.
+      // A search builds the index that it needs in any case.
       const hasRoom = storage.roomBytes >= (storage.fileBytes(segment) ?? 0)
       if (!signal.aborted && hasRoom && sealedSegments.serves(segment) && !storage.hasKeys(segment)) {
         await this.#once(segment, async () => {
@@ -129,7 +130,9 @@ export class KeyIndexer extends Job {
   }
 
   /**
-   * The segments of a compacted stream and its companion are soon replaced, and many such streams are never searched.
+   * Returns true if a stream's segments are indexed in the background. A compacted stream and its companion are only
+   * indexed while they are being searched, because their segments are soon replaced, and many such streams are never
+   * searched.
    */
   #isIndexed (stream: StreamId): boolean {
     const { keyIndex, compact } = this.#options.segments.newest(stream)?.settings ?? {}
@@ -154,7 +157,10 @@ export class KeyIndexer extends Job {
     }
   }
 
-  /** Verifies the frames, because an index of damaged keys would hide records. */
+  /**
+   * Returns the key hash of each block of a segment. It verifies the frames, because an index of damaged keys would
+   * hide records.
+   */
   async #hashesOf (segment: SegmentId): Promise<Int32Array> {
     const { shards, clock } = this.#options
     const { store: { header: { stream, descriptor: { baseHeight, settings } }, end } } = await shards.readable(segment)

@@ -1,4 +1,7 @@
-/** Searches a stream's segments for a key: those on this node by their indexes, and the others at their holders. */
+/**
+ * Searches a stream's segments for a key. Segments on this node are searched by their indexes. For other segments, it
+ * asks the nodes that hold them.
+ */
 import { nextTurn } from '../../../../base/clock.js'
 import { withTimeout } from '../../../../base/deadline.js'
 import { BusyError, CorruptSegmentError, TrimmedError, UnknownSegmentError } from '../../../../base/errors.js'
@@ -35,7 +38,9 @@ import type { KeyIndexer } from './key-indexer.js'
 
 /** an answer ends with the record that makes it this large */
 const ANSWER_BYTES = 1024 * 1024
-/** how long a search waits for indexes, and for other nodes, in ms: less than a client waits for its answer */
+/**
+ * How long a search waits for indexes, and for other nodes, in ms. Both are shorter than a client waits for its answer.
+ */
 const WAIT_MS = 2_000
 const FORWARD_TIMEOUT_MS = 3_000
 /** a search lets other work run after this time, in ms */
@@ -44,10 +49,12 @@ const SLICE_MS = 5
 const HASHED_FRAMES = 32
 /** number of remembered segments that aren't in this node's list */
 const UNLISTED_MAX = 65_536
-/** number of a stream's newest segments whose shards are asked for an earlier one that its holders lack */
+/**
+ * If a segment's holders don't have it yet, the shards of this many of the stream's newest segments are asked for it.
+ */
 const RECENT_SEGMENTS = 4
 const GENERATIONS_MAX = 4_096
-/** a search starts again if the stream is trimmed or compacted meanwhile */
+/** the number of attempts of a search, which starts again if the stream is trimmed or compacted meanwhile */
 const ATTEMPTS_MAX = 3
 
 export interface KeySearchOptions {
@@ -72,7 +79,7 @@ export interface Query {
   readonly to: Height
   readonly limit: number
   readonly newestFirst: boolean
-  /** another node has sent it, so it isn't passed on */
+  /** true if another node has sent the query. Such a query is never forwarded again */
   readonly isForwarded: boolean
 }
 
@@ -129,7 +136,10 @@ interface Numbers {
 }
 
 interface Generation {
-  /** of its survivors: any node can append other blocks to a companion */
+  /**
+   * the producer of the generation's survivors. It has to be checked, because any node can append other blocks to a
+   * companion
+   */
   readonly producer: Uint8Array
   /** the companion's segments */
   readonly numbers: Numbers
@@ -137,11 +147,11 @@ interface Generation {
 
 export class KeySearch {
   readonly #options: KeySearchOptions
-  /** by the hash of the manifest */
+  /** the generations, by the hash of their manifest */
   readonly #generations = lruCache<string, Promise<Generation>>(GENERATIONS_MAX)
-  /** by segment and height */
+  /** the block hashes of recently verified frames, by segment and height */
   readonly #hashed = lruCache<string, Pick<Frame, 'prefixes' | 'hashes'>>(HASHED_FRAMES)
-  /** by stream, recovery and number */
+  /** segments that aren't in this node's list, by stream, recovery and number */
   readonly #unlisted = lruCache<string, ListedSegment>(UNLISTED_MAX)
 
   constructor (options: KeySearchOptions) {
@@ -194,7 +204,10 @@ export class KeySearch {
     throw new BusyError(`Stream ${stream} was trimmed or compacted during the search`)
   }
 
-  /** Adds the survivors of a key, of which there is one at most. They are the data of the companion's blocks. */
+  /**
+   * Adds the key's record from the compacted part of the stream, which has at most one. Each survivor is stored as the
+   * data of a block in the companion, so the companion's segments are searched.
+   */
   async #inGeneration (query: Query, descriptor: Descriptor, results: Results): Promise<void> {
     const { companion: stream, planHeight, manifestHeight: to } = descriptor.compacted!
     const { producer, numbers } = await this.#generationOf(query.stream, descriptor)
@@ -275,7 +288,8 @@ export class KeySearch {
   ): AsyncGenerator<{ readonly listed: ListedSegment, readonly from: Height, readonly to: Height }, void, undefined> {
     const at = async (number: number): Promise<ListedSegment> => await this.#listed(stream, number)
     const start = newestFirst ? to - 1 : from
-    // the last segment that begins at the start or below it, which is mostly the newest or the first one
+    // A binary search finds the segment that contains `start`. Its first probe checks the newest or the first segment,
+    // which is usually the answer.
     let low = first
     let high = last
     if (from >= to) {
@@ -426,10 +440,11 @@ export class KeySearch {
   }
 
   /**
-   * Returns the sets of other nodes that may have a segment: first those that should have it. While it is being copied
-   * to them, it is still on its own shards, or on the nodes that the stream was assigned to before.
+   * Returns the sets of other nodes that may have a segment, in the order in which they are asked. The first set has
+   * the nodes that should hold the segment. While the segment is still being copied to them, it may only be on its
+   * original shards, or on the nodes that the stream was assigned to before.
    *
-   * @throws {UnknownSegmentError} if none may be asked
+   * @throws {UnknownSegmentError} if no other node may be asked
    */
   #holdersOf (listed: ListedSegment, { isForwarded }: Query): string[][] {
     const { members, segments, self } = this.#options
@@ -444,7 +459,7 @@ export class KeySearch {
     return [...new Map(sets.map(peers => [peers.join(), peers])).values()]
   }
 
-  /** Adds the records that a majority of the first set of holders reports which has the segments. */
+  /** Asks one set of holders after the other, and adds the records on which a majority of a set agrees. */
   async #atHolders (query: Query, sets: readonly string[][], results: Results): Promise<void> {
     const failures: BusyError[] = []
     for (const holders of sets) {

@@ -10,18 +10,24 @@ import type { Height, SegmentId } from '../../../../chain/index.js'
 /** bytes of frames that are indexed in one turn of the event loop */
 const SLICE_BYTES = 1024 * 1024
 const IDLE_MS = 60_000
-/** a `Map` holds at most 2^24 entries, and pauses the process while it grows */
+/**
+ * The index is split into this many maps, because a `Map` holds at most 2^24 entries, and blocks the process while it
+ * grows.
+ */
 const MAPS = 16
 const NONE = -1
 
 export type OpenShard = Pick<SegmentOwner, 'segment' | 'descriptor' | 'store' | 'epoch' | 'role' | 'commitEnd'>
 
-/** Links each block to the one before it with the same key hash. */
+/** The index of one open segment. It links each block to the previous block with the same key hash. */
 class KeyTable {
   readonly store: OpenShard['store']
   /** the height after the last indexed block */
   end: Height
-  /** the epoch in which its master has indexed uncommitted blocks, which a later epoch may cut */
+  /**
+   * Is set if the index includes uncommitted blocks: the epoch in which they were indexed. A later epoch may cut these
+   * blocks off, so the index is then built again.
+   */
   epoch: number | undefined
   usedMs = 0
   readonly #base: Height
@@ -69,8 +75,8 @@ export class OpenKeys {
   }
 
   /**
-   * Indexes the blocks below a height, which must be committed unless the shard is master. Returns undefined if that
-   * is done; otherwise await the result, and call it again.
+   * Indexes the blocks below a height, which must be committed unless the shard is master. Returns undefined if the
+   * index has reached that height. Otherwise it returns a promise: await it, and call this method again.
    *
    * @throws {CorruptSegmentError}
    */

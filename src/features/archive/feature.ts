@@ -11,7 +11,10 @@ import type { Settings, StreamId } from '../../chain/index.js'
 import type { Core, Feature } from '../../node/feature.js'
 import type { ObjectStore } from './store/object-store.js'
 
-/** @param store - undefined on a node without `--archive`, which still reports that, and keeps the archive's rules */
+/**
+ * @param store - undefined on a node without `--archive`. Such a node still answers the archive's calls, and enforces
+ *   its rules
+ */
 export function archive (store: ObjectStore | undefined): Feature {
   return {
     name: 'archive',

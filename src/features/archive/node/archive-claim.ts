@@ -1,6 +1,8 @@
 /**
- * The claim shows which history of a cluster owns the archive. Without a valid one a node only reads, so a mistyped
- * bucket, an empty mount or a copy of the cluster can't cause a loss.
+ * The claim shows which cluster owns an archive. It is a random id that is both in the cluster's catalog and in the
+ * store, as an empty object under `claims/`. A node only writes or deletes if the store has a claim, and the catalog
+ * knows every claim there. So a mistyped bucket or an empty mount can't cause a loss. The claim is replaced every hour,
+ * so that an old copy of the cluster, such as a restored snapshot, doesn't know the current one, and can only read.
  */
 import { checkMarker, createMarker, readMarker } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
@@ -14,9 +16,12 @@ const CLAIMS = 'claims/'
 const RENEW_EVERY_MS = 60 * 60_000
 /** how long a listing of the claims is used, in ms */
 const LISTED_FOR_MS = 10_000
-/** how long the bucket's lifecycle rules are used, in ms. A bucket applies new ones only after hours */
+/**
+ * how long the bucket's lifecycle rules are cached, in ms. That is safe, because a bucket applies new rules only after
+ * hours
+ */
 const RULES_FOR_MS = 10 * 60_000
-/** A cluster leaves one or two claims, so more than this are someone else's files. */
+/** the maximum number of claims that are listed. A cluster leaves one or two, so any more are someone else's files */
 const LISTED_MAX = 256
 /** `status` waits for the store at most this long, in ms */
 const VERSIONS_TIMEOUT_MS = 1_000
@@ -50,7 +55,8 @@ export class ArchiveClaim {
     const { catalog, catalogStream, clock, log } = this.#runtime
     const atMs = clock.nowMs()
     const ids = await this.#list(signal)
-    // afterwards, because a claim is in the catalog before it is in the store
+    // The catalog is read after the listing. A claim enters the catalog before the store, so the catalog then has every
+    // own claim.
     await unlessAborted(catalogStream.catchUp(), signal)
     const unknown = ids.find(id => !catalog.archive.claims.includes(id))
     let problem: string | undefined
@@ -71,7 +77,7 @@ export class ArchiveClaim {
   /**
    * Reads the catalog to its end, and resolves if the claim is valid.
    *
-   * @throws {ArchiveUnavailableError} if it isn't, or the store fails
+   * @throws {ArchiveUnavailableError} if the claim is invalid, or the store fails
    */
   async confirm (signal: AbortSignal): Promise<void> {
     const { catalogStream, clock } = this.#runtime
@@ -102,8 +108,8 @@ export class ArchiveClaim {
   }
 
   /**
-   * Returns false if the store has no earlier version of a claim, although nodes have tried to delete some: then they
-   * can destroy objects. A store that doesn't answer promptly gets the benefit of the doubt.
+   * Returns false if nodes can destroy objects permanently. Nodes have deleted claims before, so a store that protects
+   * versions still has an earlier version of one. If the store doesn't answer promptly, the result is true.
    */
   async keepsVersions (signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#runtime
@@ -146,7 +152,8 @@ export class ArchiveClaim {
     if (ids.length > 0 && problem != null && !takeOver) {
       throw new InvalidArgumentError(`The archive ${location} can't be enabled: ${problem}`)
     }
-    // until the first renewal, `keepsVersions` has no other deleted object to look for
+    // An object is written and deleted here, so that `keepsVersions` has a version to look for before the first
+    // renewal.
     const probe = `${CLAIMS}probe.${clock.randomHex(6)}.tmp`
     await this.#store.put(probe, new Uint8Array(0), { signal })
     await this.#store.remove(probe, { signal })
@@ -154,7 +161,9 @@ export class ArchiveClaim {
     return await this.#replace(ids, clock.randomHex(16), signal)
   }
 
-  /** Replaces a valid claim once it is an hour old, so that an older copy of the cluster no longer knows it. */
+  /**
+   * Replaces a valid claim once it is an hour old, so that an older copy of the cluster doesn't know the current claim.
+   */
   async renew (signal: AbortSignal): Promise<void> {
     const { catalog, clock } = this.#runtime
     const { ids, problem } = await this.check(signal)
@@ -163,7 +172,8 @@ export class ArchiveClaim {
       return
     }
     if (ids.length > 1 || ids[0] !== claims.at(-1)) {
-      // A renewal was interrupted. New ids would push the store's claim out of the catalog while writes fail.
+      // A renewal was interrupted, so it is finished with the same id. The catalog only keeps the last few ids, so new
+      // ids for each failed attempt would push out the claim that the store still has.
       await this.#replace(ids, claims.at(-1)!, signal)
     } else if (Math.abs(clock.nowMicros() - claimedAt) >= RENEW_EVERY_MS * 1000) {
       await this.#replace(ids, clock.randomHex(16), signal)

@@ -1,6 +1,7 @@
 /**
- * Applies erasures to the archive. One node rewrites the objects, but each node checks them itself before it states
- * that the data is gone, because any node may have uploaded it.
+ * Applies erasures to the archive. One node rewrites the objects without the erased data. Every node then checks the
+ * objects itself before it states that the data is gone, because any node may have uploaded another object with the
+ * data.
  */
 import { listSegment, listStream, sealNameOf } from '../store/layout.js'
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
@@ -22,11 +23,14 @@ import type { CertifiedSegment, SegmentObjects } from './segment-objects.js'
 const LOOK_EVERY_MS = 1_000
 /** number of streams that a node checks concurrently */
 const STREAMS_MAX = 4
-/** An object lock can keep data for years, and each attempt reads a whole object. */
+/**
+ * The pauses between attempts grow long, because an object lock can keep data for years, and each attempt reads a whole
+ * object.
+ */
 const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
 /** maximum pause while the store fails, or other nodes have their turn, in ms */
 const WAIT_MAX_MS = 15_000
-/** number of a stream's objects that a statement names */
+/** the maximum number of a stream's objects that are reported as still having erased data */
 const NAMED_MAX = 16
 
 /** An unfinished check of a stream. */
@@ -37,11 +41,11 @@ interface Check {
   readonly clean: Set<number>
   /** the keys that still had data in the last attempt */
   left: readonly string[]
-  /** the keys of the objects that are cut off, in all partitions of the stream */
+  /** the keys of the objects that a recovery has cut off, in all partitions of the stream */
   cutOff?: readonly string[]
   /** when a segment was last found clean */
   progressMs: number
-  /** the last attempt has left data although this node did what it can */
+  /** true if erased data remained after the last attempt, although this node has done all that it can */
   isStuck?: boolean
 }
 
@@ -52,12 +56,18 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #objects: SegmentObjects
   readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
   readonly #cutOff: CutOffObjects
-  /** for each stream: the `#stateOf` for which the archive has this node's statement, or needs none */
+  /**
+   * for each stream: the value of `#stateOf` when this node last made sure that the archive has its statement of
+   * erasures
+   */
   readonly #stated = new Map<StreamId, string>()
   /** for each stream: the height in the catalog below which this node has checked all erasures */
   readonly #checkedTo = new Map<StreamId, Height>()
   readonly #checks = new Map<StreamId, Check>()
-  /** until then, the store may still complete an upload of this node's previous process */
+  /**
+   * No stream is checked before this time, because the store may still complete an upload from before this node's
+   * restart.
+   */
   #quietUntilMs: number
 
   constructor (
@@ -87,7 +97,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /** Names the objects that may still have data that is due, each after the id of its stream and a slash. */
+  /**
+   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with `<stream
+   * id>/`.
+   */
   async left (): Promise<string[]> {
     return (await this.#unchecked()).flatMap(([stream]) => {
       const { left = [], cutOff = [] } = this.#checks.get(stream) ?? {}
@@ -130,7 +143,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     return `${this.#runtime.catalog.lastDue.get(stream)} ${policyOf(this.#runtime, stream).mode}`
   }
 
-  /** Uploads this node's statement, without which a reader of the archive would take the erasure for damage. */
+  /**
+   * Uploads this node's signed statement of a stream's erasures. Without it, a reader of the archive would take the
+   * missing data for damage.
+   */
   async #uploadStatement (stream: StreamId, signal: AbortSignal): Promise<void> {
     const state = this.#stateOf(stream)
     if (this.#runtime.catalog.archive.enabled && this.#stated.get(stream) !== state) {
@@ -162,7 +178,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     // The map is copied, because it may change during the loop.
     const lastDues = [...catalog.lastDue]
     for (const [stream, lastDue] of lastDues) {
-      // the nodes of other partitions know which of their objects are cut off
+      // A node also checks a stream of which it only has another partition, if that partition was recovered. Only the
+      // nodes of that partition know which of its objects are cut off.
       const isKnown = segments.has(stream) ||
         catalog.partitionsOf(stream).some(other => this.#isRecoveredHere(other.stream))
       if (catalog.isPurged(stream) || (isKnown && kindOf(catalog.nameOf(stream) ?? '').isArchived)) {
@@ -196,7 +213,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
       : await this.#checkSegments(stream, check)
     check.left = left.slice(0, NAMED_MAX)
     check.isStuck ||= check.cutOff.length > 0 && left.length === 0
-    // the journal may still have data of segments whose files this node has deleted
+    // The journal is wiped too, because it may still have data of archived segments whose files this node has deleted.
     if (left.length + check.cutOff.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
       return 'unfinished'
     }
@@ -211,7 +228,11 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     return this.#runtime.catalog.lastRecoveryOf(stream) != null && this.#runtime.segments.has(stream)
   }
 
-  /** Lists a partition only if it was recovered, or data has stayed in it: a snapshot also cuts off a history. */
+  /**
+   * Returns the keys of the cut-off objects in all partitions of a stream. To save listings, a partition is only listed
+   * if it was recovered, or if erased data has remained in it. The latter finds a history that was cut off without a
+   * recovery, by restoring the nodes from a snapshot.
+   */
   async #cutOffKeys (stream: StreamId, wasStuck: boolean, signal: AbortSignal): Promise<string[]> {
     const keys: string[][] = []
     for (const { stream: partition } of this.#runtime.catalog.partitionsOf(stream)) {
@@ -223,7 +244,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     return keys.flat()
   }
 
-  /** Returns true if an affected segment is still open here. It may be sealed and uploaded elsewhere already. */
+  /**
+   * Returns true if a segment with erased data is still open on this node. Another node may already have sealed and
+   * uploaded that segment, so the check can't be finished yet.
+   */
   #isOpenHere (stream: StreamId, { clean }: Check): boolean {
     const { catalog, shards } = this.#runtime
     const { descriptor } = shards.tail(stream) ?? {}
@@ -267,7 +291,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const { others } = await listSegment(this.#store, segment.stream, segment.number, { signal: this.signal })
     await this.#sweeper.removeAbandoned(others)
     await this.#objects.settle(segment, true).catch((err: unknown) => {
-      // a damaged object is reported, and must not keep the data of the other segments
+      // A damaged object has been reported already, and must not keep the other segments from being erased.
       if (!(err instanceof ArchiveDamagedError)) {
         throw err
       }
@@ -292,7 +316,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
         }
       }
     }
-    // Versions can't be read. Erasures only add up, so objects of the same form lack the same data.
+    // Earlier versions can't be read. But erasures only accumulate, so a version with the same number of erased blocks
+    // (its form) as a clean object lacks the same data.
     const isClean = (object: SegmentObject): boolean =>
       clean.includes(object) ||
       (object.version != null && own.includes(object) && clean.some(({ form }) => form === object.form))
@@ -321,7 +346,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
         if (height < checkedBelow) {
           yield number
         } else if (number + 1 < end) {
-          // a recovery has skipped this height
+          // The height is in the gap of a recovery, so the search continues with the next segment.
           checkedBelow = (await sealHistory.segment(stream, number + 1, this.signal)).descriptor.baseHeight
           yield number
         } else {

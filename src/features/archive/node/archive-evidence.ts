@@ -31,7 +31,10 @@ export class ArchiveEvidence {
     forgetPurged(runtime.events, this.#linked)
   }
 
-  /** Uploads a later partition's link unless it has one. It only logs a failure, which must not stop the archiving. */
+  /**
+   * Uploads the link that proves which stream a partition belongs to, unless the archive has it. Partition 0 needs no
+   * link. A failure is only logged, because it must not stop the archiving.
+   */
   async ensureLink (stream: StreamId, signal: AbortSignal): Promise<void> {
     const { catalog, client, clock, log } = this.#runtime
     const whole = catalog.byStream(stream)?.genesis.partitionOf
@@ -55,7 +58,10 @@ export class ArchiveEvidence {
     })
   }
 
-  /** Makes sure that the archive has this node's statement of all due erasures, and deletes its earlier ones. */
+  /**
+   * Makes sure that the archive has this node's statement of all due erasures, and deletes the node's earlier
+   * statements.
+   */
   async ensureStatement (stream: StreamId, signal: AbortSignal): Promise<void> {
     const { self, catalog, services, verify, clock } = this.#runtime
     const label = `${self}-${catalog.lastDue.get(stream)}-`
@@ -70,7 +76,7 @@ export class ArchiveEvidence {
     const statement = { ...await readErasureStatement(signed, {}, verify), signed }
     const erasures = catalog.erasuresOf(stream).filter(({ due }) => due != null && due < statement.asOf)
       .map(erasure => ({ ...erasure, ranges: erasure.runs }))
-    // readers take the seals from the archive
+    // The file needs no seals, because its readers take them from the archive.
     const file = encodeErasureFile([{ genesisBytes, seals: [], erasures, statements: [statement] }])
     await this.#put(evidenceKeyOf(stream, 'erasures', label, clock), file, signal)
     for (const { key } of own) {

@@ -1,4 +1,7 @@
-/** Seals open segments early, because only sealed ones can be uploaded. Each master does so for its own streams. */
+/**
+ * Seals open segments once their first block is old enough, because only sealed segments can be uploaded. Each master
+ * does that for its own streams.
+ */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { BusyError } from '../../../base/errors.js'
 import { SealReason } from '../../../chain/index.js'
@@ -13,7 +16,7 @@ const CONFIRM_TIMEOUT_MS = 5_000
 
 export class ArchiveRoller extends KeyedJob<SegmentOwner> {
   readonly #runtime: ArchiveRuntime
-  /** the time of each open segment's first block, so that quiet files aren't read again */
+  /** caches the time of each open segment's first block, so that the files of idle streams aren't read again */
   readonly #beganAt = new WeakMap<SegmentOwner, Timestamp | undefined>()
 
   constructor (runtime: ArchiveRuntime) {
@@ -52,7 +55,10 @@ export class ArchiveRoller extends KeyedJob<SegmentOwner> {
   }
 }
 
-/** Seals a master's segment unless it is empty. Returns the number of the first segment without acknowledged blocks. */
+/**
+ * Seals a master's open segment unless it is empty. Returns the number of the first segment that has no acknowledged
+ * blocks.
+ */
 export async function sealForArchive (owner: SegmentOwner): Promise<number> {
   const { baseHeight, number } = owner.descriptor
   const end = await owner.confirm(CONFIRM_TIMEOUT_MS)

@@ -32,7 +32,7 @@ const STORE_RETRY_MAX_MS = 60_000
 /** number of seals that are read together */
 const PAGE_SEALS = 256
 
-/** What a listing of a stream has shown. */
+/** The result of listing a stream's objects. */
 export interface Inspection {
   /** the objects of the sealed segments in the stream's chain, by their numbers */
   readonly own: ReadonlyMap<number, readonly SegmentObject[]>
@@ -41,9 +41,12 @@ export interface Inspection {
 
 /** What this node knows of a stream's objects. */
 interface Swept {
-  /** the number of the period in which it last looked at whose turn it is */
+  /** the number of the last sweep period in which this node has checked whose turn it is */
   period: number
-  /** the numbers before which the stream was trimmed, and when this was noticed; the first entry is due next */
+  /**
+   * The trims whose objects may still have to be deleted: the number of the first kept segment, and when this node
+   * noticed the trim. The oldest comes first.
+   */
   readonly trims: Array<{ readonly number: number, readonly atMs: number }>
   /** this node has deleted the objects of the segments before this number */
   deletedBelow: number
@@ -62,7 +65,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
   /** the purged streams whose objects this node hasn't deleted since it started */
   readonly #purged = new Set<StreamId>()
   #purgedPeriod: number | undefined
-  /** what was due at the last look, by the name of what it checks */
+  /** the tasks that `due` has found last, by a description of what each checks */
   readonly #tasks = new Map<string, () => Promise<unknown>>()
   #claimAtMs = 0
 
@@ -81,7 +84,10 @@ export class ArchiveSweeper extends KeyedJob<string> {
     })
   }
 
-  /** Returns how many segments, objects with another seal and unknown names this node last found in a stream. */
+  /**
+   * Returns what this node's last listing of a stream has found: the numbers of uploaded segments, of objects from
+   * another history, and of objects with unknown names.
+   */
   countsOf (stream: StreamId): Readonly<Pick<Swept, 'uploaded' | 'foreign' | 'unknown'>> | undefined {
     return this.#streams.get(stream)
   }
@@ -132,7 +138,10 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return err instanceof ArchiveDamagedError ? undefined : STORE_RETRY_MAX_MS
   }
 
-  /** Returns the number of the current period. Each stream's periods begin at a time of their own. */
+  /**
+   * Returns the number of a stream's current sweep period. Each stream's periods begin at another time, to spread the
+   * load.
+   */
   #periodOf (stream: StreamId): number {
     const share = parseInt(tieOf(stream, '').slice(0, 8), 16) / 2 ** 32
 
@@ -147,13 +156,15 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return swept
   }
 
-  /** Returns the number before which a certified seal trimmed the stream at least `trimDelayMs` ago. */
+  /**
+   * Returns the number of the first segment whose object must be kept. Objects stay for `trimDelayMs` after their trim.
+   */
   trimmedBelow (stream: StreamId): number {
     const { segments, clock } = this.#runtime
     const { trims } = this.#sweptOf(stream)
     const number = segments.firstKept(stream)?.number ?? 0
     if (number < (trims.at(-1)?.number ?? 0)) {
-      trims.length = 0 // a recovery has cut off the seal that trimmed it
+      trims.length = 0 // A recovery has cut off the seal that trimmed the stream.
     }
     if (number > (trims.at(-1)?.number ?? 0)) {
       trims.push({ number, atMs: clock.nowMs() })
@@ -190,7 +201,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
       await this.#removeTrimmed(stream, swept.deletedBelow, trimmedBelow)
     }
     swept.period = period
-    // what another node fails to delete is found by the next sweep
+    // If it was another node's turn and that node fails, the next sweep finds the remaining objects.
     swept.deletedBelow = trimmedBelow
   }
 
@@ -210,18 +221,18 @@ export class ArchiveSweeper extends KeyedJob<string> {
   async inspect (stream: StreamId, signal: AbortSignal): Promise<Inspection> {
     const { catalog, segments, shards } = this.#runtime
     await this.#claim.confirm(signal)
-    // before the listing, which then has the objects of all these segments
+    // These numbers are read before the listing, so that the listing includes the objects of all segments below them.
     const sealed = sealedBelow(this.#runtime, stream)
     const archivedBelow = Math.min(sealed, catalog.archivedBelow(stream))
     const { objects, others } = await listStream(this.#store, stream, { signal })
     const known = objects.filter(({ number }) => number < sealed)
     const ownObjects = await this.own(stream, known)
     const own = groupBy(ownObjects, ({ number }) => number)
-    // a node that the stream has left doesn't learn of trims
+    // A node that no longer has the stream doesn't learn of its trims, and would report trimmed segments as missing.
     const isCurrent = shards.tail(stream) != null || shards.isLocked(stream)
     let rechecks = LISTINGS_MAX
     for (let number = segments.firstKept(stream)?.number ?? 0; number < archivedBelow && isCurrent; number++) {
-      // a long listing can miss an object that is being replaced
+      // A missing segment is listed again on its own, because a long listing can miss an object that is being replaced.
       const again = own.has(number) || rechecks-- <= 0
         ? []
         : await this.own(stream, (await listSegment(this.#store, stream, number, { signal })).objects)
@@ -252,9 +263,10 @@ export class ArchiveSweeper extends KeyedJob<string> {
     for (const { key } of [...own.values()].flat().filter(({ number }) => number < trimmedBelow)) {
       await this.#objects.remove(key)
     }
-    // this also replaces pages that were lost, and deletes those that two nodes have both written
+    // Writing the seals also replaces lost pages, and deletes duplicates of pages that two nodes have written.
     await this.#objects.writeSeals(stream, Math.min(catalog.archivedBelow(stream), segments.newest(stream)!.number))
-    // the newest sealed segment can stay unrecorded for a long time
+    // The newest sealed segment isn't recorded in the catalog until the next one is sealed, which can take long. So a
+    // lost object of that segment is only noticed here.
     const last = segments.numbered(stream, sealedBelow(this.#runtime, stream) - 1)
     if (
       last != null && !own.has(last.number) && sealedSegments.serves(last.segment) &&
@@ -264,14 +276,15 @@ export class ArchiveSweeper extends KeyedJob<string> {
     }
     const kept = [...own.keys()].filter(number => !segments.isTrimmed(stream, number))
     const chosen = kept[Math.floor(clock.random() * kept.length)]
-    // a node that has left the cluster may have uploaded erased data, which only a record would have noticed
+    // Objects that aren't recorded yet are verified if the stream has erasures. A node that has since left the cluster
+    // may have uploaded erased data, and no other check would find it.
     const isUnchecked = (number: number): boolean =>
       number >= catalog.archivedBelow(stream) && catalog.lastDue.has(stream)
     for (
       const number of kept.filter(number => number === chosen || own.get(number)!.length > 1 || isUnchecked(number))
     ) {
       await this.#objects.settle(await this.#objects.certified(stream, number)).catch((err: unknown) => {
-        // it is reported, and tried again on its own
+        // The damage has been reported, and is retried as a task of its own.
         if (!(err instanceof ArchiveDamagedError)) {
           throw err
         }
@@ -292,7 +305,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const names = new Map<number, string>()
     const last = listed.at(-1)?.number
     if (last != null) {
-      // this also makes sure that the node has the seals before it, and has followed the stream's last recovery
+      // `certified` also makes sure that this node has all earlier seals, and knows the stream's last recovery.
       names.set(last, sealNameOf((await this.#objects.certified(stream, last)).certificate.hash))
     }
     for (const { number } of listed) {
@@ -310,7 +323,10 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return this.#runtime.catalog.isPurged(stream)
   }
 
-  /** Deletes the objects of newly purged streams, and once a period those that have arrived late. */
+  /**
+   * Deletes the objects of newly purged streams. Once in each period, it also deletes objects that were uploaded after
+   * a purge.
+   */
   async #removePurged (): Promise<void> {
     const { cluster, catalog } = this.#runtime
     const { signal } = this
@@ -332,7 +348,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
       const listed = [...objects, ...pages, ...others.filter(({ key }) => isTemporary(key) || isEvidence(key))]
       for (const key of new Set(listed.map(({ key }) => key))) {
         await this.#claim.confirmWritable(signal)
-        // it may have returned from a backup
+        // The stream may have been restored from a backup meanwhile.
         if (this.isPurged(stream)) {
           await this.#store.remove(key, { signal })
         }

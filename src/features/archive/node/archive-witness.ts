@@ -1,6 +1,7 @@
 /**
- * Verifies the objects that another node has recorded as archived. The catalog needs the word of two nodes, because all
- * others then stop repairing these segments, and delete their copies. It needs no shard of the stream.
+ * Verifies the objects that another node has recorded as archived, and confirms them in the catalog. A segment only
+ * counts as archived once two nodes say so, because all nodes then stop repairing it, and delete their copies. Any node
+ * can be the witness, even without a shard of the stream.
  */
 import { Job } from '../../../actors/runtime/job.js'
 import { unlessAborted } from '../../../base/abort.js'
@@ -24,7 +25,7 @@ export class ArchiveWitness extends Job {
   readonly #runtime: ArchiveRuntime
   readonly #objects: SegmentObjects
   readonly #retries: Backoffs<StreamId>
-  /** since when each stream has been waiting at its present number */
+  /** for each stream that waits for a witness: its `archivedBelow`, and since when that number hasn't changed */
   #waiting = new Map<StreamId, { readonly archivedBelow: number, readonly sinceMs: number }>()
 
   constructor (runtime: ArchiveRuntime, objects: SegmentObjects) {
@@ -45,7 +46,10 @@ export class ArchiveWitness extends Job {
     }
   }
 
-  /** The next node by peer id starts immediately, and each other one after a time without progress. */
+  /**
+   * Returns the streams that this node should verify now. The node that follows the proposer in the order of peer ids
+   * starts immediately. Each further node starts after another period without progress.
+   */
   #due (): StreamId[] {
     const { catalog, peers, self, clock } = this.#runtime
     const up = peers.members().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))
@@ -73,12 +77,15 @@ export class ArchiveWitness extends Job {
     return due.slice(0, RECORD_STREAMS_MAX)
   }
 
-  /** Verifying a segment uploads it if it has no object, so a false record must not start that. */
+  /**
+   * Returns true if a stream is archived at all. Verifying a segment uploads it if it has no object, so without this
+   * check a false record could make nodes upload any stream.
+   */
   #isOn (stream: StreamId): boolean {
     return this.#runtime.catalog.whyGone(stream) == null && policyOf(this.#runtime, stream).mode === 'on'
   }
 
-  /** Returns how far the objects are valid, if that is a progress. */
+  /** Verifies a stream's next objects. Returns the stream's new `archivedBelow`, or nothing if it hasn't increased. */
   async #verify (stream: StreamId, signal: AbortSignal): Promise<ArchivedStream[]> {
     const { catalog, client } = this.#runtime
     const { archivedBelow, proposed } = catalog.byStream(stream)?.archiving ?? { archivedBelow: 0 }
@@ -87,7 +94,7 @@ export class ArchiveWitness extends Job {
     try {
       const partition = await client.openPartition(stream, { signal })
       const newest = await partition.provenSegment(signal)
-      // as in `Archiver`, the newest sealed segment doesn't count
+      // As in `Archiver`, the newest sealed segment is never recorded, so that it stays on the nodes.
       const below = Math.min(proposed?.below ?? 0, newest.descriptor.number - (await partition.refresh(signal) ? 0 : 1))
       number = Math.max(number, Math.min(below, firstKeptBy(newest.descriptor, newest.segment)?.number ?? 0))
       const seals = await partition.seals(number, Math.min(below, number + SEGMENTS_MAX), signal)

@@ -1,6 +1,7 @@
 /**
- * Uploads sealed segments, verifies their objects once the next segment is sealed too, and records that in the catalog.
- * The first of a segment's holders starts immediately, and each other one after a time without progress.
+ * Uploads sealed segments. Once the following segment is sealed too, it verifies a segment's object, and records in the
+ * catalog that the segment is archived. The first of a segment's holders starts immediately. Each further holder takes
+ * over after another period without progress.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { unlessAborted } from '../../../base/abort.js'
@@ -22,13 +23,21 @@ const SEGMENTS_MAX = 2
 const RETRY = { firstMs: 500, maxMs: 60_000 }
 /** maximum pause after a failure on a node that is short of room, in ms */
 const SHORT_RETRY_MAX_MS = 2_000
-/** Such a node waits this long for each rank, in ms, plus the time for transferring its segments twice. */
+/**
+ * A node that is short of room takes over sooner: after this time for each holder before it, in ms, plus the time that
+ * two transfers of its segments take.
+ */
 const SHORT_TAKEOVER_MS = 10_000
-/** Records are rare, because the catalog keeps them forever. They don't wait if the node is short of room. */
+/**
+ * Limits the rate of records, because the catalog keeps them forever. A node that is short of room ignores this limit.
+ */
 const RECORDS = { perSecond: 1 / 60, most: 16 }
-/** pause between two records, in ms, and for each member: a node, and all of them, stay below the limits of commands */
+/**
+ * The pause between two records of a node, in ms. It grows with the number of nodes, so that each node and the whole
+ * cluster stay below the catalog's limits for commands.
+ */
 const RECORD_PAUSE_MS = { least: 700, perMember: 200 }
-/** number of streams in a record, which then fits a command */
+/** the maximum number of streams in one record, so that the record fits into a command */
 export const RECORD_STREAMS_MAX = 1_024
 /** how long a node hurries after an operator has asked for its progress, in ms */
 const HURRY_MS = 30_000
@@ -37,7 +46,7 @@ const HURRY_MS = 30_000
 interface Progress {
   /** the stream's last recovery, which the numbers refer to */
   readonly recovery: SegmentId | undefined
-  /** each earlier segment is archived or trimmed, or this node has verified its object */
+  /** Each segment below this number is archived or trimmed, or this node has verified its object. */
   verifiedBelow: number
   /** the last segment that this node has found an object of, or has uploaded */
   uploaded: number
@@ -66,7 +75,7 @@ export class Archiver extends KeyedJob<StreamId> {
     forgetPurged(runtime.events, this.#progress)
   }
 
-  /** Works as promptly as a node that is short of room, for a while, because an operator waits. */
+  /** For a while, works as promptly as a node that is short of room. Call this when an operator waits for a flush. */
   hurry (): void {
     this.#hurriedUntilMs = this.#runtime.clock.nowMs() + HURRY_MS
   }
@@ -80,7 +89,7 @@ export class Archiver extends KeyedJob<StreamId> {
   protected due (): StreamId[] {
     const { catalog, segments } = this.#runtime
     if (!catalog.archive.enabled) {
-      this.#progress.clear() // the store may be another one when it is enabled again
+      this.#progress.clear() // The progress is forgotten, because the archive may be enabled again with another store.
       return []
     }
     const isUrgent = this.#isUrgent
@@ -142,7 +151,8 @@ export class Archiver extends KeyedJob<StreamId> {
       progress.waiting = undefined
       return []
     }
-    // a node keeps its turn as long as the progress is its own
+    // The wait only starts again if another node has made progress. So a node keeps its turn while the progress is its
+    // own.
     const { waiting } = progress
     if (
       waiting == null ||
@@ -159,7 +169,8 @@ export class Archiver extends KeyedJob<StreamId> {
         rankOf(this.#runtime, listed) * takeoverMs <= clock.nowMs() - progress.waiting!.sinceMs
     }
 
-    // the holders of a segment may not learn that its successor is sealed, so the successor's holders verify it too
+    // The holders of a segment may never learn that the next segment is sealed. So the holders of that next segment may
+    // verify it too.
     const numbers: number[] = []
     for (let number = first; number < first + SEGMENTS_MAX && (isTurnAt(number) || isTurnAt(number + 1)); number++) {
       numbers.push(number)
@@ -176,7 +187,8 @@ export class Archiver extends KeyedJob<StreamId> {
     }
     const numbers = this.#next(stream, this.#isUrgent)
     const verifiable = numbers.filter(number => number + 1 < sealedBelow(this.#runtime, stream))
-    // if the stream has moved on, the nodes that verify the object later have no copy to replace it with
+    // If the stream has moved to other nodes, the object is verified now. The nodes that verify it later have no copy
+    // from which they could replace a damaged object.
     const hasMoved = shards.tail(stream) == null && !shards.isLocked(stream)
     const done = new Set<number>()
     try {
@@ -187,17 +199,19 @@ export class Archiver extends KeyedJob<StreamId> {
           ? this.#objects.settle(segment)
           : this.#objects.ensureUploaded(segment))
         if (isRecovered) {
-          // until a page has this seal, older pages lead readers into the history that was cut off
+          // The seal of a recovery is written immediately. Until then, older pages lead readers into the history that
+          // was cut off.
           await this.#objects.writeSeals(stream, number + 1)
         } else if (number === segments.firstKept(stream)?.number) {
-          // no object leads readers here from the genesis
+          // The earlier segments are trimmed, so readers need their seals to get from the genesis to this segment.
           await this.#objects.writeSeals(stream, number)
         }
         done.add(number)
       })
     } finally {
       progress.failed = numbers.find(number => !done.has(number))
-      // a segment that keeps failing must not hold back the one before it
+      // The progress counts even if a later segment has failed, so that a segment that keeps failing doesn't hold back
+      // earlier ones.
       for (let number = numbers[0]!; done.has(number); number++) {
         progress.uploaded = number
         progress.verifiedBelow = verifiable.includes(number) ? number + 1 : progress.verifiedBelow

@@ -31,7 +31,7 @@ export class ColdArchive implements ColdStorage {
         }
         return notDue()
       },
-      // a wrong location must not look like a lost segment
+      // The location's marker is checked first, so that a wrong location isn't reported as a lost segment.
       explainMissing: async (_, signal) => {
         await checkMarker(store, { format: 'archive', cluster, signal }).catch((err: unknown) => {
           throw err instanceof InvalidArgumentError ? new ArchiveUnavailableError(store.location, err.message) : err

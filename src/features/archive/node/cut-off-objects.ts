@@ -1,6 +1,7 @@
 /**
- * Finds the objects of histories that a recovery or a restore has ended. No erasure can name their records, and they
- * may be the last copy of these, so only an operator deletes them.
+ * Finds the objects that a recovery or a restore has cut off from their stream. Their blocks are no longer part of the
+ * stream, so no erasure can name them. But the objects may be the last copy of these blocks, so they are only deleted
+ * when an operator asks for it.
  */
 import { ArchivedSegment, unlessDamaged } from '../store/archived-segment.js'
 import { listSealPages, listStream, parseSegmentObject, sealNameOf, timeOfObjectId } from '../store/layout.js'
@@ -23,7 +24,10 @@ export class CutOffObjects {
   readonly #store: ObjectStore
   readonly #objects: SegmentObjects
   readonly #sweeper: Pick<ArchiveSweeper, 'own'>
-  /** partition 0 of each stream that the catalog lacked. Only a former history has written them, so it is read once */
+  /**
+   * The archived streams that the catalog doesn't name, each with the id of its partition 0. They are listed only once,
+   * because only a former history of the cluster can have written them.
+   */
   #unnamed: Map<StreamId, StreamId | undefined> | undefined
 
   constructor (
@@ -38,7 +42,10 @@ export class CutOffObjects {
     this.#sweeper = sweeper
   }
 
-  /** Returns the keys for one partition. Partition 0 also has those of the partitions that a restore has lost. */
+  /**
+   * Returns the keys of a partition's cut-off objects. For partition 0, it includes all objects of partitions that a
+   * restore has lost.
+   */
   async keysOf (stream: StreamId, signal: AbortSignal): Promise<string[]> {
     const sealed = sealedBelow(this.#runtime, stream)
     const { objects } = await listStream(this.#store, stream, { versions: true, signal })
@@ -58,7 +65,9 @@ export class CutOffObjects {
     return [...keys].sort()
   }
 
-  /** Deletes objects of `keysOf`, and first the pages of seals that would lead readers to them. */
+  /**
+   * Deletes objects that `keysOf` has returned. It first deletes the pages of seals that would lead readers to them.
+   */
   async discard (stream: StreamId, keys: readonly string[], signal: AbortSignal): Promise<void> {
     const pages: string[] = []
     for (const page of await listSealPages(this.#store, stream, { signal })) {
@@ -69,13 +78,16 @@ export class CutOffObjects {
       }
     }
     if (pages.length > 0) {
-      // they also have the seals that both histories share
+      // Those pages also have the seals that both histories share, so these seals are written to new pages first.
       await this.#objects.writeSeals(stream, this.#runtime.segments.firstNeeded(stream))
     }
     await inParallel([...pages, ...keys], REMOVED_AT_ONCE, async key => await this.#objects.remove(key))
   }
 
-  /** Judges an object whose segment this node doesn't know to be sealed: it may also be one of the current history. */
+  /**
+   * Returns true if an object is from before the stream's last recovery. It is for segments whose seals this node
+   * doesn't know, and whose objects may therefore also belong to the current history.
+   */
   async #isBeforeRecovery (object: SegmentObject, signal: AbortSignal): Promise<boolean> {
     const last = this.#runtime.catalog.lastRecoveryOf(object.stream)
     if (last == null) {
@@ -106,7 +118,8 @@ export class CutOffObjects {
           }
         }
       }
-      await catalogStream.catchUp() // it may have listed a partition that was just added
+      // The listing may include a partition that was just added, which the catalog here must know.
+      await catalogStream.catchUp()
       this.#unnamed = unnamed
     }
 

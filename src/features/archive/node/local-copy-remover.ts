@@ -1,6 +1,7 @@
 /**
- * Deletes this node's copies of archived segments: once they are older than the stream keeps them, or the oldest first
- * while the node is short of room. It checks each object again, so a store that has lost one gets it back.
+ * Deletes this node's copies of archived segments once they are older than the stream's `keepLocalMs`. While the node
+ * is short of room, it also deletes younger copies, the oldest first. It checks each object before it deletes the copy,
+ * and uploads the copy again if the store has lost the object.
  */
 import { Job } from '../../../actors/runtime/job.js'
 import { Backoffs } from '../../../base/backoff.js'
@@ -20,18 +21,21 @@ const SEARCH_EVERY_MS = 10_000
 const RETRY = { firstMs: 500, maxMs: 10 * 60_000 }
 /** maximum pause after the store has failed, in ms */
 const STORE_RETRY_MAX_MS = 30_000
-/** the same on a node that is short of room */
+/** the maximum pause after the store has failed, in ms, on a node that is short of room */
 const SHORT_RETRY_MAX_MS = 2_000
-/** maximum time from the check of an object to the deletion of the copy, in ms: the process may have been suspended */
+/**
+ * A copy is only deleted within this time after the check of its object, in ms. The process may have been suspended in
+ * between.
+ */
 const CHECKED_FOR_MS = 60_000
-/** time in which a shard may still complete a segment that is archived, in ms */
+/** how long an incomplete shard of an archived segment gets to catch up, in ms, before it is deleted */
 const COMPLETE_MS = 5_000
 
 interface Copy {
   readonly record: ShardRecord
-  /** the time of its last block */
+  /** the time of the segment's last block */
   readonly endedAt: Timestamp
-  /** it is old or useless, so it is deleted even if there is room */
+  /** true if the copy is old or incomplete, so that it is deleted even if the node has room */
   readonly isDue: boolean
 }
 
@@ -41,7 +45,7 @@ export class LocalCopyRemover extends Job {
   readonly #objects: SegmentObjects
   readonly #retries: Backoffs<SegmentId | 'store'>
   readonly #endedAt = new WeakMap<ShardRecord, Timestamp>()
-  /** since when each open shard is known to be of an archived segment */
+  /** for each shard that is still open: since when its segment is known to be archived */
   readonly #behindMs = new WeakMap<object, number>()
   #searchAtMs = 0
 
@@ -82,7 +86,8 @@ export class LocalCopyRemover extends Job {
           this.#retries.fail('store', isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : STORE_RETRY_MAX_MS)
           this.#searchAtMs = 0
         }
-        // the others come first next time, in case that only this object is unreadable
+        // This segment waits longer than the store, so that other segments come first next time. Perhaps only its
+        // object is unreadable.
         this.#retries.fail(record.segment, err instanceof ArchiveUnavailableError ? 2 * STORE_RETRY_MAX_MS : undefined)
         if (!this.#retries.isDue('store')) {
           return
@@ -111,7 +116,7 @@ export class LocalCopyRemover extends Job {
     const copies: Copy[] = []
     for (const owner of shards.owners) {
       if (this.isArchived(owner.record)) {
-        // it has missed its seal, and no other node may be left to send it the rest
+        // This shard has missed the end of its segment, and no other node may be left that could send it the rest.
         const sinceMs = this.#behindMs.get(owner) ?? clock.nowMs()
         this.#behindMs.set(owner, sinceMs)
         if (clock.nowMs() - sinceMs >= COMPLETE_MS && owner.certificate?.end !== owner.store.end) {
@@ -146,7 +151,8 @@ export class LocalCopyRemover extends Job {
     if (rule != null) {
       throw new ArchiveUnavailableError(archiveStore!.location, `a lifecycle rule would destroy its objects: ${rule}`)
     }
-    // until the next segment is sealed, this one may be needed to open it
+    // The next segment must be sealed, because until then this segment may be needed to open it. `fill` fails
+    // otherwise.
     const next = await sealHistory.segment(stream, number + 1, signal)
     if (!sealedSegments.serves(next.segment)) {
       await sealHistory.fill(stream, number + 2, signal)
@@ -154,7 +160,7 @@ export class LocalCopyRemover extends Job {
     const segment = await this.#objects.certified(stream, number)
     const { hash } = record.certificate ?? segment.certificate
     if (segment.segment !== record.segment || !bytesEqual(hash, segment.certificate.hash)) {
-      return // a recovery has cut it off
+      return // A recovery has cut this copy off, so the archive doesn't have it.
     }
 
     await this.#objects.confirmArchived(segment)
@@ -162,7 +168,7 @@ export class LocalCopyRemover extends Job {
     const owner = shards.owner(record.segment)
     if (owner != null && owner.record === record && this.isArchived(record)) {
       await shards.retire(owner)
-      sealedSegments.hold({ ...record, state: 'copying' }) // it is incomplete, so it must not be read
+      sealedSegments.hold({ ...record, state: 'copying' }) // The copy is incomplete, so it must not be read.
     }
     const current = sealedSegments.record(record.segment)
     if (current != null && this.isArchived(current) && clock.nowMs() - checkedMs < CHECKED_FOR_MS) {
@@ -171,7 +177,10 @@ export class LocalCopyRemover extends Job {
     }
   }
 
-  /** Lets the list of segments begin at each stream's oldest copy, so that it doesn't grow with the archive. */
+  /**
+   * Drops the segments before each stream's oldest local copy from the node's list, so that the list doesn't grow with
+   * the archive.
+   */
   async #shortenLists (signal: AbortSignal): Promise<void> {
     const { catalog, segments, sealedSegments, sealHistory, shards, log } = this.#runtime
     const oldest = new Map<StreamId, number>()
@@ -188,7 +197,7 @@ export class LocalCopyRemover extends Job {
     const streams = [...segments.streams]
     for (const stream of streams) {
       const list = segments.of(stream)
-      // the segment before a copy has the descriptor that verifies it
+      // One more segment is kept, because the descriptor before a copy is needed to verify that copy.
       const before = Math.min(catalog.archivedBelow(stream), oldest.get(stream) ?? Infinity, list.at(-1)?.number ?? 0) -
         1
       if (before > (list[0]?.number ?? Infinity) && !signal.aborted) {

@@ -38,7 +38,7 @@ export interface ArchiveFigures {
   readonly oldestWaitingMs: number
   /** number of segments that this node has found missing or damaged */
   readonly damaged: number
-  /** the archive is enabled, and this node has no store, or found its claim invalid when it last listed it */
+  /** true if the archive is enabled, but this node has no store, or found the claim invalid at its last check */
   readonly hasInvalidClaim: boolean
 }
 
@@ -76,7 +76,7 @@ export class NodeArchive {
     if (store == null) {
       return
     }
-    setMaxListeners(Infinity, this.#stop.signal) // each request adds a listener
+    setMaxListeners(Infinity, this.#stop.signal) // Each request to the store adds a listener.
     const claim = new ArchiveClaim(runtime, store)
     const objects = new SegmentObjects(runtime, store, claim, this.#stop.signal)
     const sweeper = new ArchiveSweeper(runtime, store, claim, objects)
@@ -101,12 +101,15 @@ export class NodeArchive {
     }))
   }
 
-  /** Names the objects that may have data whose erasure is due, each after the id of its stream. */
+  /**
+   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with `<stream
+   * id>/`.
+   */
   async left (): Promise<readonly string[]> {
     return await this.#parts?.eraser.left() ?? this.#unreachable()
   }
 
-  /** Returns the caveat of an archive whose objects one node can destroy. */
+  /** Returns a warning if any single node could destroy the archive's objects. */
   async caveats (): Promise<string[]> {
     const isSafe = this.#parts == null || !this.#runtime.catalog.archive.enabled ||
       await this.#parts.claim.keepsVersions(this.#stop.signal)
@@ -154,14 +157,14 @@ export class NodeArchive {
       return left
     }
 
-    // the catalog never records the newest sealed segment
+    // Only the newest sealed segment is left. The catalog never records that one, so its object is checked directly.
     return await this.#limited(async () => {
       const last = await objects.certified(stream, end - 1)
       return await objects.isUploaded(last) ? await objects.confirmArchived(last).then(() => 0) : 1
     })
   }
 
-  /** Deletes the first cut-off objects of a stream or partition, and returns their keys. */
+  /** Deletes up to `LEFT_MAX` cut-off objects of a stream or partition, and returns their keys. */
   async discard ({ stream, dryRun }: DiscardCutOffRequest): Promise<string[]> {
     const { claim, cutOff, eraser } = this.#neededParts
     const { signal } = this.#stop
@@ -256,7 +259,10 @@ export class NodeArchive {
     }
   }
 
-  /** A segment can be archived from the time at which the next one is sealed. */
+  /**
+   * Returns how many of a stream's segments wait to be archived, and for how long. A segment begins to wait when the
+   * following segment is sealed.
+   */
   #waitingOf (stream: StreamId): Pick<ArchiveFigures, 'waiting' | 'oldestWaitingMs'> {
     const { catalog, segments, clock } = this.#runtime
     const first = segments.firstNeeded(stream)
@@ -279,7 +285,11 @@ export class NodeArchive {
       .map(stream => `${stream}/archive, for which this node needs --archive`)
   }
 
-  /** @param reason - that of the `ArchiveUnavailableError` if the work takes too long */
+  /**
+   * Runs work with a time limit.
+   *
+   * @param reason - the reason in the `ArchiveUnavailableError` if the work takes too long
+   */
   async #limited<T> (
     work: (signal: AbortSignal) => Promise<T>,
     reason = `it hasn't answered within ${STORE_TIMEOUT_MS / 1000} s`

@@ -1,6 +1,7 @@
 /**
- * The operations on the objects of one segment. No key is written twice, and only an object that was just verified
- * allows the deletion of those that it supersedes. So any nodes may run them concurrently, and crash at any point.
+ * Uploads, verifies and deletes the objects of single segments. Any nodes may do that concurrently, and may crash at
+ * any point, because of two rules. No key is ever written twice, and an object is only deleted as superseded after its
+ * replacement has been verified.
  */
 import { ArchivedSegment, ObjectGoneError } from '../store/archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix, supersedes } from '../store/layout.js'
@@ -16,7 +17,9 @@ import type { Certificate, DescribedSegment, HeightRange, StreamId } from '../..
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 
-/** With this many invalid objects of a segment, the store damages what it gets, and further uploads only fill it. */
+/**
+ * After this many invalid objects of one segment, the store evidently damages what it gets, so no more are uploaded.
+ */
 const INVALID_MAX = 3
 /** how long after a failed request the store may still complete it, in ms */
 export const LATE_MS = 60_000
@@ -43,7 +46,7 @@ export class SegmentObjects {
   readonly #paceCheck: (bytes: number) => Promise<void>
   readonly #paceUpload: (bytes: number) => Promise<void>
   readonly #paceRead: (bytes: number) => Promise<void>
-  /** by the prefix of their objects */
+  /** the damaged segments, by the prefix of their objects */
   readonly #damaged = new Map<string, DamagedSegment>()
   readonly #settling = new Map<string, Promise<void>>()
   readonly #uploads = new Set<{ readonly stream: StreamId, readonly done: Promise<unknown> }>()
@@ -116,7 +119,9 @@ export class SegmentObjects {
     }
   }
 
-  /** Returns true if a segment has an object, which may be invalid. It fails unless this node may write. */
+  /**
+   * Returns true if a segment has an object, which may be invalid. It throws unless this node may write to the archive.
+   */
   async isUploaded (segment: CertifiedSegment): Promise<boolean> {
     await this.#claim.confirmWritable(this.#signal)
 
@@ -124,15 +129,15 @@ export class SegmentObjects {
   }
 
   /**
-   * Makes sure that a segment has a valid object without data that is due for erasure, and deletes the objects that
-   * this one supersedes. It reads the whole object, and uploads a new one if necessary.
+   * Makes sure that a segment has a valid object without data that is due for erasure, and deletes the objects that the
+   * valid one supersedes. It reads the whole object, and uploads a new one if necessary.
    *
    * @param versions - also delete the earlier versions that the bucket keeps
    * @throws {ArchiveDamagedError} if there is no valid object, and this node can't upload one
    */
   async settle (segment: CertifiedSegment, versions = false): Promise<void> {
     const { stream, number } = segment
-    // one at a time, so that this node's jobs don't repeat each other's uploads
+    // Calls for the same segment run one at a time, so that this node's jobs don't repeat each other's uploads.
     const prefix = segmentPrefix(stream, number)
     while (this.#settling.has(prefix)) {
       await this.#settling.get(prefix)
@@ -172,7 +177,8 @@ export class SegmentObjects {
       }
     }
 
-    // Readers try the greatest object first, and an invalid one may have erased data, so it is superseded if possible.
+    // A new object is uploaded if none is valid, or if the best one still has erased data. It is also uploaded if an
+    // invalid object has the same form, because readers would try that object first, and it may hold erased data.
     if (
       best == null || best.notErased(this.#due(segment)).length > 0 ||
       invalid.some(({ object }) => object.form === best!.object.form)
@@ -195,7 +201,10 @@ export class SegmentObjects {
     return archived
   }
 
-  /** Reads an object's footer. Afterwards, the catalog here has every erasure that the object's uploader knew. */
+  /**
+   * Reads an object's footer. If the object lacks data whose erasure this node doesn't know, it also catches up with
+   * the catalog.
+   */
   async open (segment: CertifiedSegment, object: SegmentObject): Promise<ArchivedSegment> {
     const archived = await ArchivedSegment.open(this.#store, object, segment, this.#runtime.verify, {
       signal: this.#signal
@@ -207,7 +216,7 @@ export class SegmentObjects {
     return archived
   }
 
-  /** Deletes those of the listed objects that a valid one supersedes. */
+  /** Deletes the listed objects that `valid` supersedes. */
   async removeSuperseded (valid: SegmentObject, listed: readonly SegmentObject[]): Promise<void> {
     for (const key of new Set(listed.filter(object => supersedes(valid, object)).map(({ key }) => key))) {
       await this.remove(key)
@@ -220,8 +229,8 @@ export class SegmentObjects {
   }
 
   /**
-   * Checks the footer and one random chunk of a segment's object, before this node deletes its copy. Anything unusual
-   * leads to `settle`.
+   * Checks the footer and one random chunk of a segment's object, before this node deletes its copy. If anything is
+   * unusual, `settle` verifies the whole object.
    */
   async confirmArchived (segment: CertifiedSegment): Promise<void> {
     await this.#claim.confirmWritable(this.#signal)
@@ -270,7 +279,10 @@ export class SegmentObjects {
     }
   }
 
-  /** Uploads this node's copy, or else that in a valid object, without the data that is due for erasure. */
+  /**
+   * Uploads a segment without the data whose erasure is due. The frames come from this node's copy, or else from
+   * `valid`.
+   */
   async #upload (segment: CertifiedSegment, valid: ArchivedSegment | undefined): Promise<SegmentObject> {
     const { catalog, sealedSegments, scrubber, clock } = this.#runtime
     const { stream, certificate } = segment
@@ -313,7 +325,7 @@ export class SegmentObjects {
     }
   }
 
-  /** Lists a segment's objects, the greatest first. Those with another seal belong to a history that was cut off. */
+  /** Lists a segment's objects, the best first. It leaves out objects with another seal, whose history was cut off. */
   async #list ({ stream, number, certificate }: CertifiedSegment, versions: boolean): Promise<SegmentObject[]> {
     const { objects } = await listSegment(this.#store, stream, number, { versions, signal: this.#signal })
 

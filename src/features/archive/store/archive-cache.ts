@@ -19,10 +19,10 @@ import type { ColdReader, SealedSegment } from '../../../actors/sealed/cold-stor
 /** the memory for verified chunks, and for footers */
 const CHUNKS_BYTES_MAX = 64 * 1024 * 1024
 const FOOTERS_BYTES_MAX = 16 * 1024 * 1024
-/** what an entry takes besides its bytes, so that those of tiny segments are limited too */
+/** the bytes that each entry counts in addition to its data, so that the entries of tiny segments are limited too */
 const ENTRY_BYTES = 4096
 const CHUNK_BYTES = 1024 * 1024
-/** concurrent requests, of all readers and of one peer */
+/** the maximum number of concurrent requests to the store: for all readers together, and for one peer */
 const REQUESTS_MAX = 8
 const PEER_REQUESTS_MAX = 4
 /** requests of one peer that wait for their turn: enough for one fetch of a Kafka consumer with many partitions */
@@ -31,21 +31,22 @@ const PEER_QUEUE_MAX = 256
 const ATTEMPTS_MAX = 8
 /** how long the failure of a load is repeated to readers, instead of asking the store again */
 const FAILURE_MS = 1_000
-/** A reader in order counts for this long when the memory for reading ahead is shared. */
+/** A sequential reader keeps its share of the memory for reading ahead for this long after its last read, in ms. */
 const SEQUENTIAL_MS = 1_000
 /** the number of failures, and of results for tokens, that are remembered */
 const REMEMBERED_MAX = 4096
 
-/** A sealed segment, with a seal that the caller has verified. */
 export interface ArchiveCacheOptions {
   readonly store: ObjectStore
   readonly verify: VerifySignature
   readonly clock: Clock
   /** the limit for reading from the store @default none */
   readonly bytesPerSecond?: number
-  /** Returns those of an object's blocks without data that may not lack it. Such an object counts as damaged. */
+  /** Returns the blocks that an object lacks although their erasure isn't due. Such an object counts as damaged. */
   readonly notDue: (archived: ArchivedSegment) => Promise<readonly HeightRange[]> | readonly HeightRange[]
-  /** Returns why a segment has no object, if more is known than that; throws if it can't count as missing. */
+  /**
+   * Is called if a segment has no object. It may return an explanation, or throw if the real problem is another one.
+   */
   readonly explainMissing?: (segment: SealedSegment, signal: AbortSignal) => Promise<string | undefined>
   /** called when a read finds no valid object of a segment */
   readonly onDamaged?: (segment: SealedSegment, err: ArchiveDamagedError) => void
@@ -53,16 +54,17 @@ export interface ArchiveCacheOptions {
 
 /**
  * Loads the footers and chunks of archived segments within a budget of memory and requests, and keeps them for all
- * readers. A load outlives its reader. If an object is damaged or gone, it continues with the segment's next best one.
+ * readers. A load continues even if its reader gives up. If an object is damaged or gone, the cache tries the segment's
+ * next best object.
  */
 export class ArchiveCache {
   readonly #options: ArchiveCacheOptions
-  /** by the hash of the seal */
+  /** the opened objects with their footers, by the hash of the segment's seal */
   readonly #objects = new LRUCache<string, ArchivedSegment>({
     maxSize: FOOTERS_BYTES_MAX,
     sizeCalculation: ({ footerBytes }) => ENTRY_BYTES + 2 * footerBytes
   })
-  /** by the object's key and the chunk's index */
+  /** the verified chunks, by the object's key and the chunk's index */
   readonly #chunks = new LRUCache<string, ProvenChunk>({
     maxSize: CHUNKS_BYTES_MAX,
     sizeCalculation: ({ bytes, leaves }) => ENTRY_BYTES + bytes.length + leaves.length
@@ -74,7 +76,7 @@ export class ArchiveCache {
   readonly #loading = new Map<string, Promise<unknown>>()
   /** when each object was last read in order */
   readonly #sequentialMs = new Map<string, number>()
-  /** the memory of finished requests, for the next ones: touching new memory delays appends */
+  /** the buffers of finished requests, which later requests reuse. Touching new memory would delay appends */
   #scratch: Uint8Array[] = []
   readonly #requests = new PQueue({ concurrency: REQUESTS_MAX })
   readonly #peers = new Map<string, PQueue>()
@@ -112,7 +114,8 @@ export class ArchiveCache {
   }
 
   /**
-   * Calls a function with the segment's best object, and again with the next one as long as it finds them damaged.
+   * Calls `use` with the segment's best object. If `use` finds that object damaged, it is called again with the next
+   * best.
    *
    * @throws {ArchiveDamagedError} if no object is left; {@link ArchiveUnavailableError} {@link BusyError}
    */
@@ -156,7 +159,10 @@ export class ArchiveCache {
     }
   }
 
-  /** Opens the greatest object of a segment that isn't known to be damaged. */
+  /**
+   * Opens the best object of a segment that isn't known to be damaged. The best has the most erasures, and then the
+   * newest id.
+   */
   async #open (
     sealed: SealedSegment,
     reader: ColdReader,
@@ -213,9 +219,9 @@ export class ArchiveCache {
   }
 
   /**
-   * Starts to load what a reader at a chunk needs next, if it has read the chunks before. The size of the requests
-   * doubles up to 8 chunks. This depends only on what is in memory, so it also serves readers that come back for each
-   * part, as Kafka's consumers do.
+   * Starts to load the chunks after `index`, if the chunks before it were read too. The size of the requests doubles up
+   * to 8 chunks. Sequential reading is recognized only by what is in the cache, so this also works for readers that
+   * send a new request for each part, as Kafka's consumers do.
    */
   readAhead (archived: ArchivedSegment, index: number, reader: ColdReader): void {
     const has = (index: number): boolean => this.#has(archived, index)
@@ -239,7 +245,9 @@ export class ArchiveCache {
     }
   }
 
-  /** Returns the number of chunks in a request, such that readers in order don't evict each other's chunks. */
+  /**
+   * Returns the maximum number of chunks in one request, such that sequential readers don't evict each other's chunks.
+   */
   #runMax ({ object: { key }, chunks }: ArchivedSegment, index: number): number {
     const nowMs = this.#options.clock.nowMs()
     this.#sequentialMs.set(key, nowMs)
@@ -248,7 +256,7 @@ export class ArchiveCache {
         this.#sequentialMs.delete(other)
       }
     }
-    // each reader has one request behind it, and up to two ahead
+    // Each reader needs memory for three requests: the one that it is reading, and up to two ahead.
     const share = Math.floor(CHUNKS_BYTES_MAX / CHUNK_BYTES / (3 * Math.max(1, this.#sequentialMs.size)))
 
     return Math.min(REQUEST_CHUNKS_MAX, Math.max(1, share))
@@ -279,7 +287,10 @@ export class ArchiveCache {
     return (await Promise.all(all))[0]!
   }
 
-  /** Reads chunks. Each gets its own memory, and drops its frames, so that evicting it frees what was counted. */
+  /**
+   * Reads chunks. Each chunk gets a buffer of its own, without parsed frames, so that evicting it frees exactly what
+   * was counted.
+   */
   async #read (archived: ArchivedSegment, from: number, count: number): Promise<ProvenChunk[]> {
     const { clock } = this.#options
     const { signal } = this.#stop
@@ -288,7 +299,8 @@ export class ArchiveCache {
       return verified.map(({ index, bytes, leaves }) => ({ index, bytes, leaves }))
     }
 
-    // after `clear`, the memory goes back to a list that is no longer used
+    // The list is taken now. If `clear` is called meanwhile, the buffer returns to the old list, and is dropped with
+    // it.
     const unused = this.#scratch
     const scratch = unused.pop() ?? new Uint8Array(REQUEST_BYTES_MAX)
     const chunks: ProvenChunk[] = []
@@ -307,8 +319,9 @@ export class ArchiveCache {
   }
 
   /**
-   * Looks up a block for `knownHeightOf`. The certificate doesn't cover the token table, so a block only counts as
-   * missing if a table lacks it that was verified with the whole object, which happens once for each loaded footer.
+   * Looks up a block by its hash, and remembers the result for `knownHeightOf`. The segment's certificate doesn't cover
+   * the object's token table, so the table could hide a block. Before a block is reported as missing, the whole object
+   * is therefore verified, once for each loaded footer.
    */
   async findBlock (sealed: SealedSegment, hash: Uint8Array, reader: ColdReader): Promise<void> {
     const { clock } = this.#options
@@ -356,7 +369,11 @@ export class ArchiveCache {
     }
   }
 
-  /** Runs a request when the peer and the node have fewer than their limits. @throws {BusyError} */
+  /**
+   * Runs a request once the peer and the node are below their limits of concurrent requests.
+   *
+   * @throws {BusyError} if too many requests of the peer are waiting
+   */
   async #inTurn<T> ({ peer }: ColdReader, request: () => Promise<T>): Promise<T> {
     const queue = this.#peers.get(peer) ?? new PQueue({ concurrency: PEER_REQUESTS_MAX })
     if (queue.size >= PEER_QUEUE_MAX) {

@@ -63,18 +63,21 @@ export const REQUEST_BYTES_MAX = REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX
 /** The first request for a footer has this size, plus a share of the object that covers its chunks' anchors. */
 const FOOTER_GUESS_BYTES = 16 * 1024
 const OBJECT_BYTES_PER_FOOTER_BYTE = 400
-/** Few blocks of a segment share a bucket and the next 12 bits of their hashes, so a table with more of them lies. */
+/**
+ * The maximum number of chunks that the token table may name for one hash. Few blocks share the bits that the table
+ * stores, so a table that names more chunks is forged.
+ */
 const CANDIDATE_CHUNKS_MAX = 8
 
 /** A listed object is gone. Another one has probably superseded it. */
 export class ObjectGoneError extends ArchiveDamagedError {}
 
-/** A chunk whose frames lead to the segment's certificate. */
+/** A chunk that was verified against its segment's certificate. */
 export interface ProvenChunk {
   readonly index: number
   /** its frames, unpacked */
   readonly bytes: Uint8Array
-  /** the leaves of the segment's tree among its blocks, side by side */
+  /** the leaves of the segment's hash tree that lie in this chunk, concatenated */
   readonly leaves: Uint8Array
 }
 
@@ -91,7 +94,7 @@ export interface VerifyObjectOptions extends StoreOptions {
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
   /** @default the system's clock */
   readonly clock?: Clock | undefined
-  /** memory that each request may overwrite, for a caller that keeps no chunks @default new memory */
+  /** a buffer that each request may overwrite. Only give one if you keep no chunks @default new memory */
   readonly scratch?: Uint8Array | undefined
 }
 
@@ -103,12 +106,12 @@ export interface VerifyObjectOptions extends StoreOptions {
 export class ArchivedSegment {
   readonly object: SegmentObject
   readonly segment: DescribedSegment
-  /** the segment that its seal names; undefined if the stream ends */
+  /** the next segment, which this segment's seal names; undefined if the stream ends */
   readonly next: DescribedSegment | undefined
   readonly #store: ObjectStore
   readonly #footer: Footer
   readonly #footerDigest: Uint8Array
-  /** those of the token table's pages, once `verify` has computed the table from the blocks */
+  /** the hashes of the token table's pages, once `verify` has computed the table from the blocks */
   #pageDigests: Uint8Array[] | undefined
 
   private constructor (
@@ -164,7 +167,9 @@ export class ArchivedSegment {
     })
   }
 
-  /** Returns the genesis in an object's footer, which must be that of the stream in its key. */
+  /**
+   * Returns the genesis in an object's footer. It checks that the genesis belongs to the stream in the object's key.
+   */
   static async genesisIn (
     store: ObjectStore,
     object: SegmentObject,
@@ -179,7 +184,7 @@ export class ArchivedSegment {
     })
   }
 
-  /** Returns the segment and the first height that an object's footer names, which aren't verified. */
+  /** Returns the segment and the first height that an object's footer names. Neither is verified. */
   static async placeIn (
     store: ObjectStore,
     object: SegmentObject,
@@ -242,7 +247,10 @@ export class ArchivedSegment {
     return Math.max(0, this.chunks.findLastIndex(chunk => chunk.height <= height))
   }
 
-  /** Returns the index of the last chunk that begins before a time. The first block at that time may begin the next. */
+  /**
+   * Returns the index of the last chunk that begins before a time. The first block at that time is in this chunk, or
+   * begins the next chunk.
+   */
   chunkBefore (time: Timestamp): number {
     return Math.max(0, this.chunks.findLastIndex(chunk => chunk.timestamp < time))
   }
@@ -252,7 +260,10 @@ export class ArchivedSegment {
     return this.#pageDigests != null
   }
 
-  /** Returns the indexes of the chunks that the token table names for a block. It may lie unless `isVerified`. */
+  /**
+   * Returns the indexes of the chunks that may have a block, according to the token table. Unless `isVerified` is true,
+   * the table may omit the right chunk.
+   */
   async chunksWith (hash: Uint8Array, { signal }: StoreOptions = {}): Promise<number[]> {
     const blocks = this.end - this.segment.descriptor.baseHeight
     const page = tokenPageWith(hash, blocks)
@@ -271,7 +282,7 @@ export class ArchivedSegment {
     })
   }
 
-  /** Returns how many chunks from an index on a request for `count` MiB reads. That is at least one. */
+  /** Returns how many chunks from the index `from` on fit into a request of `count` MiB. The result is at least 1. */
   runOf (from: number, count: number): number {
     let bytes = 0
     let fitting = 0
@@ -366,11 +377,11 @@ export class ArchivedSegment {
   }
 
   /**
-   * Returns the path of the anchor of the block below `end`. It follows from the leaves of that block's chunk, and from
-   * the anchors on both sides of the chunk.
+   * Returns the path in the segment's hash tree that proves the block below `end`. The path is computed from the leaves
+   * in that block's chunk, and from the anchors on both sides of the chunk, so no other chunks have to be read.
    *
    * @param receipt - the seal's certificate, or an earlier receipt of the segment
-   * @param chunks - those that `chunksForPath` names
+   * @param chunks - the chunks that `chunksForPath` names
    */
   pathOf (end: Height, receipt: Certificate, chunks: readonly ProvenChunk[]): Uint8Array[] {
     const { segment, descriptor: { baseHeight } } = this.segment
@@ -433,7 +444,10 @@ export class ArchivedSegment {
     }
   }
 
-  /** Verifies one chunk that is chosen at random. With `due`, the footer must not name other missing data. */
+  /**
+   * Verifies one chunk that is chosen at random. If `due` is given, the object must lack no data outside of these
+   * ranges.
+   */
   async verifySample (clock: Clock, options: VerifyObjectOptions = {}): Promise<void> {
     const { due } = options
     if (
@@ -475,7 +489,8 @@ export class ArchivedSegment {
       const { pageOffsets, offset: footerOffset } = this.#footer
       if (
         offset + rest.length !== this.object.bytes ||
-        // the store may have returned another footer when the object was opened
+        // The footer that was read when the object was opened is compared too, because the store may have returned
+        // other bytes then.
         !bytesEqual(sha256(rest.subarray(footerOffset - offset, -TRAILER_BYTES)), this.#footerDigest)
       ) {
         throw new InvalidProofError("its footer doesn't match its blocks")

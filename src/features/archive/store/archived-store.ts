@@ -7,7 +7,7 @@ import type { ArchiveCache } from './archive-cache.js'
 import type { ArchivedSegment } from './archived-segment.js'
 import type { ColdReader, ColdStore, SealedSegment } from '../../../actors/sealed/cold-storage.js'
 
-/** Clients treat a node that is silent for much longer as stalled. */
+/** How long a read waits for the archive, in ms. Clients treat a node that is silent for much longer as stalled. */
 const WAIT_MS = 2_000
 
 /** A reader has waited long enough for the archive. The load continues, and `loading` settles when it has ended. */
@@ -55,12 +55,12 @@ export class ArchivedStore implements ColdStore {
     })
   }
 
-  /** Returns frames of one chunk only. */
+  /** Returns frames from the height `from` on, but only as far as the chunk with that height reaches. */
   read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
     return [framesWithin(this.#framesWith(from).bytes, from, to, maxBytes)].filter(({ length }) => length > 0)
   }
 
-  /** Returns undefined also if the frame's chunk isn't loaded. */
+  /** Returns the place of the frame with a height; undefined if there is no such frame, or its chunk isn't loaded. */
   frameAt (height: Height): Omit<FramePlace, 'offset'> | undefined {
     const bytes = height === this.end - 1
       ? this.header.seal.frameBytes
@@ -115,7 +115,7 @@ export class ArchivedStore implements ColdStore {
       : await this.#withObject(async archived => await this.#pathIn(archived, end, receipt))
   }
 
-  /** Returns the anchor of the frame that ends at a height. It needs no other chunk than that frame's. */
+  /** Returns the anchor of the frame that ends at a height. Only the chunk with that frame has to be loaded. */
   async anchorOf (end: Height): Promise<Anchor> {
     if (end === this.end) {
       return { blocksBytes: new Uint8Array(0), path: [] }
@@ -155,7 +155,10 @@ export class ArchivedStore implements ColdStore {
       : this.#cache.chunkAt(this.header, height)?.chunk ?? this.#notLoaded()
   }
 
-  /** Other readers have evicted what was loaded, which they can only do while this one awaits something. */
+  /**
+   * Throws because other readers have evicted what this reader had loaded. That can only happen if it awaits something
+   * between its load and its read.
+   */
   #notLoaded (): never {
     throw new BusyError(`Segment ${this.header.descriptor.number} has to be loaded from the archive again`)
   }

@@ -10,7 +10,7 @@ import type { ByteRange, GetOptions } from './object-store.js'
 const SILENCE_MS = 30_000
 const ATTEMPTS = 4
 const BACKOFF = { firstMs: 100, maxMs: 2_000 }
-/** a page of a listing has 1,000 keys of at most 1 KiB */
+/** the maximum size of an XML answer. A page of a listing has 1,000 keys of at most 1 KiB */
 const DOCUMENT_BYTES_MAX = 8 * 1024 * 1024
 
 const CHECK_KEYS = 'Check AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN'
@@ -53,7 +53,7 @@ export interface HttpSender {
 export interface BucketRequest extends HttpRequest, GetOptions {
   /** what the request does, for errors: `read runs/000001.json` */
   readonly purpose: string
-  /** the largest body of a successful answer @default that of a listing */
+  /** the maximum size of the body of a successful answer @default `DOCUMENT_BYTES_MAX` */
   readonly bytesMax?: number | undefined
 }
 
@@ -67,7 +67,7 @@ export interface BucketAnswer {
   readonly body: Uint8Array
 }
 
-/** An answer that a repeated request would get again. */
+/** An invalid answer that a repeated request would get again, so that it isn't retried. */
 class WrongAnswer extends Error {}
 
 export class BucketClient {
@@ -82,8 +82,8 @@ export class BucketClient {
   }
 
   /**
-   * Returns the server's answer, also if that is an error. An upload is sent only once, because a failed one may still
-   * take effect, and on some servers damages the object that has its key.
+   * Returns the server's answer, also if that is an error. An upload is sent only once, because a failed upload may
+   * still take effect, and on some servers a second upload to the same key damages the object.
    *
    * @throws {ArchiveUnavailableError} if there is no valid answer
    */
@@ -181,7 +181,10 @@ function isTransient ({ status, code }: BucketAnswer): boolean {
   return (status >= 500 && status !== 501) || status === 429 || code === 'RequestTimeout'
 }
 
-/** `fetch` has the reason in its error's cause, and a connection to several addresses has none but its code. */
+/**
+ * Returns a readable reason for a network error. `fetch` hides the reason in the error's cause, and the error of a
+ * connection to several addresses has only a code.
+ */
 function reasonOf (err: Error & { readonly code?: string }): string {
   if (UNTRUSTED.test(err.code ?? '')) {
     return `the server's certificate isn't trusted (${err.message}). If a private authority has issued it, set NODE_EXTRA_CA_CERTS to the file with that authority's certificate`
@@ -195,7 +198,8 @@ async function readRange (
   { from, to }: ByteRange,
   into?: Uint8Array
 ): Promise<Uint8Array> {
-  // rclone answers with status 200, and a browser may hide the header
+  // The range is checked by the header if there is one, because rclone answers a range request with status 200. A
+  // browser may hide the header, and then the status has to do.
   const sent = header('content-range')
   const wrong = (): Error => new WrongAnswer(`the server sent other bytes than ${from} to ${to - 1}`)
   if (sent == null ? status !== 206 && from > 0 : !sent.startsWith(`bytes ${from}-${to - 1}/`)) {

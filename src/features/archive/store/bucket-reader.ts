@@ -5,7 +5,7 @@ import { elementsOf, textOf } from './s3-xml.js'
 import type { BucketClient } from './bucket-client.js'
 import type { GetOptions, ListedObject, StoreOptions } from './object-store.js'
 
-/** an object that is read without a range has to fit into memory */
+/** the maximum size of an object that is read without a range, and so has to fit into memory */
 const OBJECT_BYTES_MAX = 2 ** 31 - 1
 
 /** A version of an object, or the marker that says that the object is deleted. */
@@ -18,11 +18,11 @@ export interface ListedVersion extends ListedObject {
 export class BucketReader {
   readonly #client: BucketClient
   readonly #url: string
-  /** empty, or ends with a slash */
+  /** the prefix of all keys within the bucket. It is empty, or ends with a slash */
   readonly prefix: string
 
   /**
-   * @param url - the bucket's, without a slash at its end
+   * @param url - the bucket's URL, without a slash at its end
    * @param path - the location within the bucket, as in a URL: empty, or beginning with a slash
    */
   constructor (client: BucketClient, url: string, path: string) {
@@ -132,7 +132,8 @@ export class BucketReader {
         throw this.#client.failed(`list the objects of ${prefix}`, 'the listing has an invalid size or time')
       }
 
-      // some programs and servers represent a folder by an empty object
+      // Keys that end with a slash are left out, because some programs and servers represent a folder by an empty
+      // object.
       return key.startsWith(this.prefix + prefix) && !key.endsWith('/')
         ? [{ object: { key: key.slice(this.prefix.length), bytes, modifiedMs }, xml }]
         : []
@@ -140,7 +141,9 @@ export class BucketReader {
   }
 }
 
-/** Encodes everything that a signature encodes. */
+/**
+ * Percent-encodes a part of a URL in the same way as AWS signatures do, which is stricter than `encodeURIComponent`.
+ */
 function encoded (text: string): string {
   return encodeURIComponent(text).replace(/[!'()*]/g, mark => `%${mark.charCodeAt(0).toString(16).toUpperCase()}`)
 }

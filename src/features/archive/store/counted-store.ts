@@ -4,7 +4,10 @@ import type { ObjectStore } from './object-store.js'
 const KINDS = ['put', 'get', 'list', 'remove'] as const
 type Kind = typeof KINDS[number]
 
-/** Returns a store that reports its requests, failures and bytes by kind. A listing counts once, whatever its pages. */
+/**
+ * Wraps a store, and counts its requests, failures and bytes for the metrics. A listing counts as one request, however
+ * many pages it has.
+ */
 export function countedStore (store: ObjectStore, meter: Meter): ObjectStore {
   const counter = (name: string, help: string): (kind: Kind, count: number) => void => {
     const counts = new Map<Kind, number>(KINDS.map(kind => [kind, 0]))

@@ -15,7 +15,9 @@ const FOLDER_MODE = 0o700
 const SYNC_BYTES = 256 * 1024
 const QUICK_SYNC_MS = 50
 const NAMES_PER_READ = 1024
-/** how often a write creates its folder again, which a concurrent `remove` has found empty */
+/**
+ * how often a write creates its folder again, after a concurrent `remove` has deleted the folder because it was empty
+ */
 const FOLDER_RETRIES = 5
 const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string]> = [
   [['ENOSPC', 'EDQUOT'], '. Free some disk space'],
@@ -95,7 +97,7 @@ export class DirectoryStore implements ObjectStore {
     for (const key of names.map(name => folder + name)) {
       const found = await this.#checked('list', prefix, unlessMissing(stat(join(this.location, key))))
       if (found?.isDirectory() === true) {
-        // the root of a file system has this folder, which only root can read
+        // The root of a file system has the folder `lost+found`, which only root can read.
         yield* key === 'lost+found' ? [] : this.list(`${key}/`, options)
       } else if (found != null) {
         yield { key, bytes: found.size, modifiedMs: Math.floor(found.mtimeMs) }
@@ -107,7 +109,7 @@ export class DirectoryStore implements ObjectStore {
     const path = this.#pathOf(key)
     signal?.throwIfAborted()
     await this.#checked('delete', key, rm(path, { force: true }))
-    // erased data must not return after a power cut
+    // The deletion is synced, because erased data must not return after a power cut.
     await this.#checked('delete', key, unlessMissing(syncPath(dirname(path))))
 
     let folder = dirname(path)
@@ -154,8 +156,9 @@ export class DirectoryStore implements ObjectStore {
 }
 
 /**
- * Syncs a file in small parts, because a node on the same disk would wait for the sync of a whole segment. Returns the
- * bytes until the next sync, which never comes if this one was slow: a mounted bucket uploads the whole file each time.
+ * Syncs what was written so far, and returns the number of bytes until the next sync. A file is synced in small parts,
+ * because a node on the same disk would otherwise wait for the sync of a whole segment. After a slow sync the result is
+ * Infinity, because the directory may be a mounted bucket, which uploads the whole file at each sync.
  */
 async function syncIfQuick (file: FileHandle): Promise<number> {
   const startedMs = systemClock.nowMs()
@@ -164,7 +167,10 @@ async function syncIfQuick (file: FileHandle): Promise<number> {
   return systemClock.nowMs() - startedMs > QUICK_SYNC_MS ? Infinity : SYNC_BYTES
 }
 
-/** With `recursive`, mkdir never returns where the system can't create directories, such as in /proc. */
+/**
+ * Creates a folder and its parents durably. It doesn't use `mkdir` with `recursive`, which never returns where the
+ * system can't create directories, such as in /proc.
+ */
 async function makeFolder (path: string): Promise<void> {
   if (await unlessMissing(stat(path)) != null || dirname(path) === path) {
     return
@@ -178,7 +184,10 @@ async function makeFolder (path: string): Promise<void> {
   await syncPath(dirname(path))
 }
 
-/** Reads a folder in parts, because one with 100,000 objects would take 50 MiB and delay other work. */
+/**
+ * Returns the names with a prefix in a folder. It reads the folder in parts, because 100,000 entries in one read would
+ * take 50 MiB and delay other work.
+ */
 async function namesIn (path: string, prefix: string): Promise<string[]> {
   const names: string[] = []
   for await (const { name } of await opendir(path, { bufferSize: NAMES_PER_READ })) {

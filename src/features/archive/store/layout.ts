@@ -1,6 +1,6 @@
 /**
- * The keys of an archive or a backup (`docs/reference/formats.md`). No key is written twice, and names tell what is
- * needed.
+ * The keys of the objects in an archive or a backup (`docs/reference/formats.md`). No key is ever written twice. A key
+ * contains all that is needed to decide whether its object is still needed, so a listing is enough for that.
  */
 import { ArchiveDamagedError, InvalidArgumentError } from '../../../base/errors.js'
 import { fromText, idToHash, isHashId, toHex, toText } from '../../../chain/index.js'
@@ -10,7 +10,10 @@ import type { ListedObject, ListOptions, ObjectStore, StoreOptions } from './obj
 
 export const MARKER_KEY = 'catenary.json'
 const LAYOUT_VERSION = 2
-/** Each attempt to upload leaves one object at most, and nodes stop after a few, so more than this is an attack. */
+/**
+ * The maximum number of objects of one segment. Each attempt to upload leaves at most one, and nodes stop after a few
+ * attempts, so more objects mean an attack.
+ */
 const SEGMENT_OBJECTS_MAX = 64
 const SEGMENT_KEY = /^streams\/(\w+)\/(\d{10})-([0-9a-f]{16})-(0|[1-9]\d{0,9})-([0-9a-f]{30})\.segment$/
 const PAGE_KEY = /^streams\/(\w+)\/seals\/(\d{10})-([1-9]\d{0,2})-([0-9a-f]{30})\.json$/
@@ -32,7 +35,10 @@ export interface SegmentObject extends ListedObject {
   readonly number: number
   /** the first 16 hex digits of its seal's hash */
   readonly seal: string
-  /** the number of its blocks without data */
+  /**
+   * the number of the object's blocks whose data is erased. Of two objects of a segment, the higher form is the better
+   * one
+   */
   readonly form: number
   readonly id: string
 }
@@ -48,7 +54,10 @@ export interface SealPage extends ListedObject {
 
 /** The objects under a prefix, by their kinds. */
 export interface Listing {
-  /** ordered by their numbers, and for each number the greatest first. Their seals may differ */
+  /**
+   * Ordered by segment number, and for each number the best first: the highest form, then the newest id. Their seals
+   * may differ.
+   */
   readonly objects: SegmentObject[]
   /** ordered by their first numbers, and for each number the longest first */
   readonly pages: SealPage[]
@@ -137,7 +146,8 @@ export async function createMarker (
 ): Promise<void> {
   if (await readMarker(store, { signal }) == null) {
     for await (const { key } of store.list('', { signal })) {
-      // another process may be creating the same location
+      // The marker is read again, because another process may be creating the same location, and may have written this
+      // file.
       if (
         !key.startsWith(MARKER_KEY) && !key.startsWith('lost+found/') && await readMarker(store, { signal }) == null
       ) {
@@ -158,7 +168,11 @@ function withArticle (format: Marker['format']): string {
   return format === 'archive' ? 'an archive' : 'a backup'
 }
 
-/** @throws {InvalidTokenError} if this isn't an id, which could otherwise lead out of a directory */
+/**
+ * Returns the prefix of all objects of a stream.
+ *
+ * @throws {InvalidTokenError} if `stream` isn't an id. Other text could lead out of the store's directory
+ */
 export function streamPrefix (stream: StreamId): string {
   idToHash(stream)
 
@@ -193,7 +207,7 @@ export function sealPageKeyOf ({ stream, first, count, id }: Omit<SealPage, keyo
   return `${streamPrefix(stream)}seals/${digitsOf(first)}-${count}-${id}.json`
 }
 
-/** Returns the key for a new file of evidence. @param label - begins its name */
+/** Returns the key for a new file of evidence. @param label - the beginning of the file's name */
 export function evidenceKeyOf (stream: StreamId, kind: EvidenceKind, label: string, clock: Clock): string {
   return `${streamPrefix(stream)}${kind}/${label}${newObjectId(clock)}.json`
 }
@@ -233,7 +247,10 @@ function parseSealPage (listed: ListedObject): SealPage | undefined {
     : { ...listed, stream, first: Number(first), count: Number(count), id: id! }
 }
 
-/** Returns true if both objects have the same segment, and the first one, if it is valid, replaces the other. */
+/**
+ * Returns true if `object` replaces `other`, provided that it is valid: both have the same segment, and `object` is
+ * better.
+ */
 export function supersedes (object: SegmentObject, other: SegmentObject): boolean {
   return object.stream === other.stream && object.number === other.number && object.seal === other.seal &&
     greatestFirst(object, other) < 0

@@ -45,9 +45,9 @@ import type {
   Timestamp
 } from '../../../chain/index.js'
 
-/** This limits a chunk's frames. It has at least one pack or frame. */
+/** the maximum size of a chunk's frames. A single pack or frame may be larger, and then is a chunk of its own */
 const CHUNK_BYTES_MAX = FRAME_BYTES_MAX
-/** The chunks of the largest segment take at most 3.5 MiB. */
+/** the maximum size of a footer. The entries for the chunks of the largest segment take at most 3.5 MiB */
 export const FOOTER_BYTES_MAX = 4 * 1024 * 1024
 export const TRAILER_BYTES = 8
 const PAGE_LENGTH_BYTES = 4
@@ -65,7 +65,7 @@ export interface ChunkPlace {
   readonly end: Height
   /** the time of its first block */
   readonly timestamp: Timestamp
-  /** leads from its last block to the certificate */
+  /** links the chunk's last block to the segment's certificate */
   readonly anchor: Anchor
 }
 
@@ -78,7 +78,7 @@ export interface Footer {
   /** the height after the last block of kind data */
   readonly dataEnd: Height
   readonly chunks: readonly ChunkPlace[]
-  /** the offset of each page of the token table, and that of its end */
+  /** the offset of each page of the token table, followed by the offset of the table's end */
   readonly pageOffsets: readonly number[]
   /** the offset of the footer */
   readonly offset: number
@@ -162,7 +162,7 @@ function hashesIn (bytes: Uint8Array): Uint8Array[] {
 }
 
 /**
- * Parses frames and verifies the hashes of each, those of large ones in other threads.
+ * Parses frames, and verifies their hashes. Large frames are hashed in other threads.
  *
  * @throws {InvalidFrameError} {@link BrokenChainError}
  */
@@ -188,7 +188,10 @@ export class ObjectEnding {
   readonly #table = new TokenTableBuilder()
   readonly #chunks: Array<{ length: number, framesBytes: number, height: Height, timestamp: Timestamp, end: Height }> =
     []
-  /** the encoded blocks of the anchors, by their heights: the anchors of large blocks overlap */
+  /**
+   * the encoded blocks of all anchors, by height. They are shared, because the anchors of chunks with few blocks
+   * overlap
+   */
   readonly #anchorBlocks = new Map<Height, Uint8Array>()
   #anchorEnd = 0
   readonly #erased: HeightRange[] = []
@@ -212,7 +215,7 @@ export class ObjectEnding {
   /**
    * Adds packs and frames as they are stored, and keeps none of their memory.
    *
-   * @param frames - all of their frames, verified
+   * @param frames - all frames in these parts, verified
    * @throws {BrokenChainError}
    */
   add (parts: ReadonlyArray<Pack | Frame>, frames: readonly Frame[]): void {

@@ -16,7 +16,7 @@ export interface ObjectBody {
   readonly bytes: number
   /** the MD5 of all chunks, 16 bytes, which S3 compares with what it receives */
   readonly md5: Uint8Array
-  /** A chunk only has to stay unchanged until the next one is requested. */
+  /** The contents in order. The producer may reuse a chunk's memory once the next chunk is requested. */
   readonly chunks: AsyncIterable<Uint8Array>
 }
 
@@ -32,7 +32,7 @@ export interface StoreOptions {
 
 export interface GetOptions extends StoreOptions {
   readonly range?: ByteRange | undefined
-  /** memory of the range's length, which the store may fill and return instead of new memory */
+  /** a buffer of the range's length, which the store may fill and return instead of allocating memory */
   readonly into?: Uint8Array | undefined
 }
 
@@ -49,7 +49,7 @@ export interface ListOptions extends StoreOptions {
  * A bucket or a directory. It has only the operations on which all S3 servers agree: there are no conditional writes,
  * and listings have no order.
  *
- * Every method throws `ArchiveUnavailableError` if the store fails or refuses. That never means that an object is
+ * Every method throws `ArchiveUnavailableError` if the store fails or refuses. That error never means that an object is
  * missing.
  */
 export interface ObjectStore {
@@ -57,8 +57,8 @@ export interface ObjectStore {
   readonly location: string
 
   /**
-   * Writes an object durably. It is either complete or absent. A failed call may still have written it, and isn't
-   * repeated: try again with another key.
+   * Writes an object durably. The object is either complete or absent. A failed call may still have written it, so the
+   * store doesn't repeat the call. Try again with another key.
    */
   put(key: string, body: Uint8Array | ObjectBody, options?: PutOptions): Promise<void>
 

@@ -16,7 +16,7 @@ export interface OpenStoreOptions {
   readonly dataDir?: string | undefined
   /** has the `AWS_…` variables for the endpoint, the region and the keys @default process.env */
   readonly env?: Environment | undefined
-  /** times retries and silence */
+  /** the clock for the pauses between retries, and for time limits */
   readonly clock?: Clock | undefined
 }
 

@@ -20,7 +20,10 @@ const FETCH: HttpSender = {
 
 export class PublicStore implements ObjectStore {
   readonly location: string
-  /** The bucket is named either by the first part of the path or by the host. The first listing shows which. */
+  /**
+   * The same URL can name the bucket by the first part of its path, or by its host. There is a reader for each meaning,
+   * until the first listing shows which is right.
+   */
   #readers: readonly [BucketReader, BucketReader?]
 
   constructor (url: URL, clock: Clock) {
@@ -81,7 +84,7 @@ export class PublicStore implements ObjectStore {
   }
 }
 
-/** Safari can't iterate over a stream. */
+/** Yields the chunks of a body through its reader, because Safari can't iterate over a `ReadableStream`. */
 async function* chunksOf (body: ReadableStream<Uint8Array> | null): AsyncIterable<Uint8Array> {
   const reader = body?.getReader()
   for (let next = await reader?.read(); next?.done === false; next = await reader!.read()) {

@@ -20,7 +20,7 @@ import type {
 } from './object-store.js'
 import type { Environment } from './signed-sender.js'
 
-/** an upload shows progress after each piece of this size, also on a slow connection */
+/** An upload is sent in pieces of this size, so that it shows progress and doesn't time out on a slow connection. */
 const PIECE_BYTES = 1024 * 1024
 
 export class S3Store implements ObjectStore {
@@ -45,7 +45,7 @@ export class S3Store implements ObjectStore {
       ? { bytes: body.length, md5: createHash('md5').update(body).digest(), chunks: [body] }
       : body
     const purpose = `write ${key}`
-    /** an error of the caller's chunks, which isn't the bucket's */
+    /** an error that the caller's chunks have thrown, which must not be reported as a failure of the bucket */
     let failure: unknown
     async function* pieces (): AsyncIterable<Uint8Array> {
       let sent = 0
@@ -91,7 +91,7 @@ export class S3Store implements ObjectStore {
 
   async *list (prefix: string, options: ListOptions = {}): AsyncIterable<ListedObject> {
     yield* this.#reader.list(prefix, options)
-    // afterwards, so that an object that is deleted in between is in one of the listings
+    // Versions are listed afterwards, so that an object that is deleted in between appears in one of the two listings.
     const versions = options.versions === true ? this.#reader.versions(prefix, options) : []
     for await (const { isLatest, isMarker, ...object } of versions) {
       if (!isLatest && !isMarker) {
@@ -117,7 +117,8 @@ export class S3Store implements ObjectStore {
       versions.push(version)
     }
     const own = versions.filter(version => version.key === key)
-    // the latest marker goes last, and only after everything else: without it, a version would be the object again
+    // The latest delete marker is deleted last, and only if all versions are gone. Without the marker, a remaining
+    // version would become the current object again.
     let isAnyKept = false
     for (const { version, isLatest } of own.sort((a, b) => Number(a.isLatest) - Number(b.isLatest))) {
       if (isLatest && isAnyKept) {
@@ -143,7 +144,7 @@ export class S3Store implements ObjectStore {
     }
     const xml = toText(answer.body)
 
-    // a server without rules may ignore the parameter, and list the bucket
+    // A server that has no lifecycle rules may ignore the parameter, and answer with a listing of the bucket.
     return answer.isOk && /<(Bucket)?Lifecycle/.test(xml) ? harmfulRulesIn(xml, this.#reader.prefix) : undefined
   }
 

@@ -1,5 +1,6 @@
 /**
- * Reads the XML documents of S3. Their elements have no attributes that matter, and never nest within their own kind.
+ * Reads the XML documents of S3 without a full parser. That works because their elements have no attributes that
+ * matter, and no element contains another one of the same name.
  */
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
@@ -24,7 +25,7 @@ export function harmfulRulesIn (xml: string, prefix: string): string[] {
   return elementsOf(xml, 'Rule').flatMap(rule => {
     const covered = textOf(rule, 'Prefix') ?? ''
     const overlaps = covered.startsWith(prefix) || prefix.startsWith(covered)
-    // objects have no tags
+    // A rule that requires a tag is harmless, because Catenary's objects have no tags.
     const needsTag = elementsOf(rule, 'Tag').some(tag => (textOf(tag, 'Key') ?? '') !== '')
     if (textOf(rule, 'Status') !== 'Enabled' || !overlaps || needsTag) {
       return []

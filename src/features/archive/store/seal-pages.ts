@@ -1,6 +1,7 @@
 /**
- * The pages of a stream's seals, which prove its segments without a cluster, also after earlier ones were trimmed. A
- * page begins at a multiple of 256, and is replaced by a longer one until it is full.
+ * Stores a stream's seals in pages. With the seals, a reader can verify any segment without a cluster, even after
+ * earlier segments were trimmed. A page begins at a segment number that is a multiple of 256. As the stream grows, the
+ * last page is replaced by longer ones until it is full.
  */
 import { ArchiveDamagedError, CatenaryError, InvariantError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
@@ -12,7 +13,7 @@ import type { SealPage } from './layout.js'
 import type { ObjectStore, StoreOptions } from './object-store.js'
 
 export const PAGE_SEALS = 256
-/** A seal with the largest descriptor and certificate takes less than 96 KiB as text. */
+/** the maximum size of a page. A seal with the largest descriptor and certificate takes less than 96 KiB as text */
 const PAGE_BYTES_MAX = PAGE_SEALS * 96 * 1024
 
 /** A seal, and the id of the page or the object that has it. */
@@ -38,8 +39,8 @@ export interface WriteSealPagesOptions extends StoreOptions {
 }
 
 /**
- * Returns the seals of a page, each of which ends the segment that the one before it names. It doesn't verify their
- * signatures. Returns undefined if the page is gone or damaged.
+ * Returns the seals of a page; undefined if the page is gone or damaged. It checks that each seal ends the segment that
+ * the previous seal names, but it doesn't verify their signatures.
  */
 export async function readSealPage (
   store: ObjectStore,
@@ -56,7 +57,8 @@ export async function readSealPage (
     if (seals.length !== page.count || !isLinked) {
       return undefined
     }
-    namedBySeal(page.stream, seals.at(-1)!.frameBytes) // it throws if readers couldn't continue after the page
+    // This throws if the last seal is malformed, so that readers couldn't continue after the page.
+    namedBySeal(page.stream, seals.at(-1)!.frameBytes)
 
     return seals
   } catch (err) {
@@ -83,7 +85,7 @@ export async function* readSealPages (
   const choose = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
     const index = number % PAGE_SEALS
     const found = { seals: [] as CertifiedSeal[], id: '', isComplete: true }
-    // the newest first, so that a history counts as written when its newest page was
+    // The newest page comes first, so that each history is dated by its newest page.
     for (const page of pages.get(number - index)?.toSorted(newestFirst) ?? []) {
       const seals = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
       found.isComplete &&= seals != null
@@ -108,7 +110,7 @@ export async function* readSealPages (
   while (true) {
     let found = await choose()
     if (!found.isComplete) {
-      pages = await listed() // a longer page may have replaced it
+      pages = await listed() // A page may be gone because a longer page has replaced it.
       found = await choose()
     }
     if (found.seals.length === 0) {
@@ -122,7 +124,8 @@ export async function* readSealPages (
 
 /**
  * Makes the pages contain the seals of all segments before a number. It writes the missing pages, reads them back, and
- * deletes those that they supersede. Full pages are only read if they are among the last two.
+ * deletes the pages that these supersede. To save requests, it only reads a full page if that is one of the last two,
+ * or `readsAll` is set.
  *
  * @throws {ArchiveDamagedError} if the store doesn't return a page that it has accepted
  */
@@ -167,8 +170,9 @@ export async function writeSealPages (store: ObjectStore, options: WriteSealPage
 }
 
 /**
- * Returns true if the first of two seals of a segment counts: that of a recovery, and otherwise the one that was
- * written later. A cluster that was set back to a snapshot has a shorter history than the one that it has left.
+ * Chooses between two different seals of one segment, and returns true if `a` counts. The seal of a recovery wins.
+ * Otherwise the seal that was written later wins. The length of the history can't decide, because a cluster that was
+ * set back to a snapshot has a shorter history than the one that it has abandoned.
  */
 export function prevails (a: StoredSeal, b: StoredSeal): boolean {
   const [isRecovery, isOtherRecovery] = [a, b].map(({ seal }) => seal.certificate.recovered === true)

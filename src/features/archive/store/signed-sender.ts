@@ -8,7 +8,10 @@ import { AwsV4Signer } from 'aws4fetch'
 import { onAbort, unlessAborted } from '../../../base/abort.js'
 import type { HttpRequest, HttpResponse, HttpSender } from './bucket-client.js'
 
-/** shorter than the time after which servers close an idle connection, so that an upload doesn't meet a closed one */
+/**
+ * How long an idle connection is kept, in ms. Servers wait longer, so an upload never uses a connection that they have
+ * closed.
+ */
 const IDLE_MS = 4_000
 
 export type Environment = Readonly<Record<string, string | undefined>>
@@ -67,7 +70,7 @@ export class SignedSender implements HttpSender {
       resolve(message)
     })
     onAbort(signal, () => {
-      // a finished request leaves its connection to the next one
+      // A finished request isn't destroyed, so that the next request can reuse its connection.
       if (response?.readableEnded !== true || !request.writableFinished) {
         request.destroy()
       }
@@ -92,7 +95,7 @@ export class SignedSender implements HttpSender {
       return { accessKeyId, secretAccessKey, sessionToken }
     }
 
-    // it keeps credentials until shortly before they expire
+    // The provider caches credentials until shortly before they expire.
     this.#provider ??= import('@aws-sdk/credential-provider-node').then(({ defaultProvider }) => defaultProvider())
     try {
       return await (await this.#provider)()
@@ -108,7 +111,8 @@ export class SignedSender implements HttpSender {
 
 async function write (request: http.ClientRequest, body: HttpRequest['body'], signal: AbortSignal): Promise<void> {
   for await (const chunk of body ?? []) {
-    // the chunk's memory may be reused afterwards. The request reports errors itself
+    // Each write is awaited, because the chunk's memory may be reused afterwards. Errors arrive through the request's
+    // event.
     await unlessAborted(new Promise(resolve => request.write(chunk, resolve)), signal)
   }
   request.end()

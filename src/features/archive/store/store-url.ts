@@ -10,7 +10,7 @@ const FORMS = 'Use s3://BUCKET/PREFIX, the https:// URL of a public bucket, or t
  * @throws {InvalidArgumentError} if it is neither. The message doesn't repeat the location, which may have a password
  */
 export function urlOf (location: string): URL | undefined {
-  // one letter is a drive of Windows
+  // A scheme needs at least two letters, because a single letter is a drive of Windows.
   const scheme = /^([a-z][a-z0-9+.-]+):\//i.exec(location)?.[1]?.toLowerCase()
   if (location === '') {
     throw new InvalidArgumentError(`Invalid location: it is empty. ${FORMS}`)
@@ -21,7 +21,7 @@ export function urlOf (location: string): URL | undefined {
   if (!SCHEMES.includes(scheme)) {
     throw new InvalidArgumentError(`Invalid location: the scheme ${scheme}: is unknown. ${FORMS}`)
   }
-  // a secret key may contain slashes, which would hide it from the parser
+  // The raw text is checked, because a secret key may contain slashes, which would hide it from the URL parser.
   if (/[@?#]/.test(location)) {
     throw new InvalidArgumentError(
       'Invalid location: a URL must not have a user, a password or parameters. Set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and AWS_ENDPOINT_URL instead'

@@ -11,7 +11,7 @@ import type { SegmentStore } from '../../../storage/segment-store.js'
 import type { SegmentObject } from './layout.js'
 import type { ObjectStore, StoreOptions } from './object-store.js'
 
-/** Hashing this many bytes delays other work by a millisecond at most. */
+/** The data is hashed in pieces of this size, each of which delays other work by at most a millisecond. */
 const PIECE_BYTES = 256 * 1024
 
 export interface WriteSegmentOptions extends StoreOptions {
@@ -29,7 +29,7 @@ export interface WriteSegmentOptions extends StoreOptions {
   readonly clock: Clock
   /** is called with the size in bytes of each piece that was sent; the next one waits for it */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
-  /** the same for each piece that was verified, before anything is sent */
+  /** like `pace`, but is called for each piece that was verified, before anything is sent */
   readonly paceCheck?: ((bytes: number) => Promise<void>) | undefined
 }
 
@@ -109,7 +109,7 @@ export async function* framesOfStore (
   for (let next = store.header.descriptor.baseHeight; next < store.end; store = await open()) {
     const parts = await store.readPacks(next, store.end, 4 * PIECE_BYTES)
     if (parts != null) {
-      // an erasure that replaces the file only splits packs, so one of them still begins here
+      // The next read can start here even if an erasure replaces the file meanwhile, because erasures only split packs.
       next = parts.at(-1)?.end ?? next
       yield bytesOfParts(parts)
       continue

@@ -1,4 +1,7 @@
-/** What an archive has of a stream. A reader and a restore both use it, so that they choose the same history. */
+/**
+ * Reads what an archive has of one stream. Offline readers and restores both use this class, so that they choose the
+ * same history if the archive has several.
+ */
 import { ArchivedSegment, unlessDamaged } from '../archive/store/archived-segment.js'
 import { listSegment, listStream, sealNameOf } from '../archive/store/layout.js'
 import { prevails, readSealPages } from '../archive/store/seal-pages.js'
@@ -41,9 +44,9 @@ export interface ArchiveReaderOptions extends ForkOptions {
 export interface ArchiveSourceOptions extends ArchiveReaderOptions {
   /** the stream in the backup, whose history the archive has to continue; undefined if no run has it */
   readonly backup: RecoverySource | undefined
-  /** the number of the stream's partitions in the catalog. The segments that were written for more are left out */
+  /** The number of the stream's partitions in the catalog. Segments from a time with more partitions are left out. */
   readonly partitions: number
-  /** If set, the segments from the first one with a transaction's record at this height or above are left out. */
+  /** If this is set, the history ends before the first segment with a transaction's record at this height or above. */
   readonly transactionsEnd?: Height | undefined
   /** the blocks whose erasure is due in the catalog, ascending */
   readonly due: readonly HeightRange[]
@@ -56,17 +59,23 @@ export class ArchiveSource implements RecoverySource {
   damage: ArchiveDamagedError | undefined
   /** the height after the segments that are left out because of transactions; 0 if there are none */
   cutOffEnd: Height = 0
-  /** what the archive lacks of the blocks that the backup has of the first of these segments */
+  /**
+   * the blocks that the backup has of the first left-out segment, and whose data the archive lacks because of a later
+   * erasure
+   */
   #erasedBeforeCut: HeightRange[] = []
   readonly #options: ArchiveReaderOptions
   readonly #due: readonly HeightRange[]
   readonly #first: DescribedSegment
-  /** those of the backup, and then the archive's */
+  /** the stream's seals: first those in the backup, and then those in the archive */
   readonly #seals: CertifiedSeal[] = []
   readonly #numbers = new Map<SegmentId, number>()
   /** undefined until all objects are listed; until then, each segment's are listed when they are needed */
   #objects: Map<number, SegmentObject[]> | undefined
-  /** Nodes write a page of seals after they have read its segments back, so later objects may be damaged. */
+  /**
+   * The segments below this number have a page of seals, which nodes only write after they have verified the objects.
+   * Later objects may be damaged.
+   */
   #verifiedBelow = 0
   readonly #verified = new Map<number, ArchivedSegment | undefined>()
 
@@ -130,7 +139,7 @@ export class ArchiveSource implements RecoverySource {
     return this.#numbers.get(segment)
   }
 
-  /** Returns true if a segment has an object that nodes can rely on. It reads only those that none has verified. */
+  /** Returns true if a segment has a valid object. It only reads the object if no node has verified it before. */
   async has (number: number): Promise<boolean> {
     return (await this.#objectsOf(number)).length > 0 &&
       (number < this.#verifiedBelow || await this.#valid(number) != null)
@@ -158,7 +167,8 @@ export class ArchiveSource implements RecoverySource {
     }
 
     return {
-      // only a stream's last segment needs the producers of the one before it
+      // A bare open proof is enough for all but the last segment, because only that one needs the producers of its
+      // predecessor.
       openProof: opened.next == null ? this.newest ?? this.#bareOpenProof(number) : this.#bareOpenProof(number),
       certificate: opened.seal.certificate,
       end: opened.end,
@@ -177,13 +187,16 @@ export class ArchiveSource implements RecoverySource {
 
   async #endsOpen (seal: CertifiedSeal): Promise<boolean> {
     const open = this.#open
-    // a restore must not cut a stream at a certified seal that is only too new
+    // A seal that only needs a newer version must fail the restore. Treating it as invalid would cut the stream there.
     const onError = (err: Error) => err instanceof UpgradeNeededError ? Promise.reject(err) : unlessInvalid(err)
 
     return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, onError) === true
   }
 
-  /** Adds the backup's seals and the verified ones after them. Returns the number of the former. */
+  /**
+   * Adds the backup's seals, and the archive's verified seals that continue them. Returns the number of the backup's
+   * seals.
+   */
   async #follow (backup: Pick<StreamSource, 'seals'> | undefined, signal: AbortSignal): Promise<number> {
     const backedUp = await backup?.seals(0, Infinity, signal) ?? []
     backedUp.forEach(seal => this.#add(seal))
@@ -229,12 +242,16 @@ export class ArchiveSource implements RecoverySource {
     }
   }
 
-  /** Drops the seals from the first segment with a transaction's record at `end` or above, by a binary search. */
+  /**
+   * Ends the history before the first segment with a transaction's record at `end` or above. A binary search finds that
+   * segment.
+   */
   async #endBeforeTransactions (end: Height, backedUp: number): Promise<void> {
     let low = backedUp
     let high = this.#seals.length
     for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
-      // a stream never ends with a segment that can't be read, so the one before it decides
+      // A restored stream never ends with an unreadable segment, so the last readable segment before it is checked
+      // instead.
       let number = middle - 1
       while (number >= low && await this.#valid(number) == null) {
         number--
@@ -268,11 +285,15 @@ export class ArchiveSource implements RecoverySource {
       }
     }
 
-    // a lock hands over no producers
+    // Other segments end with the table of known producers. A locked segment has no such list, so its predecessor is
+    // checked.
     return opened.next == null && number > backedUp && await this.#hasTransaction(number - 1, end, backedUp)
   }
 
-  /** Drops the last seals until a valid object opens the newest segment, but none that the backup has. */
+  /**
+   * Shortens the history until its newest segment can be opened, which needs a valid object of the segment before it.
+   * The seals that the backup has are never dropped.
+   */
   async #endWithObject ({ backup, partitions }: ArchiveSourceOptions, backedUp: number): Promise<void> {
     for (let sealed = this.#seals.length; sealed > backedUp && this.newest == null; sealed--) {
       this.#seals.length = sealed
@@ -313,7 +334,7 @@ export class ArchiveSource implements RecoverySource {
       : { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
   }
 
-  /** Returns the objects of all histories with a segment's number, the greatest first. */
+  /** Returns the objects with a segment's number from all histories, the best first. */
   async #objectsAt (number: number): Promise<SegmentObject[]> {
     const { store, signal } = this.#options
 
@@ -322,14 +343,14 @@ export class ArchiveSource implements RecoverySource {
       : this.#objects.get(number) ?? []
   }
 
-  /** Returns the objects with a segment's seal, the greatest first. */
+  /** Returns the objects that have the seal of this history's segment with a number, the best first. */
   async #objectsOf (number: number): Promise<SegmentObject[]> {
     const hash = this.#seals[number]?.certificate.hash
 
     return hash == null ? [] : (await this.#objectsAt(number)).filter(({ seal }) => seal === sealNameOf(hash))
   }
 
-  /** Returns the greatest object of a segment that is valid in every byte. */
+  /** Returns the best object of a segment that is valid in every byte. */
   async #valid (number: number): Promise<ArchivedSegment | undefined> {
     if (!this.#verified.has(number)) {
       this.#verified.set(number, await this.#greatest(number, true))

@@ -25,14 +25,15 @@ import type { StreamFiles } from './stream-files.js'
 export interface BackedUpSegment extends DescribedSegment {
   /** the next segment's first height, or the stream's end in this run */
   readonly end: Height
-  /** hash of the last block below `end` */
+  /** the hash of the last block below `end` */
   readonly endHash: Uint8Array
-  /** true if it is in one of the run's holes, so that its frames can't be read */
+  /** true if the run lacks this segment, so that its frames can't be read */
   readonly isLost: boolean
 }
 
 /**
- * Returns the segments that a run contains, whose descriptors lead from the genesis to the receipt.
+ * Returns the segments that a run has of a stream. It verifies the chain of their descriptors from the genesis to the
+ * receipt.
  *
  * @throws {InvalidBackupError} if a seal or the receipt isn't signed by a majority of its segment's shards
  */
@@ -92,7 +93,7 @@ export async function sealsOf (folder: BackupFolder, stream: BackedUpStream): Pr
 }
 
 /**
- * Yields the verified frames of a segment. They share memory that stays valid.
+ * Yields the verified frames of a segment. Their memory isn't reused, so the caller may keep them.
  *
  * @throws {InvalidBackupError} naming the file, if it is damaged or missing
  */
@@ -150,7 +151,10 @@ export async function verifySegment (
   }
 }
 
-/** Opens the object that has a run's blocks of a segment. If that was open then, its last block shows which one. */
+/**
+ * Opens the object with a run's blocks of a segment. If the segment was still open in that run, its seal is unknown, so
+ * the object is recognized by the run's last block.
+ */
 async function objectWith (
   folder: BackupFolder,
   files: StreamFiles,
@@ -169,7 +173,7 @@ async function objectWith (
         return opened
       }
     } catch (err) {
-      // it may be intact, and belong to another history
+      // An object that fails the check may be intact, and belong to another history.
       if (!(err instanceof ArchiveDamagedError)) {
         throw err
       }

@@ -38,9 +38,9 @@ export function hasGeneration (
 }
 
 /**
- * Returns the generation that a stream's last descriptor in a run names; undefined if it names none.
+ * Returns the generation that a stream's last descriptor in a run names; undefined if the stream isn't compacted.
  *
- * @throws {InvalidBackupError} if the run lacks it
+ * @throws {InvalidBackupError} if the run lacks that generation
  */
 export async function generationIn (
   folder: BackupFolder,

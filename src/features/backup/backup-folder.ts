@@ -1,6 +1,6 @@
 /**
- * The directory or bucket of a backup (`docs/reference/formats.md`). A run ends with its manifest, so an interrupted
- * one leaves earlier ones intact.
+ * The directory or bucket of a backup (`docs/reference/formats.md`). A run only exists once its manifest is written,
+ * which comes last. So an interrupted run leaves the earlier runs intact.
  */
 import { sep } from 'node:path'
 import { checkMarker, createMarker, sealNameOf } from '../archive/store/layout.js'
@@ -33,7 +33,7 @@ const REMOVALS_AT_ONCE = 4
 export class BackupFolder {
   readonly store: ObjectStore
   readonly cluster: StreamId
-  /** also accepts the recoveries of the keys that the caller trusts */
+  /** verifies signatures, and also accepts recoveries that are signed by the keys that the caller trusts */
   readonly verify: VerifySignature
 
   private constructor (store: ObjectStore, cluster: StreamId, trustKeys: readonly string[] | undefined) {
@@ -64,7 +64,7 @@ export class BackupFolder {
     return new BackupFolder(store, cluster, trustKeys)
   }
 
-  /** its directory or URL */
+  /** the backup's directory or URL */
   get path (): string {
     return this.store.location
   }
@@ -113,13 +113,13 @@ export class BackupFolder {
     await this.#put(runKeyOf(manifest.run), encodeManifest(manifest))
   }
 
-  /** Deletes all but the newest runs, and the files that only the deleted ones or interrupted ones need. */
+  /** Deletes all but the newest `keep` runs. It also deletes the files that only deleted or interrupted runs needed. */
   async prune (keep: number): Promise<void> {
     const runs = await this.runs()
     const kept = runs.slice(-keep)
     const manifests = await Promise.all(kept.map(async run => await this.manifest(run).catch(() => undefined)))
     if (manifests.some(manifest => manifest == null)) {
-      return // it isn't known which files a damaged manifest needs
+      return // Nothing is deleted, because it isn't known which files a damaged manifest needs.
     }
     await this.remove(runs.slice(0, -keep).map(run => ({ key: runKeyOf(run) })))
     const needed = groupBy(manifests.flatMap(manifest => [manifest!.catalog, ...manifest!.streams]), ({ id }) => id)
@@ -129,10 +129,10 @@ export class BackupFolder {
     }
   }
 
-  /** @param kept - the stream in each run that is kept */
+  /** Returns the files of a stream that no kept run needs. @param kept - the stream as each kept run has it */
   async #unneeded (id: StreamId, kept: readonly BackedUpStream[]): Promise<Array<{ readonly key: string }>> {
     const files = await this.files(id)
-    // only a recovery makes a stream use a number twice
+    // The seals are only needed after a recovery, because only then can two segments have the same number.
     const seals = kept.some(({ recoveries }) => recoveries != null) ? await this.seals(id) : undefined
     const needs = kept.map(stream => {
       const last = lastSegmentOf(stream)
@@ -142,7 +142,7 @@ export class BackupFolder {
         if (number < stream.firstSegment || chain == null) {
           return number >= stream.firstSegment
         }
-        // the segment that was open in this run may have been sealed since
+        // The segment that was open in this run may have been sealed since, so any object with its number is kept.
         return number < chain.length
           ? seal === sealNameOf(chain[number]!.certificate.hash)
           : number === chain.length && lastHash != null
@@ -181,7 +181,10 @@ export class BackupFolder {
     return decodeOpenProof(content)
   }
 
-  /** Stores what a segment takes over from its predecessor, so that it can be restored without that one's file. */
+  /**
+   * Stores a segment's open proof: what it takes over from its predecessor. The segment can then be restored without
+   * the predecessor's file.
+   */
   async writeOpenProof (stream: StreamId, place: SegmentPlace, openProof: OpenProof): Promise<void> {
     const content = encodeOpenProof(openProof)
     await this.#put(`${placePrefix(stream, place)}.open`, concat([sha256(content), content]))
@@ -202,7 +205,7 @@ export class BackupFolder {
     }
   }
 
-  /** Returns the catalog's state at the last run, so that the next one reads only what follows. */
+  /** Returns the catalog's state as of the last run, so that the next run only has to read the newer blocks. */
   async catalog (): Promise<Uint8Array | undefined> {
     return await this.store.get(CATALOG_KEY)
   }
@@ -211,7 +214,7 @@ export class BackupFolder {
     await this.#put(CATALOG_KEY, state)
   }
 
-  /** Repeats a write after a failure of the store, which doesn't do that itself. */
+  /** Repeats a write after the store has failed. The store itself never repeats a write. */
   async retrying<T> (write: () => Promise<T>): Promise<T> {
     const isFinal = (err: unknown): boolean => !(err instanceof ArchiveUnavailableError)
 

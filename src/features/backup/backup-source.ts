@@ -65,7 +65,10 @@ class BackupSource implements RecoverySource {
   readonly #segments: readonly BackedUpSegment[]
   readonly #seals: CertifiedSeal[]
   readonly #receipt: Certificate | undefined
-  /** by index in `#segments`: every holder of a segment asks for its open proof */
+  /**
+   * Caches the ends of segments by their index in `#segments`, because every node that gets a segment asks for its open
+   * proof.
+   */
   readonly #ends = new Map<number, Promise<SegmentEnd>>()
 
   private constructor (
@@ -91,7 +94,7 @@ class BackupSource implements RecoverySource {
     return new BackupSource(folder, stream, await folder.files(stream.id), segments, seals)
   }
 
-  /** Adds the seal of the last segment, if that has an object. */
+  /** Adds the seal of the run's last segment, if that segment is sealed and has an object. */
   async readLastSeal (): Promise<void> {
     const last = this.#segments.at(-1)
     const object = last && this.#receipt && this.#files.sealed(last.descriptor.number, this.#receipt.hash)
@@ -134,13 +137,14 @@ class BackupSource implements RecoverySource {
         if (!(err instanceof InvalidBackupError) || before == null || index === this.#segments.length - 1) {
           throw err
         }
-        // no node had one, because the segment was archived. Only a stream's last segment needs its producers
+        // The backup has no open proof, because the segment was archived and no node had one. A proof without producers
+        // is enough, because only a stream's last segment needs them.
         return { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
       })
     }
   }
 
-  /** Unlike `segment`, it also returns one that is in a hole, whose frames then fail. */
+  /** Like `segment`, but it also returns a segment that the run lacks. Reading the frames of such a segment fails. */
   copyOf (id: SegmentId): SegmentCopy | undefined {
     const segment = this.#segments.find(({ segment }) => segment === id)
     const certificate = segment && this.#seals[segment.descriptor.number]?.certificate
@@ -161,7 +165,10 @@ class BackupSource implements RecoverySource {
     }
   }
 
-  /** Prefers what the verified blocks prove to the stored open proof, of which one node has supplied a part. */
+  /**
+   * Returns a segment's open proof. It derives the proof from the verified blocks if it can. The stored proof is only
+   * the fallback, because a part of it rests on the word of a single node.
+   */
   async #openProofAt (index: number): Promise<OpenProof> {
     try {
       return await this.#derivedOpenProof(index)

@@ -31,7 +31,7 @@ import type { BackedUpStream } from './manifest.js'
 type OnApplied = (command: CatalogCommand) => void
 
 /**
- * Applies the blocks of a backed-up catalog that follow a state to it.
+ * Brings `state` up to the end of a backed-up catalog, by applying the blocks that follow it.
  *
  * @throws {InvalidBackupError} naming a damaged file
  */
@@ -55,7 +55,7 @@ export async function replayCatalog (
 }
 
 /**
- * Applies the blocks of a running cluster's catalog that follow a state to it.
+ * Brings `state` up to the end of a running cluster's catalog, by applying the blocks that follow it.
  *
  * @throws {StreamUnavailableError} if a node ends the read before an end that a majority reports
  */
@@ -110,8 +110,8 @@ async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnAppli
 }
 
 /**
- * Returns true if the catalog has removed a stream in or since this state. A node's error alone doesn't show that: a
- * malicious one could keep a stream out of the backup while the stream's own nodes are away.
+ * Returns true if the catalog shows that a stream was removed, in the state `since` or later. A node's error isn't
+ * enough: a malicious node could otherwise keep a stream out of the backup while the stream's own nodes are down.
  */
 export async function wasRemoved (
   catalog: Partition,

@@ -1,6 +1,6 @@
 /**
- * One history owns a backup's directory. After a restore, the old nodes, a second restore or a drill may continue the
- * same catalog differently.
+ * Makes sure that a backup's directory only gets runs of one history of the cluster. After a restore, the old nodes, a
+ * second restore or a drill may each continue the same catalog differently.
  */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { firstSegment, namedBySeal } from '../../chain/index.js'
@@ -11,6 +11,8 @@ import type { Partition } from '../../client/partition.js'
 import type { BackedUpStream } from './manifest.js'
 
 /**
+ * Checks that a running cluster continues the history in the backup.
+ *
  * @param before - the catalog in the newest run
  * @throws {InvalidBackupError} unless the catalog contains the last block of that run
  * @throws {InvalidArgumentError} if it was restored with a new key since

@@ -14,7 +14,7 @@ import type { BackedUpStream } from './manifest.js'
 const RENEW_MS = 60_000
 const HOLDS_AT_ONCE = 16
 
-/** An end with a descriptor that was proven before it. */
+/** The end of a stream in a run, with a descriptor that was proven before that end was determined. */
 export interface DescribedEnd extends StreamEnd {
   readonly descriptor: Descriptor
 }
@@ -24,7 +24,7 @@ export interface CopySteps {
   copy(end: DescribedEnd): Promise<BackedUpStream>
 }
 
-/** Keeps masters from compacting streams until it is closed. A hold only gets lost with its master. */
+/** Keeps masters from compacting streams until it is closed. A hold is lost if the stream gets another master. */
 export class CompactionHolds {
   readonly #signal: AbortSignal
   readonly #held = new Map<StreamId, Partition>()
@@ -55,14 +55,14 @@ export class CompactionHolds {
   async #setAll (release: boolean): Promise<void> {
     await inParallel([...this.#held.values()], HOLDS_AT_ONCE, async stream => {
       await holdCompaction(stream, release, this.#signal)
-        .catch(() => {/* a compaction would be noticed, and a hold ends on its own */})
+        .catch(() => {/* the copy detects a compaction, and a hold expires automatically */})
     })
   }
 }
 
 /**
- * Returns the copy of a stream, followed by that of its companion if it has a generation. Returns undefined if the
- * stream was compacted since its descriptor, or the generation is lost.
+ * Copies a stream and, if it is compacted, its companion. Returns undefined if the stream was compacted again after its
+ * descriptor was proven, or if the companion lacks the generation.
  */
 export async function copyWithCompanion (
   end: DescribedEnd,

@@ -36,7 +36,9 @@ export interface CopyContext {
   readonly pace: Pace
   /** returns undefined if no node has the segment's blocks */
   readonly openProofOf: (wanted: WantedSegment) => Promise<OpenProof | undefined>
-  /** returns the number before which a stream's segments are archived: as of the run's start, or `now` */
+  /**
+   * Returns the number below which a stream's segments are archived: as of the run's start or, with `now`, at present.
+   */
   readonly archivedBelow: (stream: StreamId, when?: 'now') => Promise<number>
   readonly onRead: (bytes: number) => void
   readonly signal: AbortSignal
@@ -44,7 +46,8 @@ export interface CopyContext {
 
 /**
  * Copies the blocks that the backup lacks, and returns the stream's part of the manifest. If the stream is trimmed
- * meanwhile, only its start moves: a later end could have parts of transactions.
+ * meanwhile, only the start of the cut moves. Its end must stay, because a later end could include parts of
+ * transactions.
  *
  * @throws {InvalidBackupError} if the stream doesn't continue the previous run
  */
@@ -119,10 +122,10 @@ function segmentAt ({ stream, genesis, seals }: StreamCut, number: number): Pick
   return { segment: after == null ? firstSegmentOf(genesis) : namedBySeal(stream.id, after.frameBytes)!, after }
 }
 
-/** Returns the seals before the last segment, which it stores unless the backup has them. */
+/** Returns the seals before the run's last segment, and stores them unless the backup has them. */
 async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Promise<readonly CertifiedSeal[]> {
   const { stream, firstSegment, receipt } = cut
-  // their pages may be damaged, or have been deleted
+  // Even if an earlier run has stored the seals, their pages may have been damaged or deleted since.
   const stored = cut.seals == null && receipt != null
     ? (await folder.seals(stream.id)).before(receipt.segment)
     : undefined
@@ -140,7 +143,10 @@ async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Prom
   return seals
 }
 
-/** Heights of which the backup lacks the blocks, and the parts that have the beginning of their first segment. */
+/**
+ * Heights whose blocks the backup lacks, with the stored parts that have the beginning of the first segment in this
+ * range.
+ */
 interface MissingRange extends HeightRange {
   readonly parts: readonly OpenPart[]
 }
@@ -162,7 +168,7 @@ async function copyMissing (
   const last = files.parts.find(({ number, timeline }) =>
     number >= firstSegment && timeline === timelineOf(cut, number)
   )
-  if (last != null && last.end > end) { // an interrupted run has copied them
+  if (last != null && last.end > end) { // An interrupted run has copied blocks that the stream no longer has.
     throw lostBlocks(stream.name, `it ends at height ${end}, and ${folder.pathOf(last.key)} at ${last.end}`)
   }
 
@@ -269,7 +275,7 @@ async function findMissing (
   const last = 1 + seals!.findIndex(({ certificate }) => hashToId(certificate.hash) === receipt!.segment)
   const archivedBelow = await context.archivedBelow(stream.id)
   const wanted = await findIncomplete(cut, files, before, { last, archivedBelow }, context)
-  // the nodes may have archived and deleted a segment since the run began
+  // A segment that no node has may have been archived and deleted since the run began, so the catalog is asked again.
   const readableBelow = wanted.some(({ number, isLost }) => isLost && number >= archivedBelow)
     ? await context.archivedBelow(stream.id, 'now')
     : archivedBelow
@@ -297,7 +303,8 @@ async function findMissing (
 }
 
 /**
- * Stores the open proof of the empty segment after the last block, which a restore recovers. Returns false without one.
+ * Stores the open proof of the empty segment after the run's last block, so that a restore can continue there although
+ * the last sealed segment is lost. Returns false if there is no such proof.
  */
 async function keepSuccessor (cut: StreamCut, number: number, { folder, openProofOf }: CopyContext): Promise<boolean> {
   const { stream: { id }, lastSeal: after } = cut
@@ -343,7 +350,7 @@ async function copyRange (
   }
   try {
     for await (const batch of stream.frames({ from, until, signal })) {
-      // a read may begin with frames before its position
+      // A read may begin with blocks before its position, which are left out.
       const frames = batch.frames.filter(frame => frame.end > at)
         .map(frame => frame.height < at ? restOfFrame(frame, at) : frame)
       if (frames.length === 0) {

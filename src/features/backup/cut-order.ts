@@ -1,22 +1,30 @@
-/** The order in which a run of a backup cuts and copies streams. It decides which mixtures of times a restore gets. */
+/**
+ * The order in which a run cuts and copies streams. To cut a stream means to determine the height at which it ends in
+ * this run.
+ *
+ * Streams can't all be cut at the same instant, so the order decides whether a restore is consistent. The streams of
+ * groups and pipelines are cut first, so that they never refer to blocks that the run lacks. The busy streams, which
+ * transactions have recently written to, are cut while commits are paused. If a transaction wrote to another stream
+ * meanwhile, the round doesn't count, and is repeated.
+ */
 import { kindOf } from '../../chain/index.js'
 import { inParallel } from '../../base/in-parallel.js'
 import { flawOf, touchedIn } from './judge-round.js'
 import type { Decisions } from '../transactions/protocol/transaction.pb.js'
 import type { Answers, Listed, Round } from './judge-round.js'
 
-/** small requests, which mostly wait for signatures */
+/** Many streams are cut concurrently, because these small requests mostly wait for signatures. */
 const CUTS_CONCURRENTLY = 32
 const COPIES_CONCURRENTLY = 4
 const ROUNDS_MAX = 5
-/** from this round on, every stream is cut during the pause */
+/** From this round on, every stream counts as busy, and is cut while commits are paused. */
 const ROUND_OF_ALL = 3
 
 /** `prepare` and `copy` return nothing for a stream that is left out. */
 export interface RunSteps<Cut, Copy, Catalog> {
   /** Returns the streams in the current catalog, including those of coordinators. */
   list(): Promise<readonly Listed[]>
-  /** Pauses a coordinator's commits, or ends that. Returns the error if it doesn't answer. */
+  /** Pauses a coordinator's commits, or ends the pause. Returns the error if the coordinator doesn't answer. */
   pauseCommits(coordinator: Listed, isPause: boolean, since: number | undefined): Promise<Decisions | Error>
   /** Called before each round cuts these streams. */
   onRound?(streams: readonly Listed[]): void
@@ -38,8 +46,8 @@ export interface CopiedRun<Copy, Catalog> {
 }
 
 /**
- * Cuts the streams in rounds until one counts, and copies them. Cuts the catalog last, after copying, so that it has
- * every recovery in the other streams, and the erasure of all data that the nodes no longer served.
+ * Cuts the streams in rounds until a round is consistent, and copies them. The catalog is cut last, after the copying.
+ * It then has every recovery of the other streams, and the erasure of all data that the nodes no longer served.
  */
 export async function inCutOrder<Cut, Copy, Catalog> (
   steps: RunSteps<Cut, Copy, Catalog>
@@ -48,7 +56,7 @@ export async function inCutOrder<Cut, Copy, Catalog> (
   for (let number = 1;; number++) {
     const { cuts, round } = await cutRound(steps, touched, number >= ROUND_OF_ALL)
     const flaw = flawOf(round)
-    // a first call is repeated for a long time, so another round wouldn't help
+    // If a coordinator didn't answer its first call, which is retried for a long time, another round wouldn't help.
     const isLast = number === ROUNDS_MAX || round.answers.some(({ first }) => first instanceof Error)
     if (flaw != null && !isLast) {
       continue
@@ -67,10 +75,10 @@ export async function inCutOrder<Cut, Copy, Catalog> (
 }
 
 /**
- * Cuts the streams of groups and pipelines first, so that the others contain all blocks that these have processed.
+ * Cuts the streams of groups and pipelines first, so that their sources contain all blocks that they have processed.
  * Commits are paused only while the streams that transactions have touched are cut.
  *
- * @param touched - gets the ids and names that the coordinators report
+ * @param touched - collects the ids and names that the coordinators report
  */
 async function cutRound<Cut> (
   steps: RunSteps<Cut, unknown, unknown>,
@@ -90,7 +98,7 @@ async function cutRound<Cut> (
       return answer
     }))
   const first = await ask(false)
-  // a companion is copied with its stream
+  // Companions are left out here, because each is copied together with its stream.
   const streams = (await steps.list())
     .filter(({ name }) => kindOf(name).backup !== 'omit' && kindOf(name).holds !== 'survivors')
   steps.onRound?.(streams)
@@ -104,7 +112,8 @@ async function cutRound<Cut> (
     streams.filter(one => (kindOf(one.name).backup !== 'copy') === isInternal && busy.has(one) === isBusy)
   const cutIdle = async (isInternal: boolean): Promise<Cut[]> =>
     await each(chosen(isInternal, false), async stream => await (await steps.prepare(stream))[0]?.() ?? [])
-  // a rehearsal opens the connections, and keeps a stream that is stuck out of the pause
+  // Each busy stream is cut once as a rehearsal. That opens the connections, and keeps a stream that is stuck from
+  // prolonging the pause.
   const prepareBusy = async (isInternal: boolean): Promise<Array<() => Promise<Cut[]>>> =>
     await each(chosen(isInternal, true), async stream => {
       const [end] = await steps.prepare(stream)

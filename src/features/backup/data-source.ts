@@ -12,7 +12,7 @@ import type { SegmentStore, ShardRecord, Storage } from '../../storage/segment-s
 export interface DataDirectory {
   readonly path: string
   readonly storage: Storage
-  /** the records of its shards that are complete or open, by stream, in the order of their numbers */
+  /** the records of the node's complete or open shards, by stream, in the order of their numbers */
   readonly shards: ReadonlyMap<StreamId, readonly ShardRecord[]>
 }
 
@@ -25,7 +25,7 @@ export interface DataSource extends RecoverySource {
 export async function dataSource ({ path, storage, shards }: DataDirectory, stream: StreamId): Promise<DataSource> {
   const records = shards.get(stream) ?? []
   let open: SegmentStore | undefined
-  /** keeps one file open, because a stream may have thousands */
+  /** Opens a segment's file, and closes the previous one, because a stream may have thousands. */
   const storeOf = async (segment: SegmentId): Promise<SegmentStore> => {
     if (open?.header.segment !== segment) {
       await open?.close()

@@ -1,6 +1,6 @@
 /**
- * Destroys erased data in a backup, but only what is due in the backup's own catalog: nodes reject a restored segment
- * that lacks any other data.
+ * Destroys erased data in a backup, but only data whose erasure is due in the backup's own catalog. After a restore,
+ * the nodes would reject a segment that lacks any other data.
  */
 import { without } from '../../chain/heights.js'
 import { decodeState, encodeState, foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
@@ -23,10 +23,10 @@ export interface DueErasures {
 }
 
 /**
- * Returns the catalog's state whose erasures were applied to the files last, so that a run reads only what follows.
- * Without a usable one, it returns the catalog's first state.
+ * Returns the catalog's state up to which erasures have been applied to the backup's files, so that a run only has to
+ * read the newer blocks. If no usable state is saved, it returns the catalog's first state.
  *
- * @param end - that of the backed-up catalog
+ * @param end - the end of the backed-up catalog
  */
 export async function savedState (folder: BackupFolder, genesisBytes: Uint8Array, end: Height): Promise<CatalogState> {
   const bytes = await folder.catalog()
@@ -36,7 +36,7 @@ export async function savedState (folder: BackupFolder, genesisBytes: Uint8Array
       return state
     }
   } catch {
-    // the catalog is read from its beginning
+    // The saved state is unusable, so the catalog is read from its beginning.
   }
 
   return foundCatalog(genesisBytes)
@@ -50,7 +50,7 @@ export async function dueErasures (
   signal: AbortSignal
 ): Promise<DueErasures> {
   const state = copyOf(saved)
-  // kept separately from the state, which may forget the erasures of a purged stream
+  // The erasures are collected separately, because the state forgets those of a stream that is purged.
   const due = new Map(partOf(state, erasures).due)
   await replayCatalog(folder, catalog, state, signal, ({ change }) => {
     if (change.erasureRequested != null || change.erasuresDue != null) {

@@ -15,12 +15,12 @@ import type { FramePiece } from './open-parts.js'
 import type { OpenPart } from './stream-files.js'
 
 /**
- * Destroys the data of erased blocks in the files of a stream, which all runs share, so no run can bring it back. This
- * includes what an interrupted run has left.
+ * Destroys the data of erased blocks in the files of a stream, which all runs share, so that restoring an earlier run
+ * can't bring the data back. This includes the files that an interrupted run has left.
  *
- * @param damaged - what happens to a file that is too damaged to be rewritten: deleting it is the only remedy if no run
- *   will copy the stream again
- * @param isCompanion - the runs are heights of its stream
+ * @param damaged - what happens to a file that is too damaged to be rewritten: if no run will copy the stream again,
+ *   deleting the file is the only remedy
+ * @param isCompanion - true if the files are those of a companion. `runs` are then heights in the compacted stream
  * @throws {InvalidBackupError} naming a damaged file
  */
 export async function eraseInFiles (
@@ -62,7 +62,10 @@ export async function eraseInFiles (
   }
 }
 
-/** Writes a copy without the data. Returns false if there is none of it. */
+/**
+ * Writes a copy of an object without the erased data. Returns false, and writes nothing, if the object has no such
+ * data.
+ */
 async function copyObject (
   folder: BackupFolder,
   object: SegmentObject,
@@ -70,7 +73,7 @@ async function copyObject (
   isCompanion: boolean
 ): Promise<boolean> {
   const { store, verify } = folder
-  // the segment may no longer be in any run, so its own header describes it
+  // The segment is described by the object's own header, because it may no longer be in any run.
   const header = await store.get(object.key, {
     range: { from: 0, to: Math.min(object.bytes, SEGMENT_HEADER_BYTES_MAX) }
   })
@@ -94,7 +97,7 @@ async function copyObject (
   return true
 }
 
-/** Like `copyObject`. */
+/** Like `copyObject`, for a part of an open segment. */
 async function copyPart (
   folder: BackupFolder,
   stream: StreamId,

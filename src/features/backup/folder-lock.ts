@@ -1,7 +1,9 @@
 /**
- * Lets one process at a time write to a backup, also across hosts, and without conditional writes. A process writes a
- * file of its own, and holds the lock once it has listed no other live one. Of two that see each other, the one with
- * the greater name withdraws. The holder keeps rewriting its file.
+ * Lets only one process at a time write to a backup. It works across hosts, and needs no conditional writes.
+ *
+ * Each process writes a lock file of its own, and then lists the others. It holds the lock once a listing shows no
+ * other live file. If two processes see each other, the one whose file has the greater name withdraws. The holder keeps
+ * rewriting its file, because other hosts consider a file dead after `EXPIRY_MS`.
  */
 import { hostname } from 'node:os'
 import { Backoff } from '../../base/backoff.js'
@@ -20,7 +22,7 @@ type Holder = Partial<ProcessMark> & { readonly host?: string, readonly isHeld?:
 type Other = Holder & { readonly key: string, readonly isLive: boolean }
 
 export interface FolderLock {
-  /** aborts if the lock has expired, for example while this process was suspended, and another one has taken it */
+  /** aborts if another process has taken the lock after it expired, for example while this process was suspended */
   readonly lost: AbortSignal
   /** Extends the lock. @throws {InvalidArgumentError} if it is lost */
   renew(): Promise<void>
@@ -43,7 +45,7 @@ export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
     if (exists) {
       await write(true)
     }
-    // another process may have deleted the file just before it was rewritten
+    // Other holders are checked too, because another process may have deleted the file just before it was rewritten.
     if (!exists || (await othersOf(store, key)).some(({ isLive, isHeld }) => isLive && isHeld === true)) {
       lost.abort(
         new InvalidArgumentError(`another process has taken over ${store.location}. Run the backup again after it`)
@@ -57,19 +59,19 @@ export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
     await waitUntilAlone(store, key)
     await extend()
   } catch (err) {
-    await store.remove(key).catch(() => {/* it expires */})
+    await store.remove(key).catch(() => {/* the file will expire */})
     throw err
   }
 
-  // one at a time, so that none writes the file after its release
+  // Renewals run one at a time, and `release` waits for them, so that none writes the file again after the release.
   let renewing = Promise.resolve()
   const renew = async (): Promise<void> => {
     const extended = renewing.then(extend)
-    renewing = extended.catch(() => {/* the caller gets it */})
+    renewing = extended.catch(() => {/* the caller gets the error below */})
     await extended
   }
   const stopRenewing = systemClock.every(RENEW_MS, () => {
-    renew().catch(() => {/* `lost` reports it, and the next one may reach the store */})
+    renew().catch(() => {/* `lost` reports a lost lock, and the next renewal may reach the store */})
   })
 
   return {
@@ -78,12 +80,16 @@ export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
     release: async () => {
       stopRenewing()
       await renewing
-      await store.remove(key).catch(() => {/* it expires, and the run's own result matters more */})
+      await store.remove(key).catch(() => {/* the file will expire, and the run's own result matters more */})
     }
   }
 }
 
-/** Deletes the abandoned locks in the end. @throws {InvalidArgumentError} if another process comes first */
+/**
+ * Waits until no other live lock file exists, and then deletes the abandoned ones.
+ *
+ * @throws {InvalidArgumentError} if another process holds the lock, or has precedence
+ */
 async function waitUntilAlone (store: ObjectStore, key: string): Promise<void> {
   for (const backoff = new Backoff();; await systemClock.delay(backoff.next())) {
     const others = await othersOf(store, key)
@@ -125,6 +131,6 @@ function holderIn (bytes: Uint8Array): Holder {
   try {
     return { ...JSON.parse(toText(bytes)) as Holder }
   } catch {
-    return {} // it counts until it expires
+    return {} // An unreadable file counts as a lock until it expires.
   }
 }

@@ -40,7 +40,7 @@ export interface FromDataOptions {
 
 export interface FromDataReport {
   readonly run: number
-  /** the time of the newest block that it has added; without one, that of the previous run */
+  /** the time of the newest block that this run has added; the previous run's moment if it has added none */
   readonly moment: Date
   readonly streams: number
   readonly groups: number
@@ -50,18 +50,21 @@ export interface FromDataReport {
   readonly missing: ReadonlyArray<{ readonly name: string, readonly reason: string }>
   /** the blocks of older segments that neither these nodes nor the backup have */
   readonly holes: readonly BackupHole[]
-  /** names of the streams with such blocks that have archived segments, which a restore can take from the archive */
+  /**
+   * the names of the streams with holes that also have archived segments, so that a restore may fill the holes from the
+   * archive
+   */
   readonly archived: readonly string[]
-  /** true if a node had followed the catalog further than any of the directories, or the backup, has it */
+  /** true if a node had applied more of the catalog than the run could get from the data directories and the backup */
   readonly isCatalogBehind: boolean
   /** true if the cluster has used transactions, of which the run may have parts */
   readonly isTorn: boolean
 }
 
 /**
- * Adds a run with the newest blocks that the backup or any of the nodes has. Their last blocks have no receipt, so a
- * restore rests on these nodes and the recovery key for them. It deletes no earlier run. Opening a data directory
- * changes it as the start of its node does.
+ * Adds a run with the newest blocks that the backup or any of the nodes has. The last blocks of a stream have no
+ * receipt, so for them a restore has to trust these nodes and the recovery key. No earlier run is deleted. Opening a
+ * data directory changes it in the same way as starting its node would.
  *
  * @param data - data directories of one cluster's nodes, at least one
  * @throws {DirectoryLockedError} if one of the nodes runs
@@ -140,7 +143,8 @@ async function addRun (
   }
   const { name, ...lists } = first.genesis.descriptor.settings
   const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings }, erased: [] }
-  // from the first state, because a node may not have destroyed data whose erasure was due at an earlier run
+  // All erasures are applied, from the catalog's first state on, because a stopped node may still have data whose
+  // erasure was already due at an earlier run.
   const erasures = await dueErasures(folder, catalog, first, signal)
 
   const { streams, missing } = await salvageAll(nodes, erasures, salvage, context)
@@ -221,7 +225,7 @@ async function salvageAll (
       await verifyEnd(folder, backedUp)
       streams.push(backedUp)
     } catch (err) {
-      // one damaged stream must not keep the others out of the backup
+      // One damaged stream must not keep the others out of the backup.
       if (
         signal.aborted || !(err instanceof CatenaryError) || err instanceof StorageError ||
         err instanceof ArchiveUnavailableError
@@ -254,7 +258,12 @@ function noCatalog (part: string): InvalidArgumentError {
   )
 }
 
-/** Verifies that the last file leads to the stream's end, in case it existed before. @throws {InvalidBackupError} */
+/**
+ * Verifies that a stream's last file leads to the stream's end. An earlier run may have written that file, so it wasn't
+ * checked while copying.
+ *
+ * @throws {InvalidBackupError}
+ */
 async function verifyEnd (folder: BackupFolder, stream: BackedUpStream): Promise<void> {
   const files = await folder.files(stream.id)
   for (const segment of (await segmentsOf(folder, stream)).slice(-1)) {

@@ -1,4 +1,7 @@
-/** Decides whether a round of cuts has each transaction completely or not at all. It needs no clock. */
+/**
+ * Decides whether a round of cuts has each transaction either completely or not at all. It compares the coordinators'
+ * counts of decisions, so it needs no clock.
+ */
 import { kindOf } from '../../chain/index.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Decisions } from '../transactions/protocol/transaction.pb.js'
@@ -47,7 +50,11 @@ export function flawOf ({ answers, busy, listed }: Round): string | undefined {
     : stranger && `a transaction has written to ${stranger.name}, which was cut outside the pause of commits`
 }
 
-/** @param touched - ids, and for Kafka's groups names */
+/**
+ * Returns the streams that transactions have written to.
+ *
+ * @param touched - ids of streams, and names for Kafka's groups
+ */
 export function touchedIn (streams: readonly Listed[], touched: ReadonlySet<string>): Listed[] {
   return streams.filter(({ name, stream }) => touched.has(stream) || touched.has(name))
 }

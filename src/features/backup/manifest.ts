@@ -35,10 +35,14 @@ export interface BackedUpStream {
   readonly genesis: string
   /** the encoded receipt of its last segment, in base64. It is for `end`, unless `unsigned` is set */
   readonly receipt?: string
-  /** the last block's segment and hash if no receipt covers it, because it is from the files of a stopped node */
+  /**
+   * The segment and the hash of the last block. It is only set if no receipt covers that block, because it comes from
+   * the files of a stopped node.
+   */
   readonly unsigned?: { readonly segment: SegmentId, readonly hash: HashId }
   /**
-   * the encoded open proof of the first segment, in base64; absent if the genesis opens it, or it is lost or archived
+   * The encoded open proof of the first segment, in base64. It is absent if that is segment 0, or if the segment is
+   * lost or archived.
    */
   readonly openProof?: string
   /** the recoveries in its chain, the oldest first; absent if there are none */
@@ -59,7 +63,7 @@ export interface Manifest {
   readonly finished: string
   /** includes those of groups and pipelines */
   readonly streams: readonly BackedUpStream[]
-  /** it was cut after all other streams were copied */
+  /** the catalog, which was cut after all other streams were copied */
   readonly catalog: BackedUpStream
   /** names of the streams that were unavailable; absent if there were none */
   readonly missing?: readonly string[]
@@ -68,9 +72,9 @@ export interface Manifest {
 }
 
 /**
- * Returns the id of the recovery whose folder has a segment's parts and open proof, by default the newest one's;
- * undefined for the stream's own folder. A recovery gives its segment another end, and the numbers after it are used
- * again.
+ * Returns a segment's timeline: the id of the last recovery at or before that segment, or undefined if there is none.
+ * Without a number, it returns the id of the newest recovery. A recovery gives its segment another end, and the numbers
+ * after it are used again. So each timeline has a folder of its own for the parts and open proofs of its segments.
  */
 export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
   return recoveries?.findLast(recovery => recovery.number <= number)?.id
@@ -87,7 +91,9 @@ export function lastBlockOf (
   return receipt == null ? undefined : decodeCertificate(fromBase64(receipt))
 }
 
-/** Returns the segment of a stream's last block in a run, or the empty one with which it begins. */
+/**
+ * Returns the segment of a stream's last block in a run. If the run has no blocks, it returns the empty first segment.
+ */
 export function lastSegmentOf (stream: BackedUpStream): SegmentId | undefined {
   const { id, firstSegment, openProof } = stream
   const { certificate } = openProof == null ? {} : decodeOpenProof(fromBase64(openProof))

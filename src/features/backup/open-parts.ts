@@ -80,7 +80,8 @@ export async function hashBelow (folder: BackupFolder, parts: readonly OpenPart[
 /**
  * Writes a part under a new key.
  *
- * @param kind - `part` for frames that aren't known to be those that the shards have signed, which no run uses
+ * @param kind - `frames` for a finished part. `part` is for a temporary one, whose frames aren't yet known to be those
+ *   that the shards have signed. No run uses a temporary part
  * @param pieces - is called more than once, and must return the same bytes
  */
 export async function writePart (

@@ -70,7 +70,8 @@ export async function salvageStream (
   const files = await folder.files(id)
   const isEmpty = cut.height === descriptor.baseHeight
   const last = descriptor.number - Number(isEmpty)
-  // a run ends with a file, so without that one it has no blocks
+  // A run must end with a segment that it has. If no source has the last segment with blocks, the run gets no blocks at
+  // all.
   const first = last >= kept && copies.get(last) == null ? descriptor.number : kept
   const endOf = (number: number): Height => seals[number]?.certificate.end ?? cut.height
   let lastHash: Uint8Array | undefined
@@ -150,7 +151,10 @@ async function checkedRecoveries (
   return recoveries
 }
 
-/** Returns the seals that lead to the cut's segment. Their hashes identify them: a source may have another history. */
+/**
+ * Returns the seals that lead to the cut's segment. They are matched by their hashes, because a source may have another
+ * history.
+ */
 async function sealsBefore (
   { segment: last }: Cut,
   sources: readonly RecoverySource[],
@@ -209,7 +213,7 @@ async function copySegment (
   const { files, segment, timeline } = options
   const parts = files.beginningOf(segment, timeline)
   const writer = new SegmentWriter(folder, options)
-  // an interrupted run may have copied more
+  // An interrupted run may have copied blocks beyond `end`.
   let hash = parts.length === 0 ? idToHash(segment.segment) : await hashBelow(folder, parts, Math.min(writer.end, end))
   if (writer.end >= end) {
     if (certificate != null) {
@@ -223,7 +227,7 @@ async function copySegment (
   try {
     for await (const whole of copy.frames(writer.end, signal)) {
       if (whole.height >= end) {
-        break // a seal without a certificate
+        break // Beyond `end` there can only be a seal that has no certificate.
       }
       const frame = whole.height < writer.end ? restOfFrame(whole, writer.end) : whole
       if (!verifyFrame(frame) || !bytesEqual(frame.prevHash, hash)) {

@@ -1,4 +1,4 @@
-/** Derives the open proof of a segment from the stored frames of the one before it. */
+/** Derives the open proof of a segment from the stored frames of the previous segment. */
 import { BlockKind } from '../../chain/index.js'
 import type { Frame, SegmentId } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
@@ -28,14 +28,14 @@ export async function endOf (frames: AsyncIterable<Frame>): Promise<SegmentEnd> 
     }
   }
 
-  // copies, because the frames share large buffers
+  // The bytes are copied, because the frames share large buffers, which would stay in memory.
   return { sealFrame, producersFrames, lastData: lastData == null ? undefined : Uint8Array.from(lastData) }
 }
 
 /**
- * Returns the part of an open proof that the segment before it supplies, besides its seal.
+ * Returns the part of an open proof that comes from the previous segment, apart from that segment's seal.
  *
- * @param ownProof - returns that segment's own open proof, which is only needed if it has no data
+ * @param ownProof - returns the previous segment's own open proof, which is only needed if that segment has no data
  */
 export async function handedOver (
   segment: SegmentId,

@@ -8,10 +8,13 @@ import type { Certificate, DescribedSegment, Frame, Height } from '../../chain/i
 import type { BackupFolder } from './backup-folder.js'
 import type { OpenPart, SegmentPlace, StreamFiles } from './stream-files.js'
 
-/** An upload reads its frames twice, so they wait in memory. A segment of the default size fits. */
+/**
+ * Frames are buffered in memory up to this size, because an upload reads them twice. A segment of the default size
+ * fits.
+ */
 const BUFFER_BYTES = 64 * 1024 * 1024
 const PIECE_BYTES = 1024 * 1024
-/** An open segment gets a part in each run. At this number they are merged. */
+/** Each run adds one part to an open segment. Once it has this many parts, they are merged into one. */
 const PARTS_MAX = 64
 
 export interface SegmentWriterOptions {
@@ -24,7 +27,10 @@ export interface SegmentWriterOptions {
   readonly bufferBytes?: number
 }
 
-/** Continues the parts with which a segment begins. Nothing counts until `finish` resolves. */
+/**
+ * Appends frames to the parts that the backup already has of a segment. The frames are only stored permanently once
+ * `finish` resolves.
+ */
 export class SegmentWriter {
   readonly number: number
   /** the height after the last frame */
@@ -34,13 +40,13 @@ export class SegmentWriter {
   readonly #place: SegmentPlace
   readonly #existing: readonly OpenPart[]
   readonly #temporary: OpenPart[] = []
-  /** the frames after the parts: whole pieces, and copies of the frames of the next one */
+  /** the buffered frames after the parts: complete pieces, and copies of the frames for the next piece */
   #pieces: Uint8Array[] = []
   #frames: Uint8Array[] = []
   #bufferedBytes = 0
   #framesBytes = 0
   #isSealed = false
-  /** those with which the frames of data arrived; undefined stands for frames that weren't packed */
+  /** the codecs with which the data frames arrived; undefined stands for frames that weren't packed */
   readonly #codecs = new Set<Codec | undefined>()
 
   constructor (folder: BackupFolder, options: SegmentWriterOptions) {
@@ -77,8 +83,9 @@ export class SegmentWriter {
   /**
    * Stores the frames durably: as the segment's object if they end with its seal, and otherwise as a part.
    *
-   * @param certificate - that of the seal, if the last frame is one
-   * @throws {BrokenChainError} if it doesn't cover the frames; {@link InvalidBackupError} if an earlier part is damaged
+   * @param certificate - the seal's certificate, if the last frame is a seal
+   * @throws {BrokenChainError} if the certificate doesn't cover the frames; {@link InvalidBackupError} if an earlier
+   *   part is damaged
    */
   async finish (certificate: Certificate | undefined): Promise<void> {
     const { files, segment, genesisBytes, signal } = this.#options
@@ -100,7 +107,7 @@ export class SegmentWriter {
 
   /** Deletes the temporary parts, which may have filled the disk. */
   async abandon (): Promise<void> {
-    await this.#folder.remove(this.#temporary).catch(() => {/* the next run deletes them */})
+    await this.#folder.remove(this.#temporary).catch(() => {/* the next run deletes the parts */})
   }
 
   get #endOfParts (): Height {
@@ -123,7 +130,7 @@ export class SegmentWriter {
     yield* this.#pieces
   }
 
-  /** Packs the frames of a segment that the nodes have packed. */
+  /** Packs the frames of a segment again if they were packed on the nodes. */
   async *#packed (pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
     const { settings } = this.#options.segment.descriptor
     const [first, ...others] = settings.compression === 'zstd' ? [Codec.zstd] : this.#codecs

@@ -10,7 +10,7 @@ const PAGES_AT_ONCE = 4
 
 export class StoredSeals {
   readonly #stream: StreamId
-  /** by the segment that each names. Their signatures aren't verified */
+  /** the seals, by the id of the next segment that each names. Their signatures aren't verified */
   readonly #seals: ReadonlyMap<SegmentId, CertifiedSeal>
 
   private constructor (stream: StreamId, seals: readonly CertifiedSeal[]) {

@@ -19,7 +19,7 @@ import type { CertifiedSeal, Descriptor, Height, Receipt, Recovery, Settings } f
 import type { Partition } from '../../client/partition.js'
 import type { BackedUpStream } from './manifest.js'
 
-/** The settings that descriptors decide. The catalog decides the others. */
+/** The settings that are stored in descriptors. The lists of permissions are stored in the catalog instead. */
 type SegmentSettings = Omit<Settings, keyof StreamLists>
 
 /** Where a stream begins in this run, and its settings. */
@@ -29,22 +29,22 @@ export interface StreamStart {
   readonly settings: SegmentSettings
 }
 
-/** What is known of a stream before its end. */
+/** What is known of a stream's cut before its end is determined. */
 export interface BegunCut extends StreamStart {
   readonly stream: Partition
   readonly genesis: Uint8Array
-  /** the newest segment as one node reports it, which only tells what to look for */
+  /** the newest segment as a single node reports it. It isn't verified, and only tells what to look for */
   readonly reported: { readonly number: number, readonly baseHeight: Height }
 }
 
 /** Where a stream ends in this run. */
 export interface StreamEnd extends BegunCut {
   readonly end: Height
-  /** those below the end, the oldest first */
+  /** the recoveries below the end, the oldest first */
   readonly recoveries: readonly Recovery[]
   /** certifies the end; absent if there are no blocks */
   readonly receipt?: Receipt | undefined
-  /** the last block, if that is a seal with a successor */
+  /** the last block, if that block is a seal with a successor */
   readonly lastSeal?: CertifiedSeal | undefined
 }
 
@@ -56,8 +56,9 @@ export interface StreamCut extends StreamEnd {
 }
 
 /**
- * Determines the start of a stream. A single node can't invent a trim or other settings. It comes before the end, so
- * that the run contains the seal that has trimmed the stream.
+ * Determines where a stream begins in this run, and its settings. Changes are proven by seals, so a single node can't
+ * invent a trim or other settings. The start is determined before the end, so that the run contains the seal that has
+ * trimmed the stream.
  *
  * @param before - the stream in the previous run
  */
@@ -77,7 +78,7 @@ export async function beginCut (
   const known = before == null
     ? startIn(decodeGenesis(genesis).descriptor)
     : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
-  // only a change has to be proven, which takes all seals
+  // The start is only proven if it has changed since the previous run, because a proof has to read all seals.
   const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
 
   return { ...start, stream, genesis, reported: { number, baseHeight } }
@@ -85,7 +86,8 @@ export async function beginCut (
 
 /**
  * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
- * shards has signed it. A single node can't shorten the stream. Commits may be waiting, so it asks for nothing else.
+ * shards has signed it. A single node can't shorten the stream. Commits of transactions may be paused during this call,
+ * so it requests nothing else.
  *
  * @throws {InvalidBackupError} if the cluster has lost blocks of the previous run, and no recovery has cut them off
  */
@@ -105,7 +107,8 @@ export async function endCut (
   }
 
   try {
-    // its certificate needs no block of its segment, which may be lost
+    // If the stream ends with a seal, the seal's certificate serves as the receipt. A new receipt would need a block of
+    // that segment, which may be lost.
     const lastSeal = number === 0 || baseHeight < end
       ? undefined
       : (await stream.seals(number - 1, number, signal)).find(seal => seal.certificate.end === end)
@@ -115,7 +118,8 @@ export async function endCut (
     return { ...begun, recoveries, end: receipt.end, receipt, lastSeal }
   } catch (err) {
     if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > from) {
-      return await endCut(await beginCut(stream, before, signal), before, signal) // it was trimmed meanwhile
+      // The stream was trimmed meanwhile, so the cut starts again.
+      return await endCut(await beginCut(stream, before, signal), before, signal)
     }
     throw err
   }
@@ -127,7 +131,8 @@ function endsAt (before: BackedUpStream | undefined, end: Height): boolean {
 }
 
 /**
- * Adds the seals and the lock to an end. A single node can't invent a lock.
+ * Completes a cut with the stream's seals, and with whether the stream is locked. A lock is verified, so a single node
+ * can't invent one.
  *
  * @throws {InvalidBackupError} if the stream doesn't continue the previous run
  */
@@ -159,8 +164,9 @@ export function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<S
 }
 
 /**
- * Like `hasLastBlock`, but doesn't read a segment that was sealed since, which may be lost. The rest of that segment is
- * compared with the run's last block when it is copied.
+ * Returns true if a stream continues the previous run. Unlike `hasLastBlock`, it doesn't read a segment that was sealed
+ * since, because that segment may be lost. The rest of such a segment is compared with the run's last block when it is
+ * copied.
  */
 async function continues (
   stream: Partition,
@@ -187,7 +193,10 @@ export async function hasLastBlock (
   return last == null || bytesEqual(await hashAt(stream, before.end - 1, signal) ?? new Uint8Array(0), last.hash)
 }
 
-/** Returns the height after the last block, which is before the gap if nothing was written since a recovery. */
+/**
+ * Returns the height after the stream's last block. If nothing was written since a recovery, that is the height before
+ * the gap.
+ */
 async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
   const end = Math.max(...await Promise.all([stream.witnessedEnd(signal), stream.heightOf('end', { signal })]))
   const all = end < WITHOUT_GAP_BLOCKS ? [] : await stream.recoveries({ signal })
@@ -197,7 +206,10 @@ async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pic
   return { end: last?.resumeAt === end ? last.end : end, recoveries }
 }
 
-/** Returns all seals before a receipt's segment: a proof skips some, but each ends a file of the backup. */
+/**
+ * Returns all seals before a receipt's segment. A proof would skip some seals, but the backup needs the seal of every
+ * file.
+ */
 export async function sealsBefore (
   stream: Partition,
   { segment }: Receipt,

@@ -15,7 +15,7 @@ const OPEN_PROOF_KEY = /^(?:(\w+)\/)?(\d{10})\.open$/
 
 export interface SegmentPlace {
   readonly number: number
-  /** id of the recovery whose folder it is in: see `timelineOf` */
+  /** the id of the recovery whose folder has the segment's files: see `timelineOf` */
   readonly timeline: string | undefined
 }
 
@@ -27,9 +27,9 @@ export interface OpenPart extends ListedObject, SegmentPlace {
 
 export class StreamFiles {
   readonly stream: StreamId
-  /** by their numbers, and for each number the greatest first */
+  /** ordered by segment number, and for each number the best object first */
   readonly objects: readonly SegmentObject[]
-  /** the longest first */
+  /** the parts of open segments, ordered by their ends, the highest first */
   readonly parts: OpenPart[] = []
   readonly openProofs: Array<ListedObject & SegmentPlace> = []
   /** what an interrupted run has left */
@@ -64,7 +64,7 @@ export class StreamFiles {
     return this.#objectsByNumber.get(number) ?? []
   }
 
-  /** Returns the object of the segment that ends with this hash; undefined unless that is the hash of a seal. */
+  /** Returns the object of the sealed segment that ends with this hash; undefined if no stored seal has that hash. */
   sealed (number: number, endHash: Uint8Array): SegmentObject | undefined {
     return this.objectsAt(number).find(({ seal }) => seal === sealNameOf(endHash))
   }
@@ -89,7 +89,7 @@ export class StreamFiles {
 /** Returns the beginning of the keys of a segment's parts and its open proof. */
 export function placePrefix (stream: StreamId, { number, timeline }: SegmentPlace): string {
   if (timeline != null) {
-    idToHash(timeline) // never a path that a manifest made up
+    idToHash(timeline) // This throws unless the timeline is an id, so that a forged manifest can't name another path.
   }
 
   return `${streamPrefix(stream)}${timeline == null ? '' : `${timeline}/`}${String(number).padStart(10, '0')}`

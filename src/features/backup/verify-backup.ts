@@ -85,12 +85,12 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
       })
     }
     const generation = await generationIn(folder, manifest, stream)
-    // a companion with a valid chain may still have other blocks at these heights
+    // The survivors are read too, because a companion with a valid chain may still have other blocks at these heights.
     const survivors = generation && survivorsOf(folder, generation)
     while ((await survivors?.next())?.done === false) {
       signal?.throwIfAborted()
     }
-    // a stream without blocks still needs its seals
+    // Opening the source also checks the seals of a stream without blocks, which a restore needs too.
     if (recoveryKey != null || stream.receipt == null) {
       checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)
     }
@@ -98,7 +98,9 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
 }
 
 /**
- * @param sealFrame - names the segment that a restore would recover; undefined for the first one
+ * Checks that a key may recover a stream.
+ *
+ * @param sealFrame - the seal that names the segment that a restore would recover; undefined for segment 0
  * @throws {InvalidBackupError} unless that segment names the key
  */
 function checkKey (stream: BackedUpStream, sealFrame: Uint8Array | undefined, key: string | undefined): void {

@@ -1,6 +1,6 @@
 /**
- * Creates the nodes of a cluster that continues a backup's catalog, and so keeps its id. This is the recovery of the
- * catalog, which needs no running node. The other streams follow with `restore`.
+ * Creates the nodes of a cluster that continues a backup's catalog, and so keeps the cluster's id. This is the recovery
+ * of the catalog, which needs no running node. The other streams follow with `restore`.
  */
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
@@ -40,8 +40,9 @@ export interface RestoreClusterOptions extends NodeLayout {
   /** directory or URL of the backup */
   readonly backup: string
   /**
-   * One of the catalog's recovery keys, which becomes an operator. `new` creates a key in `operator.key` that only
-   * these nodes trust, and doesn't look for the former nodes: for a drill, or if all recovery keys are lost.
+   * One of the catalog's recovery keys, which also becomes an operator. With `new`, a new key is created in
+   * `operator.key`, which only the new nodes trust, and the former nodes may still be running. Use `new` for a drill,
+   * or if all recovery keys are lost.
    */
   readonly recoveryKey: Signer | 'new'
   /** peer id of the key of a join secret, with which further nodes may join @default only tickets admit them */
@@ -53,7 +54,7 @@ export interface RestoreClusterOptions extends NodeLayout {
 
 export interface RestoredCluster {
   readonly cluster: ClusterFile
-  /** that of the catalog */
+  /** the recovery of the catalog */
   readonly recovery: Recovery
   /** the run whose catalog was restored, which is always the newest one, and when it began */
   readonly run: number
@@ -66,7 +67,7 @@ export interface RestoredCluster {
 
 /**
  * Like `initCluster`, for the cluster of a backup. The first node gets the catalog's segments, and is the only shard of
- * the next one until the others have started.
+ * the catalog's next segment until the others have started.
  *
  * @throws {InvalidArgumentError} if the key isn't a recovery key, a former node answers, or the clock is before the
  *   catalog's last block
@@ -77,7 +78,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   const catalog = await readCatalogToRestore(await BackupFolder.open(backup, trustKeys), signal)
   const { manifest, state, cut } = catalog
   const former = [...partOf(state, members).members.values()]
-  // the recovery's seal detaches the archive
+  // This is read now, because the recovery's seal detaches the archive from the catalog's state.
   const hadArchive = partOf(state, archive).claims.length > 0
   const isNewKey = recoveryKey === 'new'
   if (!isNewKey) {
@@ -111,7 +112,7 @@ export interface CatalogToRestore {
   readonly manifest: Manifest
   readonly state: CatalogState
   readonly source: StreamSource
-  /** where its recovery cuts it */
+  /** where the recovery cuts the catalog */
   readonly cut: Cut
 }
 
@@ -218,7 +219,10 @@ async function checkSilent (nodes: readonly MemberRecord[], signal: AbortSignal)
   }
 }
 
-/** Stores the sealed segments of the catalog as a repair does. The node opens the next one when it starts. */
+/**
+ * Stores the catalog's sealed segments on a node, in the same way as a repair. The node opens the next segment when it
+ * starts.
+ */
 async function storeCatalog (
   storage: Storage,
   { cluster: stream, genesisBytes }: CatalogState,

@@ -68,8 +68,8 @@ export type ArchivedVerifyOptions = Pick<VerifyOptions, 'onProgress' | 'signal'>
 
 export interface ArchivedVerifyResult extends VerifyResult {
   /**
-   * the token of the last data block; undefined if there is none. Nothing shows whether a bucket withholds its newest
-   * objects, so compare this with a token from elsewhere
+   * The token of the last data block; undefined if there is none. A reader can't tell whether a bucket withholds its
+   * newest objects, so compare this with a token from another source.
    */
   readonly token: string | undefined
   /** for a partition after the first: the id of its stream, if the shards of that stream have confirmed it */
@@ -94,7 +94,7 @@ const NEVER = new AbortController().signal
 
 /** @internal */
 export interface ArchivedStreamParts extends StoredEvidence {
-  /** the signatures of its seals may be false, but it has verified the receipt of an open segment */
+  /** the stream's seals and segments. The seals aren't verified yet, but the receipt of an open segment is */
   readonly source: StreamSource<SegmentCopy>
   readonly cache: ArchiveCache
   readonly clock: Clock
@@ -115,21 +115,23 @@ export interface ArchivedStreamParts extends StoredEvidence {
  */
 export class ArchivedStream {
   readonly id: StreamId
-  /** the name in its genesis, which doesn't prove which stream it is */
+  /** the name in the stream's genesis. Only the id proves which stream this is */
   readonly name: string
   readonly #parts: ArchivedStreamParts
   readonly #first: DescribedSegment
-  /** from segment 0 on. Each ends the segment that the one before names */
+  /** the seals from segment 0 on. Each ends the segment that the previous seal names */
   readonly #seals: readonly CertifiedSeal[]
-  /** in a backup: the segment after the seals, with at least the frames that its receipt covers */
+  /** only in a backup: the open segment after the seals, with at least the frames that its receipt covers */
   #last: SegmentCopy | undefined
   readonly #walk: SealWalk
-  /** the segment that the last seal names, or the one that it locks */
+  /** the segment that the last seal names or, if that seal locks the stream, the segment that it ends */
   #newest: DescribedSegment
-  /** the segment that was proven last, from which a walk to a later one begins */
+  /** the segment that was proven last. The proof of a later segment starts there instead of at the genesis */
   #proven: DescribedSegment
   #open: Promise<StoredSegment> | undefined
-  /** by peer id: the heights whose erasure a node has signed; undefined until a block lacks its data */
+  /**
+   * for each node's peer id, the heights whose erasure it has signed. They are only read once a block lacks its data
+   */
   #signedErasures: Map<string, HeightRange[]> | undefined
 
   private constructor (parts: ArchivedStreamParts, seals: readonly CertifiedSeal[]) {
@@ -237,7 +239,8 @@ export class ArchivedStream {
     if (stored == null || from >= stored.receipt.end) {
       throw this.#notFound(`height ${from}`)
     }
-    // a proof with the shards' own receipt is valid without accepting the recovery
+    // If a recovery has sealed the segment, the shards' own receipt is preferred. Such a proof is valid even for a
+    // verifier that doesn't accept the recovery.
     const ofShards = stored.seal && recoveryOf(stored.seal)?.receipt
     const receipt = ofShards != null && from < ofShards.end ? ofShards : stored.receipt
     const to = Math.min(from + count, receipt.end)
@@ -372,7 +375,8 @@ export class ArchivedStream {
   /**
    * Yields the stored blocks with the heights `[from, until)`.
    *
-   * @param checkedTo - missing data below this height must be accepted @default all
+   * @param checkedTo - below this height, a block without data throws unless its erasure is signed or accepted @default
+   *   `until`
    */
   async *#batches (
     from: Height,
@@ -411,7 +415,7 @@ export class ArchivedStream {
     ranges.forEach(range => this.#parts.onErased(range))
   }
 
-  /** Returns the first of these blocks without data that may have been stripped, unless all are accepted. */
+  /** Returns the first of these ranges without data whose erasure isn't signed; undefined if `acceptErased` is set. */
   async #firstRefused (ranges: readonly HeightRange[]): Promise<HeightRange | undefined> {
     if (this.#parts.acceptErased) {
       return undefined
@@ -470,7 +474,7 @@ export class ArchivedStream {
   async #heightAt (time: Timestamp): Promise<Height> {
     const first = this.#lastWhere(({ baseTimestamp }) => baseTimestamp < time)
     if (first > 0 && this.#claimed(first).baseTimestamp >= time) {
-      throw this.#trimmed() // earlier segments may contain the time
+      throw this.#trimmed() // The first kept segment begins after the time, so the block may be in a trimmed segment.
     }
     for (let number = first; number < this.#count; number++) {
       const found = await (await this.#stored(number)).heightAt(time)
@@ -482,7 +486,12 @@ export class ArchivedStream {
     return this.end
   }
 
-  /** Returns the number of the segment with a height, or of the one before its gap. @throws {TrimmedError} */
+  /**
+   * Returns the number of the segment with a height. For a height in a recovery's gap, it is the segment before the
+   * gap.
+   *
+   * @throws {TrimmedError}
+   */
   #numberAt (height: Height): number {
     if (height < this.#kept.height) {
       throw this.#trimmed()
@@ -491,14 +500,17 @@ export class ArchivedStream {
     return this.#lastWhere(({ baseHeight }) => baseHeight <= height)
   }
 
-  /** Returns -1 unless the segment is stored, or was trimmed. */
+  /** Returns the number of a stored or trimmed segment; -1 if the stream has no such segment. */
   #numberOf (segment: string): number {
     return this.#last?.receipt?.segment === segment
       ? this.#seals.length
       : this.#seals.findIndex(({ certificate }) => certificate.segment === segment)
   }
 
-  /** Returns the last kept segment with a property, or the first one. `#stored` then proves what was compared. */
+  /**
+   * Returns the number of the last kept segment for which `holds` returns true, or else of the first kept segment. It
+   * compares unverified descriptors, which `#stored` verifies when the segment is read.
+   */
   #lastWhere (holds: (descriptor: Descriptor) => boolean): number {
     let low = this.#kept.number
     for (let high = this.#count - 1; low < high;) {
@@ -579,7 +591,10 @@ export class ArchivedStream {
       )
   }
 
-  /** A block may be in the segment whose objects are damaged. */
+  /**
+   * Returns the error for a block that wasn't found. If the stream ends in damaged objects, the block may be in them,
+   * so that damage is reported instead.
+   */
   #notFound (what: string): Error {
     return this.#parts.source.damage ?? new BlockNotFoundError(what)
   }

@@ -29,14 +29,14 @@ import type { ArchiveFork, StoredStreams } from './stored-streams.js'
 export interface OpenArchiveOptions {
   /**
    * Also skips blocks without data whose erasure no majority of their shards has signed, instead of failing at them.
-   * The bucket may have stripped that data @default false
+   * Use it with care, because the bucket may have stripped that data. @default false
    */
   readonly acceptErased?: boolean | undefined
   /** is called with the heights `[from, to)` of the blocks without data that a call skips */
   readonly onErased?: ((heights: HeightRange & { readonly stream: StreamId }) => void) | undefined
   /**
-   * Is called when a stream is opened of which the archive also has another history, from this segment on. The stream
-   * has the history of a recovery, or else the one that was written later.
+   * Is called when an opened stream has two histories in the archive, with the segment at which they diverge. The
+   * reader follows the history with a recovery, or else the history that was written later.
    */
   readonly onFork?: ((fork: ArchiveFork) => void) | undefined
   /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
@@ -134,7 +134,8 @@ export class Archive implements AsyncDisposable {
   }
 
   /**
-   * Opens a stream, or one partition. Only an id proves which stream it is: a bucket can make up one of any name.
+   * Opens a stream, or one partition. Only an id proves which stream it is, because a bucket can make up a stream with
+   * any name.
    *
    * @throws {InvalidArgumentError} if no stream or several have the name or the id
    * @throws {ArchiveDamagedError} {@link ArchiveUnavailableError}
@@ -171,8 +172,9 @@ export class Archive implements AsyncDisposable {
   }
 
   /**
-   * Opens all stored partitions of a stream, in order; or only one, such as `orders/3`. `missing` has the numbers of
-   * those without objects. Only `partitionOf` in the result of `verify` proves that a later one belongs to the stream.
+   * Opens all stored partitions of a stream, in order. A name such as `orders/3` opens only that partition. `missing`
+   * has the numbers of the partitions without objects. Only `partitionOf` in the result of `verify` proves that a
+   * partition after the first belongs to the stream.
    *
    * @throws as `openStream`
    */
@@ -180,7 +182,8 @@ export class Archive implements AsyncDisposable {
     nameOrId: string,
     { signal }: CallOptions = {}
   ): Promise<{ readonly partitions: ArchivedStream[], readonly missing: number[] }> {
-    // the id of a stream without partitions needs no listing of the others, which may be damaged
+    // A stream without partitions that is named by its id is opened directly. A listing would read other streams, which
+    // may be damaged.
     const isStored = isHashId(nameOrId) && await this.#parts.streams.open(nameOrId, signal) != null
     const alone = isStored ? await this.openStream(nameOrId, { signal }) : undefined
     if (alone != null && partitionCountOf(alone.settings) === 1) {
@@ -226,7 +229,7 @@ export class Archive implements AsyncDisposable {
         }
       } catch (err) {
         signal?.throwIfAborted()
-        failure ??= err as Error // the block may be in another stream
+        failure ??= err as Error // The search continues, because the block may be in another stream.
       }
     }
 
@@ -276,7 +279,10 @@ function checkOnlyOne (name: string, ids: readonly StreamId[]): void {
   }
 }
 
-/** Nodes delete trimmed objects even if they can't upload the seal that proves the trim, or not yet. */
+/**
+ * Explains a missing object if the stream has only later objects. The stream was then probably trimmed: nodes delete
+ * trimmed objects even before they have uploaded the seal that proves the trim.
+ */
 async function explainTrimmed (
   store: ObjectStore,
   { stream, descriptor }: DescribedSegment,

@@ -13,9 +13,9 @@ const READER = { peer: '', waitMs: Infinity }
 
 export interface StoredSegment {
   readonly described: DescribedSegment
-  /** covers all its blocks, and is verified */
+  /** a verified receipt that covers all blocks of the segment */
   readonly receipt: Certificate
-  /** undefined if it is open */
+  /** undefined if the segment is open */
   readonly seal: CertifiedSeal | undefined
   /** Returns some verified frames, starting with the one that contains a height below the receipt's end. */
   framesAt(height: Height): Promise<readonly Frame[]>
@@ -60,7 +60,8 @@ export function sealedSegment (cache: ArchiveCache, sealed: SealedSegment, clock
 }
 
 /**
- * Loads the frames of an open segment into memory, because only their end proves them.
+ * Loads the frames of an open segment into memory, because they are only proven once the last frame has been compared
+ * with the receipt.
  *
  * @param frames - a chain from the segment's start, whose hashes are verified
  * @throws {BrokenChainError} if they don't lead to the receipt

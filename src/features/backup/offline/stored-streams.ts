@@ -8,7 +8,7 @@ import type { ArchiveDamagedError } from '../../../base/errors.js'
 import type { StreamId, VerifySignature } from '../../../chain/index.js'
 import type { ArchivedStreamParts } from './archived-stream.js'
 
-/** the number of a stream's objects in which its genesis is looked for, if they are damaged */
+/** If a stream's objects are damaged, its genesis is looked for in at most this many of them. */
 const GENESIS_ATTEMPTS = 8
 
 /** A segment that has different seals in two histories of a stream. */

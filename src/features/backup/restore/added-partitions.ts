@@ -36,7 +36,7 @@ export type Unnamed = Omit<NamedStream, 'height'>
 type RestoringWithArchive = Restoring & { readonly archive: NonNullable<Restoring['archive']> }
 
 export interface Additions {
-  /** the partitions to name, each stream's in their order */
+  /** the partitions that the restore adds to the catalog, for each stream in their order */
   readonly added: readonly Unnamed[]
   /** the other streams that only the archive has */
   readonly unknown: readonly Unnamed[]
@@ -76,7 +76,10 @@ export async function findAdditions (restoring: Restoring, state: CatalogState):
   return { added, unknown: names == null ? unnamed.filter(({ stream }) => !known.has(stream)) : [] }
 }
 
-/** Returns the partitions that a stream lacks for the highest count in any certified seal. */
+/**
+ * Returns the partitions that the catalog lacks of a stream. Their number follows from the highest count of partitions
+ * in any certified seal.
+ */
 async function addedTo (
   whole: NamedStream,
   candidates: readonly Unnamed[],
@@ -90,12 +93,14 @@ async function addedTo (
   for (const partition of named) {
     newest.push(newestIn(partition, await sealsOf(partition, restoring)))
   }
-  // older ones belong to a history that an earlier restore has cut off
+  // Candidates from before the stream's last recovery are ignored. They belong to a history that an earlier restore has
+  // cut off.
   const since = partOf(state, recoveries).get(whole.stream)?.last.recovery.timestamp ?? 0
   const trusted = new Map<string, Unnamed>()
   for (const candidate of candidates.toSorted((a, b) => a.genesis.createdAt - b.genesis.createdAt)) {
     const seals = candidate.genesis.createdAt > since ? await sealsOf(candidate, restoring) : []
-    // a bucket can invent a genesis with shards of its own
+    // A majority of the signers must be nodes of this cluster, because a bucket can invent a genesis with shards of its
+    // own.
     const signers = seals[0]?.certificate.signatures ?? []
     if (signers.filter(({ peerId }) => current.has(peerId) || removed.has(peerId)).length >= majority(signers.length)) {
       trusted.set(candidate.name, candidate)
@@ -110,7 +115,8 @@ async function addedTo (
     const settings = { ...first.settings, name, partition, partitions, writers: [], readers: [], admins: [] }
     const { recoveryKeys } = first
     const descriptor = { ...whole.genesis.descriptor, settings, capacity: firstCapacity(settings), recoveryKeys }
-    // nothing is random, so that concurrent restores name the same stream
+    // A partition that the archive lacks gets a new genesis. It has nothing random, so that concurrent restores create
+    // the same stream.
     return trusted.get(name) ?? unnamedBy(encodeGenesis({ ...whole.genesis, partitionOf: whole.stream, descriptor }))
   })
 }
@@ -128,12 +134,12 @@ async function sealsOf (
     if (!(err instanceof InvalidBackupError)) {
       throw err
     }
-    return [] // the plan reports it
+    return [] // The plan of the restore reports the damage.
   }
 }
 
 function newestIn ({ stream, genesis }: Unnamed, seals: readonly CertifiedSeal[]): Descriptor {
-  // a lock names no segment
+  // The last two seals are examined, because the seal that locks a stream names no next segment.
   return seals.slice(-2).flatMap(({ frameBytes }) => namedBySeal(stream, frameBytes) ?? []).at(-1)?.descriptor ??
     genesis.descriptor
 }

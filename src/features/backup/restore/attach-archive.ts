@@ -13,18 +13,21 @@ import type { ArchiveSource } from '../archive-source.js'
 
 /** What a restore leaves in the archive of one stream. */
 export interface ArchivedPart {
-  /** the segments from the first kept one up to this number stay there */
+  /** The segments from the first kept segment up to, but not including, this number stay in the archive. */
   readonly below: number
   /** the number of these segments */
   readonly segments: number
-  /** the heights of those that neither the archive nor the backup has */
+  /** the heights of the segments in this range that neither the archive nor the backup has */
   readonly missing: readonly HeightRange[]
 }
 
 /**
- * Keeps a drill from taking the archive of the cluster that still runs. A restore with a recovery key has checked that
- * the former nodes are silent. One with a new key hasn't, and only a client that trusts this key can verify its
- * catalog. The age of the claim would tell nothing, because it is also recent right after a disaster.
+ * Keeps a drill from taking the archive away from the original cluster, which is still running.
+ *
+ * A restore with a recovery key has checked that the former nodes don't answer. A restore with a new key, as in a
+ * drill, hasn't checked that. Such a cluster is recognized by the client's `trustKeys`, without which the client
+ * couldn't verify the catalog. The age of the archive's claim wouldn't help, because the claim is also recent right
+ * after a real disaster.
  *
  * @throws {InvalidArgumentError} if the cluster was restored with a new key, and doesn't use an archive yet
  */
@@ -70,8 +73,8 @@ export async function takeOver (client: CoreClient, store: ObjectStore, signal: 
 }
 
 /**
- * Finds the segments that can stay in the archive: all up to the first one that only the backup has, because a single
- * number records them.
+ * Finds the segments that can stay in the archive. They end before the first segment that only the backup has, because
+ * the catalog records archived segments as a single number, below which all segments are archived.
  *
  * @param backupHas - returns true if the backup has the segment with this number
  */
@@ -82,7 +85,7 @@ export async function archivedPartOf (
 ): Promise<ArchivedPart> {
   const { number: last, firstKept, settings, compacted } = segment.descriptor
   const first = firstKept?.number ?? 0
-  // the newest sealed segment stays on the nodes
+  // The newest sealed segment doesn't count, because it always stays on the nodes.
   const end = needs === 'nothing' && !isLocked ? last - 1 : last
   const missing: HeightRange[] = []
   let below = first
@@ -108,8 +111,9 @@ function heightOf (source: ArchiveSource, number: number): number {
 /**
  * Returns the blocks whose data the archive lacks, although the catalog has no erasure of them.
  *
- * @throws {InvalidArgumentError} if they are in the segment with a lock that only the archive has: nodes accept it only
- *   after the erasure, which they can't check without it
+ * @throws {InvalidArgumentError} if such blocks are in the last segment of a locked stream, and only the archive has
+ *   that segment. Nodes would only accept the segment after the erasure, but they need the segment to check the request
+ *   for the erasure
  */
 export async function erasedSince (
   { name, cut, listed }: RecoveryPlan,
@@ -117,7 +121,8 @@ export async function erasedSince (
 ): Promise<HeightRange[]> {
   const { number: newest, firstKept } = cut.segment.descriptor
   const recovery = listed == null ? undefined : recoveryOf(listed)
-  // the archive may continue the history that a recovery has cut off
+  // The archive may continue a history that a recovery has cut off. Its segments from that recovery on are then
+  // ignored.
   const isCutOff = recovery != null && source.numberOf(recovery.next) == null &&
     source.numberOf(cut.segment.segment) == null
   const last = isCutOff ? recovery.number - 1 : newest

@@ -40,8 +40,8 @@ const IN_FLIGHT_BYTES = 8 * 1024 * 1024
  * Copies the chosen streams. An interrupted copy of the same run continues where it stopped.
  *
  * @param cluster - the client's cluster
- * @throws {InvalidArgumentError} if a stream with the same name exists, before anything is written: also one that was
- *   copied from another run, or to which others have written since
+ * @throws {InvalidArgumentError} if a stream with the same name exists, before anything is written: that includes a
+ *   copy from another run, and a copy to which others have written since
  */
 export async function copyStreams (
   restoring: Restoring,
@@ -70,7 +70,8 @@ export async function copyStreams (
 
   let done = 0
   const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
-    // the copy grows where the original did, so that readers find the records of each key in their order
+    // The copy gets more partitions at the same points as the original did, so that readers find each key's records in
+    // order.
     const counts = [...new Set(partitions.map(({ backedUp }) => firstCountOf(backedUp)))]
     const whole = await targetOf(client, partitions[0]!, {
       prefix,
@@ -78,7 +79,8 @@ export async function copyStreams (
       exists: targets.has(partitions[0]!.backedUp.id)
     }, signal)
     for (const count of counts.filter(count => count >= whole.parts.count)) {
-      // also with the same count, because an interrupted restore may have left partitions unsealed
+      // `grow` is called even if the copy already has this count, because an interrupted restore may have added the
+      // partitions without sealing the older ones.
       if (counts.length > 1 && count > counts[0]!) {
         await grow(whole, count, partitions, signal)
       }
@@ -92,7 +94,7 @@ export async function copyStreams (
     }
     return partitions.map((found, index) => ({ ...found, target: whole.parts.at(index) }))
   })).flat()
-  // last, so that others write only to complete streams
+  // Permissions are set last, so that other clients can only write to complete streams.
   for (const { manifest, backedUp, target } of copies) {
     await finish(client, backedUp, { target, copier: copierOf(manifest) }, signal)
   }
@@ -112,14 +114,20 @@ export async function copyStreams (
   }
 }
 
-/** Includes pending erasures, because they would never reach the copy. */
+/**
+ * Returns the blocks that a copy leaves out. They include those of pending erasures, which would never reach the copy.
+ */
 function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState): HeightRange[] {
   const requested = erasuresOf(partOf(state, erasures), id).flatMap(({ runs }) => runs)
 
   return joined([...requested, ...erased.map(([from, to]) => ({ from, to }))].sort((a, b) => a.from - b.from))
 }
 
-/** Returns all partitions of a stream. @throws {InvalidArgumentError} for a later partition, or if one is in no run */
+/**
+ * Returns all partitions of a stream.
+ *
+ * @throws {InvalidArgumentError} if `first` isn't partition 0, or if a partition is in no run
+ */
 async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
   const { name, settings } = first.backedUp
   if (settings.partition != null) {
@@ -127,7 +135,8 @@ async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
   }
   const isOwn = ({ genesis }: BackedUpStream): boolean =>
     decodeGenesis(fromBase64(genesis)).partitionOf === first.backedUp.id
-  // a partition that was being added may be ahead of the first one's settings
+  // The run's streams are counted too. If partitions were being added during the run, partition 0 may not show the new
+  // count yet.
   const count = Math.max(
     partitionCountOf(settings),
     1 + first.manifest.streams.filter(({ settings }) => settings.partition != null).filter(isOwn).length
@@ -145,12 +154,15 @@ async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
   return partitions
 }
 
-/** Returns the number of partitions that the stream had when this one was created. */
+/** Returns the number of partitions that the stream had when this partition was created. */
 function firstCountOf ({ genesis }: BackedUpStream): number {
   return partitionCountOf(decodeGenesis(fromBase64(genesis)).descriptor.settings)
 }
 
-/** Adds partitions to a copy. Its checkpoints, which would prevent that, are written again by `copyBlocks`. */
+/**
+ * Adds partitions to a copy. The copy's checkpoints would prevent that, so they are deleted. `copyBlocks` writes them
+ * again.
+ */
 async function grow (
   whole: CoreStream,
   count: number,
@@ -175,7 +187,7 @@ async function deleteCheckpoint (target: Partition, copier: string, signal: Abor
   )
 }
 
-/** Returns the copy. @param exists - an interrupted restore has created it */
+/** Opens or creates the stream that becomes the copy. @param exists - true if an interrupted restore has created it */
 async function targetOf (
   client: CoreClient,
   { backedUp }: Found,
@@ -211,7 +223,7 @@ async function copyBlocks (
   if (isComplete) {
     return
   }
-  // the copies look like those of a pipeline, so that erasures of the original find them
+  // The blocks are written like those of a pipeline, so that erasures of the original find them.
   const { streams, connector: { signer } } = target.context
   const name = copierOf(manifest)
   await recordOrigin(
@@ -266,14 +278,16 @@ async function copyBlocks (
   }
 }
 
-/** Returns the name of the producer of restored blocks, as if it were a pipeline's. Each run has its own. */
+/** Returns the pipeline name under which restored blocks are written. Each run has a name of its own. */
 function copierOf ({ moment }: Manifest): string {
   return `restore-${Date.parse(moment).toString(36)}`
 }
 
 /**
- * Returns the ids of the streams whose copies an interrupted restore of the same run has created. @throws
- * {InvalidArgumentError} if other streams have the names, or others have written to these
+ * Returns the ids of the streams whose copies an interrupted restore of the same run has created.
+ *
+ * @throws {InvalidArgumentError} if other streams have the names of the copies, or other clients have written to the
+ *   copies
  */
 async function findTargets (
   client: CoreClient,
@@ -314,8 +328,9 @@ async function findTargets (
 }
 
 /**
- * Returns `restored` if the stream only has copies by this producer, or is as empty as a restore creates it; `used` if
- * others have written to it after the copies.
+ * Classifies an existing stream that has the name of a copy. It is `restored` if it only has blocks of this copier, or
+ * is empty and was created by a restore. It is `used` if other clients have written to it after the copier. Otherwise
+ * it is `foreign`.
  */
 async function stateOf (
   target: Partition,
@@ -323,7 +338,7 @@ async function stateOf (
   signal: AbortSignal
 ): Promise<'restored' | 'used' | 'foreign'> {
   const isCopyAt = async (from: Height): Promise<boolean | undefined> => {
-    // frames, because blocks whose data was erased count, too
+    // This reads frames instead of blocks, because blocks whose data was erased count too.
     for await (const { frames } of target.frames({ from, fresh: true, signal })) {
       const frame = frames.find(({ kind, end }) => kind === BlockKind.data && end > from)
       if (frame != null) {
@@ -336,7 +351,7 @@ async function stateOf (
   const first = segments[0]!.baseHeight
   const isCopy = await isCopyAt(first)
   if (isCopy == null) {
-    // other streams have an admin at first: the key that creates them
+    // Only a restore creates a stream without admins. Any other stream starts with its creator's key as an admin.
     const isCreatedByRestore = target.genesis != null &&
       decodeGenesis(target.genesis).descriptor.settings.admins.length === 0
     return first === 0 && isCreatedByRestore ? 'restored' : 'foreign'
@@ -349,7 +364,10 @@ async function stateOf (
   return height == null || await isCopyAt(height) !== false ? 'restored' : 'used'
 }
 
-/** Sets the stream's own permissions unless it has some already, and locks it if it was locked. */
+/**
+ * Finishes a copy. It gets the original's compaction, and the original's permissions unless it has some already. It is
+ * locked if the original was.
+ */
 async function finish (
   client: CoreClient,
   { id, settings, isLocked }: BackedUpStream,
@@ -358,7 +376,7 @@ async function finish (
 ): Promise<void> {
   const { writers, readers, admins, compact } = settings
   const now = target.settings
-  // only now, because records from before the setting may have no keys
+  // Compaction is only turned on now, because it refuses records without keys, which the original may have from before.
   if (compact != null && now.compact == null && !isLocked) {
     await target.alter({ compact }, { signal })
   }
@@ -370,7 +388,7 @@ async function finish (
   if (isLocked) {
     await target.lock({ signal })
   }
-  // if the original is in the same cluster, its erasures apply to the copies, too
+  // The checkpoint is kept if the original is in the same cluster, so that the original's erasures also reach the copy.
   if (!await exists(client, id, signal)) {
     await deleteCheckpoint(target, copier, signal)
   }

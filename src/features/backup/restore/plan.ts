@@ -34,7 +34,7 @@ import type { Found } from './runs.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 
-/** A node answers 16 calls of a client at a time. */
+/** the number of streams that are restored concurrently. A node answers 16 calls of a client at a time */
 export const STREAMS_AT_ONCE = 8
 const RANGES_NAMED = 20
 
@@ -46,9 +46,9 @@ export interface Step {
   readonly backups: readonly RecoverySource[]
   /** undefined unless the restore continues an archive */
   readonly archive: ArchiveStep | undefined
-  /** those that the stream continues with */
+  /** the settings with which the stream continues */
   readonly settings: Settings
-  /** undefined for the client's key */
+  /** the key that signs the recovery; undefined for the client's key */
   readonly signer: Signer | undefined
 }
 
@@ -98,7 +98,8 @@ export async function planRestore (restoring: Restoring): Promise<Steps> {
   const skipped: SkippedStream[] = []
   const purged = new Set<string>()
 
-  // each family is a named stream with those that belong to it; without names, all streams are one
+  // Streams are planned in families: a named stream with its partitions, groups and pipelines. Without names, all
+  // streams form one family.
   const familyNames = names == null ? [undefined] : [...new Set(names)]
   for (const name of familyNames) {
     const family = name == null ? await candidates(restoring, state) : familyOf(await runs.named(name), state)
@@ -168,7 +169,7 @@ function checkSteps ({ client: { recoverer }, options }: Restoring, steps: reado
   }
 }
 
-/** Names the first ranges. */
+/** Formats ranges of heights for a message. It names at most `RANGES_NAMED` of them. */
 function describeHeights (ranges: readonly HeightRange[]): string {
   const named = ranges.slice(0, RANGES_NAMED).map(({ from, to }) => to === from + 1 ? from : `${from} to ${to - 1}`)
 
@@ -177,7 +178,7 @@ function describeHeights (ranges: readonly HeightRange[]): string {
   }`
 }
 
-/** Turns the failure of one stream into its reason. @throws those errors that concern all streams */
+/** Turns the failure of one stream into the reason why it is skipped. @throws an error that concerns all streams */
 export function skippedBy (err: unknown, name: string, signal: AbortSignal): SkippedStream {
   signal.throwIfAborted()
   if (!(err instanceof CatenaryError) || err instanceof NotAllowedError) {
@@ -215,7 +216,7 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
   const isOfFamily = (other: { readonly name: string }): boolean =>
     other.name === name || partitions.has(parentOf(other.name) ?? other.name)
   const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
-  // a group that was deleted on its own stays deleted
+  // Groups and pipelines only return together with their stream. A group that was deleted on its own stays deleted.
   const returning = named == null || named.hasReturned === true
     ? [...inRun.values()].filter(({ backedUp }) => purged.has(backedUp.id) && !byName.has(backedUp.name))
     : []
@@ -246,7 +247,9 @@ async function stepOf (
     listed,
     allAdded.findLast(({ genesis }) => genesis.partitionOf === whole)
   )
-  // in a living cluster, the groups are current. An interrupted restore must end the stream as it has before
+  // A stream is rolled back if its groups also return to the time of the backup, so that later transactions must be
+  // left out. In a cluster that kept running, the groups are current. The last case lets a repeated restore end the
+  // stream where the interrupted restore did.
   const isRolledBack = listed == null ? !isPurged : awaitsRestore(state, listed) ||
     ((found != null || listed.hasReturned === true) &&
       (found?.manifest ?? chosen).catalog.end <= (partOf(state, members).restoredAt ?? 0))
@@ -256,14 +259,15 @@ async function stepOf (
     transactionsEnd: isRolledBack && !keepsTorn ? found?.backedUp.end ?? 0 : undefined,
     due: partOf(state, erasures).due.get(stream) ?? []
   }
-  // the objects of a purged stream are being deleted
+  // The archive isn't used for a purged stream, because its objects are being deleted.
   const { plan, backups, archive } = await planWith(restoring, survey, found, isPurged ? undefined : limits).catch(
     async (err: unknown) => {
       throw err instanceof InvalidBackupError ? await withIntactRun(err, restoring, survey, found!) : err
     }
   )
   const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
-  // the recovery's seal is then a fence. A stream that has grown can't have kept its key index
+  // If the stream continues with more partitions, the recovery's seal acts as their fence. The settings for keys are
+  // dropped, because a stream with a key index can't have got more partitions.
   const { keyIndex: _, placedKeys: __, compact: ___, ...plain } = own
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
@@ -327,7 +331,7 @@ function actionOf ({ isPurged, added }: Candidate, { needs }: RecoveryPlan): Pla
   return needs === 'nothing' ? 'complete' : 'recover'
 }
 
-/** @param limits - given if the archive is to be used */
+/** Plans the recovery of one stream. @param limits - is only given if the archive is to be used */
 async function planWith (
   { client, runs: { folder }, archive: store, signal }: Restoring,
   survey: Survey,
@@ -340,7 +344,7 @@ async function planWith (
   if (store != null && limits != null && kindOf(name).isArchived) {
     const { verify } = folder
     const source = await ArchiveSource.open({ store, genesisBytes, backup: backups[0], ...limits, verify, signal })
-    // it has only the beginning of a segment that was open
+    // A segment only counts if the backup has all of it. Of a segment that was open, the backup has only the beginning.
     const backedUp = found == null ? [] : await segmentsOf(folder, found.backedUp)
     const complete = new Set(
       backedUp.filter(({ isLost, endHash, descriptor: { number } }) =>
@@ -354,7 +358,9 @@ async function planWith (
   return { plan: await client.recoverer.plan(survey, backups, signal), backups, archive }
 }
 
-/** Adds the newest run from which the stream can be recovered to the error of a damaged file. */
+/**
+ * Returns the error for a damaged file, with advice that names the newest run from which the stream can be recovered.
+ */
 async function withIntactRun (
   err: InvalidBackupError,
   restoring: Restoring,
@@ -409,7 +415,7 @@ async function trimmedOf (
     baseFull,
     baseTimestamp
   }))
-  // the last one gets its seal now
+  // The last segment is sealed by the restore, so it ends at the present time.
   const end = { ...totalsAfter(descriptors.at(-1)!, lastBytes, false), baseTimestamp: now }
   const kept = [...starts, end].findLast(start => mayTrimBefore(start, end, retention, now))
 

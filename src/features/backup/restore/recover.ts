@@ -27,18 +27,19 @@ export async function recoverStreams (
       }))).flat()
   onDone(0, steps.length)
 
-  // in order, so that a stream returns before those that belong to it
+  // The streams are named one at a time, in order, so that a stream returns before its partitions, groups and
+  // pipelines.
   const named = await forEach(steps, 1, async step => {
     if (step.planned.action === 'return') {
       await recoverer.bringBack(step.plan, signal)
     }
-    // the nodes didn't know an added partition when it was planned
+    // An added partition is surveyed again, because the nodes didn't know it when the plan was made.
     return step.planned.action === 'add'
       ? { ...step, plan: { ...step.plan, ...await recoverer.survey(step.planned.stream, signal) } }
       : step
   })
 
-  // groups and pipelines continue as soon as their own streams are back
+  // The streams of groups and pipelines are recovered last, because their consumers continue as soon as they are back.
   const isInternal = ({ planned }: Step): number => Number(kindOf(planned.name).backup !== 'copy')
   const writable = await forEach(
     named.toSorted((a, b) => isInternal(a) - isInternal(b)),
@@ -81,11 +82,12 @@ async function completeStream (
     await recoverer.serve(plan, offered, signal)
   }
   const opened = await client.openPartition(stream, { signal })
-  // it waits for the new segment's master
+  // This call waits until the new segment has a master.
   await opened.heightOf('end', { signal })
   const { from = 0 } = found?.backedUp ?? {}
   if (recovery != null && !plan.cut.isLocked && from > (firstKept?.height ?? 0)) {
-    await opened.trim({ before: from, signal }) // it was trimmed after its cut, while it was copied
+    // The stream was trimmed while the backup copied it, after its cut. That trim is repeated here.
+    await opened.trim({ before: from, signal })
   }
   await eraseAgain(opened, erased, signal)
   const missing = [...lost, ...await recoverer.missing(opened, signal)]
@@ -99,8 +101,8 @@ async function completeStream (
 }
 
 /**
- * Records the segments that stay in the archive, before any node begins to copy them. Returns the heights of those
- * that are lost.
+ * Records the segments that stay in the archive, before any node begins to copy them. Returns the heights of the
+ * segments that neither the archive nor the backup has.
  */
 async function leaveInArchive (
   { client, signal }: Restoring,
@@ -109,7 +111,7 @@ async function leaveInArchive (
   if (archive == null) {
     return []
   }
-  // until it was taken over, the former nodes could delete objects
+  // The objects are listed again, because the former nodes could delete some until the archive was taken over.
   await archive.source.list()
   const { below, segments, missing } = await archivedPartOf(plan, archive.source, archive.backupHas)
   if (segments > 0 && below > plan.archivedBelow) {
@@ -120,7 +122,8 @@ async function leaveInArchive (
 }
 
 /**
- * Returns the archive without the segments that nodes would reject, because the erasure of their data isn't due yet.
+ * Returns the archive as a source, without the segments that lack data whose erasure isn't due yet. The nodes would
+ * reject them.
  */
 function withoutErased (source: ArchiveSource, damage: Set<string>): StreamSource {
   return {
@@ -138,7 +141,10 @@ function withoutErased (source: ArchiveSource, damage: Set<string>): StreamSourc
   }
 }
 
-/** Returns a source that reports its bytes, and that lacks a segment once its file has turned out to be damaged. */
+/**
+ * Wraps a source, so that it reports the bytes that it serves. Once a segment's file turns out to be damaged, the
+ * source no longer offers that segment.
+ */
 function servedFrom (
   source: StreamSource,
   onRead: Restoring['onRead'],

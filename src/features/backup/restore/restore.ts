@@ -41,12 +41,12 @@ const RESTORE_OPTIONS = new Options(
 
 /**
  * Restores the streams of a cluster from its backup. They keep their ids, tokens and times: a recovery key seals each
- * one after its last remaining block, and it continues after a gap in its heights. A stream accepts writes once its
- * last segment is back, and older segments follow. Finally the cluster is backed up to the same location. Repeat the
- * call to finish an interrupted restore.
+ * stream after its last remaining block, and the stream continues after a gap in its heights. A stream accepts writes
+ * once its last segment is back, and older segments follow. Finally the cluster is backed up to the same location.
+ * Repeat the call to finish an interrupted restore.
  *
- * A whole cluster gets each transaction with its acknowledgements, or nothing of it. The plan names the exceptions: see
- * `torn` and `mayTear`.
+ * If a whole cluster is restored, it gets each transaction either completely, with its acknowledgements, or not at all.
+ * The plan names the exceptions: see `torn` and `mayTear`.
  *
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
@@ -131,7 +131,7 @@ async function restoreInPlace (
   if (archive != null) {
     await takeOver(client, archive, signal)
   }
-  // before any recovery, whose seal has the new count
+  // Added partitions are named before any recovery, because the recoveries' seals state the new number of partitions.
   for (const partition of added) {
     await client.recoverer.bringBack(partition, signal)
   }
@@ -146,7 +146,8 @@ async function restoreInPlace (
   if (report.streams.every(({ recovery }) => recovery == null)) {
     return report
   }
-  // a new run would lack the streams that are still purged, and a repeat looks for them in the newest run
+  // No new run is made yet. It would lack the streams that are still purged, and a repeated restore looks for them in
+  // the newest run.
   if (report.skipped.some(({ name }) => purged.has(name))) {
     return { ...report, backup: { omitted: 'first repeat the restore, because purged streams were skipped' } }
   }
@@ -154,7 +155,7 @@ async function restoreInPlace (
   return { ...report, backup: await backUpAgain(restoring, directory) }
 }
 
-/** Saves the recoveries, so that a later restore continues this history. It deletes no run. */
+/** Backs the cluster up after its recoveries, so that a later restore continues this history. It deletes no run. */
 async function backUpAgain (
   { client, signal }: Restoring,
   directory: string

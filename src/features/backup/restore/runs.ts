@@ -10,7 +10,7 @@ export interface Found {
   readonly backedUp: BackedUpStream
 }
 
-/** The chosen run, and the earlier ones, which stand in for it if it lacks a stream. */
+/** The runs of a backup. A stream is taken from the chosen run or, if that run lacks it, from an earlier run. */
 export class Runs {
   readonly #earlier = new Map<number, Promise<Manifest | undefined>>()
 
@@ -36,7 +36,7 @@ export class Runs {
     return (await this.with(stream).next()).value ?? undefined
   }
 
-  /** @throws {InvalidArgumentError} if no run has it */
+  /** Returns a stream from the newest run that has it. @throws {InvalidArgumentError} if no run has the stream */
   async named (name: string): Promise<Found> {
     const found = await this.newest(name)
     if (found == null) {

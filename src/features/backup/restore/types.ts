@@ -4,7 +4,7 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { Runs } from './runs.js'
 
 export interface RestoreOptions {
-  /** number of the run. A stream that it lacks is taken from an earlier one @default the newest one */
+  /** The number of the run. A stream that this run lacks is taken from an earlier run. @default the newest run */
   readonly run?: number | undefined
   /**
    * names or ids of the streams to restore, with their groups and pipelines. A purged stream returns only if it is
@@ -22,7 +22,8 @@ export interface RestoreOptions {
   readonly prefix?: string | undefined
   /**
    * The URL or the directory of the cluster's archive, which all nodes must have as their `archive`. The cluster takes
-   * it over. Its segments stay there, and streams keep those that are more recent than the backup.
+   * the archive over. Archived segments stay there, and streams also keep the archived segments that are newer than the
+   * backup.
    *
    * @default none
    */
@@ -35,25 +36,36 @@ export interface RestoreOptions {
    */
   readonly takeOver?: boolean | undefined
   /**
-   * requests the erasure of the blocks whose data the archive lacks, and that the catalog doesn't know @default false
+   * Accepts an archive that lacks data of which the restored catalog has no erasure, as after an erasure that followed
+   * the backup. The restore requests the erasure of these blocks again. @default false
    */
   readonly acceptErased?: boolean | undefined
   /**
-   * names or ids of streams that keep all their archived segments, for input that can't be repeated. Other streams end
-   * before the first segment with a record of a transaction that the backup lacks
+   * The names or ids of streams that keep all their archived segments, even if that leaves parts of transactions. Use
+   * it for input that can't be repeated. Other streams end before the first segment with a record of a transaction that
+   * the backup lacks.
    *
    * @default none
    */
   readonly acceptTorn?: readonly string[] | undefined
-  /** sign the recoveries, each stream's with the first key that it names @default the client's key */
+  /**
+   * The keys that sign the recoveries. For each stream, the first key that the stream names is used. @default the
+   * client's key
+   */
   readonly recoveryKeys?: readonly Signer[] | undefined
-  /** removes the retention of the recovered streams, which would trim what is too old by now @default false */
+  /**
+   * Removes the retention of the recovered streams, which would otherwise trim the blocks that are too old by now.
+   * @default false
+   */
   readonly keepAll?: boolean | undefined
-  /** heights to add to each gap @default 0 */
+  /** the number of heights by which the gap after each recovery is widened @default 0 */
   readonly skip?: number | undefined
   /** most bytes to read from the backup per second @default unlimited */
   readonly bytesPerSecond?: number | undefined
-  /** called before anything changes, unless there is nothing to do or these are copies; it may throw to stop */
+  /**
+   * Is called before anything changes, and may throw to stop the restore. It isn't called for copies, or if there is
+   * nothing to do.
+   */
   readonly onPlan?: ((plan: RestorePlan) => void | Promise<void>) | undefined
   readonly onProgress?: ((progress: RestoreProgress) => void) | undefined
   readonly signal?: AbortSignal | undefined
@@ -63,19 +75,23 @@ export interface RestoreOptions {
 export interface StreamPart {
   readonly name: string
   readonly stream: StreamId
-  /** the name of the user's stream that it is part of; empty if it serves the whole cluster, as for Kafka's groups */
+  /**
+   * the name of the user's stream that this one belongs to; empty if it serves the whole cluster, as for Kafka's groups
+   */
   readonly partOf: string
 }
 
 export interface PlannedStream extends StreamPart {
   /**
+   * What the restore does with the stream:
    * - `recover`: its last segment has lost its majority, and gets a recovery's seal;
-   * - `return`: it is purged, and is named again before that;
-   * - `add`: it is a partition that was added after the backup, and is named before that. It is empty if `cut` is 0;
+   * - `return`: it was purged, so it is added to the catalog again, and then recovered;
+   * - `add`: it is a partition that was added after the backup, so it is added to the catalog, and then recovered. It
+   *   is empty if `cut` is 0;
    * - `complete`: it only gets the segments that no node has.
    */
   readonly action: 'recover' | 'return' | 'add' | 'complete'
-  /** the run that it comes from; undefined if none has it, so that only what the nodes have remains */
+  /** the run that the stream comes from; undefined if no run has it, so that only what the nodes have remains */
   readonly run: number | undefined
   /** the height after its last remaining block */
   readonly cut: Height
@@ -85,7 +101,10 @@ export interface PlannedStream extends StreamPart {
   readonly archived: number
   /** number of archived blocks after `cut` that are left out, because transactions after the backup wrote to them */
   readonly cutOff: number
-  /** true if it may have only its part of a transaction, or lack it, because others end at another moment */
+  /**
+   * true if the stream may disagree with other streams about a transaction, because they are restored to different
+   * moments
+   */
   readonly mayTear: boolean
   /** the blocks whose erasure is requested again, because the archive lacks their data */
   readonly erased: readonly HeightRange[]
@@ -110,7 +129,7 @@ export interface RestorePlan {
 }
 
 export interface RestoreProgress {
-  /** number of partitions and internal streams that are completely restored, and of all */
+  /** the number of partitions and internal streams that are completely restored, and the number of all of them */
   readonly streams: number
   readonly of: number
   /** bytes that were read from the backup */
@@ -122,16 +141,22 @@ export interface RestoredStream extends StreamPart {
   readonly recovery: Recovery | undefined
   /** the heights of segments that neither a node, the archive nor the backup has intact. Reads of them fail */
   readonly missing: readonly HeightRange[]
-  /** the lists that a purged stream had. They are empty now, because later revocations didn't reach them */
+  /**
+   * The lists of permissions that a purged stream had in the backup. The restored stream's lists are empty, because
+   * permissions may have been revoked after the backup.
+   */
   readonly formerLists?: Pick<Settings, 'writers' | 'readers' | 'admins'>
 }
 
 export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'unknown'> {
-  /** includes the streams of groups and pipelines, and those of an earlier call that this one repeats */
+  /**
+   * the restored streams, including those of groups and pipelines, and those that an interrupted earlier call has
+   * restored
+   */
   readonly streams: readonly RestoredStream[]
   /** why files of the backup could not be used */
   readonly damage: readonly string[]
-  /** the backup that follows recoveries: its number, or why there is none */
+  /** the backup that was made after the recoveries: the number of its run, or why none was made */
   readonly backup?: { readonly run: number } | { readonly omitted: string }
 }
 

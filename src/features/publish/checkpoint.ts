@@ -18,7 +18,9 @@ import {
 import { InvalidArgumentError, InvalidLogError } from '../../base/errors.js'
 import { verifySignature } from '../../transport/signatures.js'
 
-/** types of keys that sign with Ed25519: for the text itself, and for the text with a time */
+/**
+ * The types of Ed25519 keys. A log signs the text of a checkpoint, and a witness signs the text together with a time.
+ */
 export const LOG_KEY = 1
 export const WITNESS_KEY = 4
 

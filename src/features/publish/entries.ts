@@ -6,13 +6,13 @@ import type { Partition } from '../../client/partition.js'
 import type { ReadLogFile, TileBuilder } from './tiles.js'
 
 export interface EntriesOptions {
-  /** height of the first block, and that to stop before. No gap may be in between */
+  /** the height of the first block, and the height to stop before. No gap of a recovery may lie between them */
   readonly from: Height
   readonly until: Height
   /** wait for blocks that a node doesn't know yet */
   readonly follow: boolean
   readonly signal: AbortSignal | undefined
-  /** receives the files that are full, before more blocks are read */
+  /** receives the tiles that have become full, by path, before more blocks are read */
   readonly onFull: (files: ReadonlyMap<string, Uint8Array>) => Promise<void>
 }
 
@@ -51,10 +51,11 @@ export async function addEntries (
 }
 
 /**
- * Adds the control blocks before a height that ended a segment and were trimmed with it: a reader that had all data
- * before them continues after them. The seal is known, and contains the hash of the block before it.
+ * Adds the hashes of the last blocks of a trimmed segment, up to the height `until`. A reader that has all data of a
+ * segment continues after its trim without getting its closing blocks. Their hashes are taken from the seal, which is
+ * still known, and also contains the hash of the block before it.
  *
- * @param offset - a block's height minus its index
+ * @param offset - a block's height minus its index in the log
  */
 function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals: readonly CertifiedSeal[]): void {
   const hashes = new Map(
@@ -64,7 +65,7 @@ function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals:
   )
   const last = hashes.get(builder.size - 1)
   if (last != null && !bytesEqual(last, builder.lastEntry!)) {
-    return // the caller reports that the blocks don't follow
+    return // The caller will report that the blocks don't follow the log's last entry.
   }
   for (
     let hash = hashes.get(builder.size);
@@ -75,7 +76,9 @@ function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals:
   }
 }
 
-/** Adds the entries below an index that are already in the log's files: those of lost blocks. */
+/**
+ * Adds the entries below the index `until` from the log's own files. This is for blocks that a recovery has cut off.
+ */
 export async function addStored (
   builder: TileBuilder,
   read: ReadLogFile,

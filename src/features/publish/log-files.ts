@@ -17,24 +17,28 @@ export interface LogFiles {
   /** Makes all files durable that were written before. Called before a checkpoint refers to them. */
   sync?(): Promise<void>
   /**
-   * Deletes what is no longer needed in this folder, and creates it if necessary: folders `<name>.p`, if there is also
-   * a file `<name>`, which has everything that was in them. Without this method, they are kept.
+   * Creates a folder if necessary, and deletes the partial tiles in it that are no longer needed. These are the folders
+   * `<name>.p` for which the full tile `<name>` exists. Without this method, partial tiles are kept.
    */
   tidy?(folder: string): Promise<void>
 }
 
 const MODE = 0o644
 const REQUESTS_AT_ONCE = 8
-/** as c2sp.org/tlog-tiles recommends: a tile never changes, whereas a checkpoint is replaced */
+/**
+ * The headers that c2sp.org/tlog-tiles recommends. A tile never changes, so it may be cached, whereas a checkpoint is
+ * replaced.
+ */
 const TILE_HEADERS = { 'cache-control': 'max-age=604800, immutable' }
 const TEXT_HEADERS = { 'content-type': 'text/plain; charset=utf-8', 'cache-control': 'no-cache' }
-/** what `writeInstead` leaves if the process is killed */
+/** the names of the temporary files that `writeInstead` leaves if the process is killed */
 const TEMPORARY = /^(?:checkpoint|log\.vkey)\.[0-9a-f]{12}$/
 
 /** Returns the files in a local directory, which is created if necessary. */
 export function folder (path: string): Required<LogFiles> {
   const tiles = new FileBatch(path)
-  // every version of a tile has the same bytes, so readers see no difference if another publisher has written it
+  // Tiles are written in place. Every version of a tile has the same bytes, so readers see no difference if another
+  // publisher has already written it.
   const writeTile = async (target: string, bytes: Uint8Array): Promise<void> => {
     tiles.write(target, bytes, MODE)
   }
@@ -55,7 +59,7 @@ export function folder (path: string): Required<LogFiles> {
           if (err.code !== 'ENOENT') {
             throw err
           }
-          // a new folder, or another publisher has started, and deleted the temporary file
+          // The folder doesn't exist yet, or another publisher has started and deleted the temporary file.
           await mkdir(dirname(target), { recursive: true })
           await write(target, bytes, MODE)
         })

@@ -1,6 +1,6 @@
 /**
  * The recoveries in a published log. A log only grows, so it keeps the hashes of lost blocks, and has no entries for a
- * gap. An entry's index therefore differs from its height, and this list says how.
+ * gap. An entry's index therefore differs from its height, and this list maps one to the other.
  */
 import { fromText, isHashId, toText } from '../../chain/index.js'
 import { InvalidLogError } from '../../base/errors.js'
@@ -13,7 +13,10 @@ export const RECOVERIES_FILE = 'recoveries.json'
 export interface LoggedRecovery {
   readonly id: string
   readonly index: number
-  /** the cut, or the lower one of an earlier recovery that this one has replaced */
+  /**
+   * the height of the recovery's cut. If this recovery has replaced an earlier one with a lower cut, it is that lower
+   * height
+   */
   readonly from: Height
   readonly end: Height
   readonly resumeAt: Height
@@ -65,7 +68,10 @@ export function indexOf (recoveries: readonly LoggedRecovery[], height: Height):
   return index + Math.max(0, height - from)
 }
 
-/** Returns the height of the block that follows the first `size` entries, which include all of these recoveries. */
+/**
+ * Returns the height of the block that follows the log's first `size` entries. All given recoveries must lie within
+ * them.
+ */
 export function heightAfter (recoveries: readonly LoggedRecovery[], size: number): Height {
   const { index, from } = spansOf(recoveries).at(-1)!
 

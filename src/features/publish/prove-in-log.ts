@@ -82,7 +82,7 @@ export async function openLog ({ log, signal }: LogOptions): Promise<OpenedLog> 
  * @param block - its token or height
  * @throws {NotPublishedYetError} if the log's checkpoint doesn't include the block
  * @throws {InvalidLogError} if the log is invalid, or doesn't belong to the stream
- * @throws {BlockNotFoundError} {@link TrimmedError} if the stream has no such data block, or no longer
+ * @throws {BlockNotFoundError} {@link TrimmedError} if the stream has no such data block, or no longer has it
  */
 export async function proveInLog (
   handle: StreamHandle,
@@ -117,8 +117,8 @@ export async function proveInLog (
 }
 
 /**
- * Reads a data block: its hash, what a record's owner receives, and `extra`, which contains everything else that the
- * hash covers.
+ * Reads a data block for a proof. `entry` is the block's hash, and `data` is what the owner of the record receives.
+ * `extra` has all other bytes that the hash covers.
  */
 async function readBlock (
   stream: Partition,

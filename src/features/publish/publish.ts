@@ -52,8 +52,8 @@ export const CHECKPOINT_FILE = 'checkpoint'
 export const KEY_FILE = 'log.vkey'
 
 /**
- * about the number of blocks between checkpoints while the log is far behind: after a crash, the publisher repeats this
- * much at most
+ * While the log is far behind, a checkpoint is written after about this many blocks. After a crash, the publisher
+ * repeats at most this much work.
  */
 const ROUND_BLOCKS = 1_000_000
 /** the lowest `minLagMs` of a compacted stream that is published */
@@ -79,8 +79,8 @@ export interface PublishOptions {
    */
   readonly policy?: string | undefined
   /**
-   * ids of the stream's recoveries that the log may follow, as the stream's owner has confirmed them. Those that its
-   * checkpoint already includes needn't be given again @default none
+   * The ids of the stream's recoveries that the log may follow, which the stream's owner has confirmed. Recoveries that
+   * the log's checkpoint already includes needn't be given again. @default none
    */
   readonly recoveries?: readonly string[] | undefined
   /** time between checkpoints, in ms @default 10000 */
@@ -132,9 +132,9 @@ interface Publication {
 
 /**
  * Publishes a stream as a transparency log: the entries are the hashes of its blocks, in order. Continues an existing
- * log, and only includes blocks that a majority of their shards has certified. Resolves when the stream is locked and
- * completely published, when the signal aborts, or with `once` at the stream's end, with
- * the log's newest checkpoint, if there are any blocks.
+ * log, and only includes blocks that a majority of their shards has certified. It ends when the stream is locked and
+ * completely published, when the signal aborts or, with `once`, at the stream's end. It resolves with the log's newest
+ * checkpoint, or undefined if the stream has no blocks.
  *
  * @throws {InvalidLogError} if the files belong to another stream, origin or key, or are damaged
  * @throws {RecoveryNotAcceptedError} if the stream has a new recovery whose id isn't in `recoveries`
@@ -181,7 +181,7 @@ export async function publish (handle: StreamHandle, options: PublishOptions): P
   while (!signal.aborted) {
     let isBehind = false
     try {
-      // asked first: no block follows the end of a locked stream
+      // The lock is checked before the end is read. If the stream was locked by then, no block can follow that end.
       const isLast = once || (await stream.info({ last: 1, signal })).locked
       const { end } = await stream.tail({ signal })
       const round = end === 0
@@ -224,7 +224,11 @@ function checkPublishable (stream: Partition): void {
   }
 }
 
-/** Writes the log's public key, or checks that it is the same. @throws {InvalidLogError} */
+/**
+ * Writes the log's public key. If the log has a key already, it must be the same.
+ *
+ * @throws {InvalidLogError}
+ */
 async function claim ({ to, key }: Publication): Promise<void> {
   await to.tidy?.('')
   const expected = formatNoteKey(key)
@@ -258,7 +262,7 @@ async function extend (
   }
   const recoveries = await stream.recoveries({ signal })
   const listed = await readRecoveries(to)
-  // the list is written before the checkpoint
+  // The list of recoveries is written before the checkpoint, so it may have entries that no checkpoint includes yet.
   const logged = listed.filter(({ index }) => index < builder.size)
   const added = recoveries.filter(({ id }) => logged.every(each => each.id !== id))
   const unknown = added.find(({ id }) => !accepted.includes(id))
@@ -304,8 +308,8 @@ async function extend (
   }
 
   await writeAll(to, builder.partial())
-  // a power failure before this loses new files, which the next publisher writes again: it continues from the
-  // checkpoint
+  // A power failure before this sync may lose new tiles. The next publisher then writes them again, because it
+  // continues from the last checkpoint.
   await to.sync?.()
   for (const folder of grown) {
     await to.tidy?.(folder)
@@ -335,7 +339,7 @@ async function receiptFor (
   const proof = await stream.prove({ height, signal }).catch(
     (err: unknown) => {
       if (err instanceof TrimmedError && err.height >= end && hasCheckpoint) {
-        return undefined // until the next block, nothing is left that shards could certify
+        return undefined // All blocks are trimmed, so the shards can certify nothing until the next block is written.
       }
       throw err
     }
@@ -351,7 +355,7 @@ async function receiptFor (
   return receipt
 }
 
-/** Returns the log's new checkpoint, signed by the log and its witnesses. @param known - the size of the previous one */
+/** Returns a new checkpoint, signed by the log and its witnesses. @param known - the previous checkpoint's size */
 async function signedCheckpoint (
   { to, key, signer, policy, signal, onFailure }: Publication,
   builder: TileBuilder,
@@ -373,17 +377,18 @@ async function signedCheckpoint (
 type Adding = Omit<EntriesOptions, 'from' | 'until'>
 
 interface NewRecoveries {
-  /** all of the stream's */
+  /** all recoveries of the stream */
   readonly recoveries: readonly Recovery[]
-  /** those that the checkpoint doesn't include */
+  /** the recoveries that the log's checkpoint doesn't include */
   readonly added: readonly Recovery[]
-  /** as in the log's file, which may have some of them from a round that wasn't completed */
+  /** the recoveries in the log's file. It may have some of the added ones, from a round that wasn't completed */
   readonly listed: readonly LoggedRecovery[]
 }
 
 /**
- * Adds the blocks up to the seal of the last recovery, and returns the log's new list. Entries in the files that are
- * beyond a cut stay, even if no checkpoint has them: a witness may have signed them.
+ * Adds the blocks up to the seal of the last recovery, and returns the log's new list of recoveries. Entries beyond a
+ * cut that are already in the log's files stay there. That holds even if no published checkpoint includes them, because
+ * a witness may have signed them.
  */
 async function addRecoveries (
   { stream, to }: Publication,
@@ -396,7 +401,7 @@ async function addRecoveries (
   const size = await storedSize(read, builder.size)
 
   for (const { id, cut, end, resumeAt } of added) {
-    // a restore from another backup replaces the recoveries after that backup
+    // A restore from an older backup replaces the recoveries that the stream had after that backup.
     const replaced = logged.slice(1 + logged.findLastIndex(each => recoveries.some(({ id }) => id === each.id)))
     const from = Math.min(cut, ...replaced.map(each => each.from))
     await addEntries(stream, builder, { ...adding, from: heightAfter(logged, builder.size), until: from })
@@ -428,7 +433,9 @@ async function writeAll (to: LogFiles, files: ReadonlyMap<string, Uint8Array>): 
 }
 
 /**
- * Returns a log's newest checkpoint; undefined if there is none. @throws {InvalidLogError} if the key didn't sign it
+ * Returns a log's newest checkpoint; undefined if there is none.
+ *
+ * @throws {InvalidLogError} if the key didn't sign the checkpoint
  */
 export async function readCheckpoint (files: Pick<LogFiles, 'read'>, key: NoteKey): Promise<Checkpoint | undefined> {
   const bytes = await files.read(CHECKPOINT_FILE)

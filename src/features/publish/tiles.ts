@@ -11,9 +11,9 @@ import { InvalidLogError } from '../../base/errors.js'
 export const TILE_WIDTH = 256
 /** levels of the tree that a tile spans */
 const TILE_LEVELS = 8
-/** bytes of an entry in its bundle, after its length of 16 bits */
+/** the size of an entry in a bundle, including the 2 bytes of its length */
 const BUNDLED_BYTES = 2 + HASH_BYTES
-/** this length as it is in memory, in the order of this machine: its bytes are 0 and 32 */
+/** the length of an entry as the two bytes 0 and 32, read as a 16-bit word in this machine's byte order */
 const LENGTH_WORD = new Uint16Array(Uint8Array.of(0, HASH_BYTES).buffer)[0]!
 
 export type ReadLogFile = (path: string) => Promise<Uint8Array | undefined>
@@ -26,11 +26,14 @@ export function tilePath (level: number | 'entries', index: number, width = TILE
   return `tile/${level}/${folders}${width === TILE_WIDTH ? '' : `.p/${width}`}`
 }
 
-/** Computes the tiles of a growing log. Keeps only those that aren't full. */
+/** Computes the tiles of a growing log. It only keeps the last tile of each level, and hands out the full ones. */
 export class TileBuilder {
   /** number of entries */
   size = 0
-  /** the entry that the next one must follow: the newest, unless that is lost; undefined in an empty log */
+  /**
+   * The hash that the next block must follow. That is the newest entry, unless a recovery has cut that entry's block
+   * off. It is undefined in an empty log.
+   */
   lastEntry: Uint8Array | undefined
   /** by level, the hashes of the last tile */
   readonly #rows: Uint8Array[] = []
@@ -74,7 +77,7 @@ export class TileBuilder {
     return builder
   }
 
-  /** Adds entries of 32 bytes each, side by side. Keeps a view of the last one. */
+  /** Adds concatenated entries of 32 bytes each. It keeps a view of the last entry, so don't reuse that memory. */
   add (entries: Uint8Array): void {
     for (let at = 0; at < entries.length;) {
       const first = this.size % TILE_WIDTH
@@ -88,7 +91,7 @@ export class TileBuilder {
     }
   }
 
-  /** Returns the files that are full since the last call, by path. */
+  /** Returns the files that have become full since the last call, by path. */
   takeFull (): ReadonlyMap<string, Uint8Array> {
     const full = this.#full
     this.#full = new Map()
@@ -120,7 +123,7 @@ export class TileBuilder {
     return files
   }
 
-  /** Returns the root over all entries, of which there must be one. */
+  /** Returns the root over all entries. The log must not be empty. */
   async root (): Promise<Uint8Array> {
     const files = this.partial()
 
@@ -152,13 +155,17 @@ export class TileTree {
   readonly #read: ReadLogFile
   readonly #tiles = new Map<string, Promise<Uint8Array>>()
 
-  /** @param size - number of entries, of which there must be one */
+  /** @param size - the number of entries, at least 1 */
   constructor (read: ReadLogFile, size: number) {
     this.size = size
     this.#read = read
   }
 
-  /** @throws {InvalidLogError} like the other methods, if a tile is missing or has the wrong size */
+  /**
+   * Returns the root over all entries.
+   *
+   * @throws {InvalidLogError} if a tile is missing or has the wrong size. The other methods do so too
+   */
   async root (): Promise<Uint8Array> {
     return await this.#hashOf(0, this.size)
   }
@@ -196,7 +203,8 @@ export class TileTree {
       }
     }
 
-    // the verifier knows the old root, but not the hash of a part of the old tree
+    // The verifier knows the old root. The hash of the last subtree is only added if that subtree isn't the whole old
+    // tree.
     return from === 0 || size === 0 ? path : [await this.#hashOf(from, to), ...path]
   }
 
@@ -267,7 +275,7 @@ function widthOf (level: number, index: number, size: number): number {
   return Math.min(TILE_WIDTH, Math.floor(size / TILE_WIDTH ** level) - index * TILE_WIDTH)
 }
 
-/** Reads a tile, or the first part of it if it has grown since. */
+/** Reads a tile. If a partial tile was replaced by the full one since, it returns the first part of the full tile. */
 async function readTile (
   read: ReadLogFile,
   level: number | 'entries',
@@ -287,11 +295,11 @@ async function readTile (
   return tile
 }
 
-/** Returns entries, each after its length. */
+/** Returns the bundle of a tile's entries, in which each entry follows its length. */
 function bundleOf (entries: Uint8Array): Uint8Array {
   const words = new Uint16Array(entries.buffer, entries.byteOffset, entries.length / 2)
   const bundle = new Uint16Array(TILE_WIDTH * BUNDLED_BYTES / 2)
-  // by words, which takes a fraction of the time of a copy for each entry
+  // The entries are copied word by word, which takes a fraction of the time of one `set` for each entry.
   for (let from = 0, to = 0; from < words.length;) {
     bundle[to++] = LENGTH_WORD
     for (const end = from + HASH_BYTES / 2; from < end;) {

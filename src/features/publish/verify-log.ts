@@ -53,7 +53,8 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
       await addStored(builder, read, { until: span.index, size, onFull })
       builder.lastEntry = lastEntry
     } else if (span.from === from) {
-      builder.lastEntry = undefined // the entry before it may be lost
+      // The first block isn't compared with the previous entry, whose block a recovery may have cut off.
+      builder.lastEntry = undefined
     }
     await addEntries(stream, builder, {
       from: Math.max(from, span.from),
@@ -81,9 +82,11 @@ export async function verifyLog (handle: StreamHandle, options: LogOptions): Pro
 }
 
 /**
- * Returns the log's recoveries, and the first one that it doesn't have yet: the entries beyond its cut are lost, too.
+ * Returns the log's recoveries. If the stream has a newer recovery that cuts off published entries, that recovery is
+ * added, because these entries are lost too.
  *
- * @throws {InvalidLogError} if the list doesn't match the stream's recoveries. No signature covers it
+ * @throws {InvalidLogError} if the log's list doesn't match the stream's recoveries. The list has to be checked,
+ *   because no signature covers it
  */
 async function withUnpublished (
   stream: Partition,

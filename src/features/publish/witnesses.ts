@@ -10,7 +10,7 @@ import type { TileTree } from './tiles.js'
 
 /** how long a witness may take to answer */
 const ANSWER_MS = 10_000
-/** what a witness may answer with at most: other answers aren't shown */
+/** the number of characters of a witness's answer that an error quotes */
 const REASON_LENGTH_MAX = 200
 
 interface Request {
@@ -26,7 +26,7 @@ interface Request {
 /**
  * Returns a checkpoint with the signatures of all witnesses that answer.
  *
- * @throws {WitnessError} if these are too few for the policy
+ * @throws {WitnessError} if these witnesses are too few for the policy
  */
 export async function cosign ({ witnesses, isMet }: Policy, request: Request): Promise<Checkpoint> {
   const { checkpoint, signal, onFailure } = request

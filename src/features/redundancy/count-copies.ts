@@ -1,4 +1,4 @@
-/** Combines the inventories of nodes into the number of copies that a stream has. Pure. */
+/** Combines the inventories of nodes into the number of copies that a stream has. This file does no I/O. */
 import { isSameShard } from '../../chain/index.js'
 import { activeMembers, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
@@ -24,7 +24,7 @@ export interface Answer {
 export interface CountedStream {
   readonly stream: StreamId
   readonly name: string
-  /** its newest segment according to the directory, in case none of that segment's shards answers */
+  /** the stream's newest segment according to the directory. It is used if none of that segment's shards answers */
   readonly newest: NewestListed
   /** the number of its first segment that isn't archived */
   readonly archivedBelow: number
@@ -95,14 +95,15 @@ export function covers (ranges: readonly SegmentRange[], { from, to }: SegmentRa
 
 function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream): Survey {
   const inventories = answers.flatMap(({ inventory }) => inventory ?? [])
-  // A recovery uses the numbers of lost segments again, but never their heights.
+  // The newest segment is chosen by its height, because a recovery uses the numbers of lost segments again, but never
+  // their heights.
   const newest = inventories.map(inventory => inventory.newest)
     .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, announced)
   const firstKept = Math.min(newest.number, Math.max(0, ...inventories.map(inventory => inventory.firstKept)))
   const needed = { from: Math.max(firstKept, archivedBelow), to: newest.number + 1 }
   const settledEnd = Math.max(0, ...inventories.map(inventory => inventory.settledEnd))
   const last = { from: newest.number, to: needed.to }
-  // Shards need a moment to open a new segment, which has nothing yet that they could lack.
+  // Shards need a moment to open a new segment. As long as it has no settled blocks, all its shards count as having it.
   const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))
 
   const holders = answers.map(({ node, inventory }): Holder => {
@@ -175,8 +176,8 @@ function segmentsIn (runs: readonly Run[]): number {
 }
 
 /**
- * Returns the zone with at least half of the copies of the first such run, so that the other zones have no majority.
- * A single copy doesn't count, because no placement could avoid it.
+ * Returns a zone that has at least half of the copies of some segment, so that the other zones would have no majority
+ * without it. A zone with a single copy doesn't count, because no placement could avoid that.
  */
 function zoneMajorityIn (
   runs: readonly Run[],
@@ -201,7 +202,7 @@ function zoneMajorityIn (
   return undefined
 }
 
-/** Returns a zone that has at least so many of the nodes. */
+/** Returns a zone that has at least `count` of the nodes. */
 function zoneWith (nodes: readonly Shard[], count: number): string | undefined {
   return [...countByZone(nodes)].find(([, inZone]) => inZone >= count)?.[0]
 }

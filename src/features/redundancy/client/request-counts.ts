@@ -9,7 +9,9 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { CallOptions } from '../../../client/options.js'
 import type { CopyCount } from '../protocol/redundancy.pb.js'
 
-/** limit for a node's answer, in ms: it asks the others twice, and waits up to two seconds each time */
+/**
+ * the time limit for a node's answer, in ms. The node asks the other nodes twice, and waits up to two seconds each time
+ */
 const ANSWER_MS = 6_000
 
 export interface CountCopiesOptions extends CallOptions {
@@ -28,7 +30,7 @@ const OPTIONS = new Options(
   } satisfies OptionTable<CountCopiesOptions>
 )
 
-/** Lets any node count the copies of streams, a page at a time. */
+/** Asks any node to count the copies of streams, a page of streams at a time. */
 export async function requestCounts (
   client: Pick<CoreClient, 'context' | 'listStreams'>,
   options: CountCopiesOptions
@@ -52,7 +54,7 @@ export async function requestCounts (
   return counts
 }
 
-/** Lists all streams except those with survivors, which count with the streams that they belong to. */
+/** Lists all streams except companions. A companion's copies are counted together with its compacted stream. */
 async function withoutCompanions (
   client: Pick<CoreClient, 'listStreams'>,
   signal: AbortSignal | undefined

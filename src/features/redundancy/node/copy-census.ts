@@ -69,7 +69,10 @@ export class CopyCensus {
     return streams.flatMap(stream => inventoryOf(stream, this.#options) ?? [])
   }
 
-  /** Returns the newest segment of a stream that this node has heard of; undefined if the catalog doesn't name it. */
+  /**
+   * Returns the newest segment of a stream that this node has heard of; undefined if the catalog doesn't name the
+   * stream.
+   */
   newestOf (stream: StreamId): NewestListed | undefined {
     const { catalog, cluster, directory, segments } = this.#options
     const genesis = stream === cluster ? catalog.state.genesis : catalog.byStream(stream)?.genesis
@@ -80,7 +83,8 @@ export class CopyCensus {
     const isOutdated = (directory.cache.tailOf(stream)?.baseHeight ?? 0) > baseHeight
     const tail = isOutdated ? directory.cache.readTail(stream) : undefined
 
-    // A tail record has no settings. They only matter here if none of its shards answers.
+    // A tail record has no settings, so the number of its shards stands in for the replication. That value is only used
+    // if none of the shards answers.
     return tail == null
       ? { number, baseHeight, shards, replication }
       : { number: tail.number, baseHeight: tail.baseHeight, shards: tail.shards, replication: tail.shards.length }

@@ -1,7 +1,9 @@
 /**
- * Raises the replication of the streams in which groups and pipelines keep their state, after their stream has got more
- * copies. Otherwise the records would survive the loss of a node, but not the progress of their consumers. It also
- * raises a companion that has missed the change: a locked stream has no master that could pass the change on.
+ * Keeps the replication of internal streams as high as that of their parent, the stream that they belong to.
+ *
+ * Groups and pipelines keep their state in streams of their own. If only the parent got more copies, its records would
+ * survive the loss of a node, but the progress of their consumers might not. This job also raises the replication of a
+ * companion that has missed the change, because a locked parent has no master that could pass the change on.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { SEAL_TIMEOUT_MS } from '../../../actors/shard/segment-owner.js'
@@ -28,7 +30,10 @@ export class InheritedReplication extends KeyedJob<StreamId> {
     this.#options = options
   }
 
-  /** Returns the change that a shard may vote for without an admin's request. It rests on the parent's proven seals. */
+  /**
+   * Returns the change of replication that a shard may vote for without an admin's request. It is read from the
+   * parent's proven seals, so a single node can't invent it.
+   */
   async allowance (descriptor: Descriptor): Promise<Allowance> {
     const { client, clock, log } = this.#options
     const parent = this.#parentOf(descriptor)
@@ -43,7 +48,7 @@ export class InheritedReplication extends KeyedJob<StreamId> {
       })
       return replication > descriptor.settings.replication ? { change: { replication } } : {}
     } catch (err) {
-      // an admin's request needs no allowance, so this must not fail the vote
+      // The error must not fail the vote, because the change may be an admin's request, which needs no allowance.
       log('could not read the replication that %s inherits: %e', descriptor.settings.name, err)
       return {}
     }
@@ -77,7 +82,10 @@ export class InheritedReplication extends KeyedJob<StreamId> {
     return `raise the replication of ${this.#options.catalog.nameOf(stream) ?? stream}`
   }
 
-  /** Returns the stream that has its survivors, or the state of a group or pipeline, in the described stream. */
+  /**
+   * Returns the parent of an internal stream: the compacted stream of a companion, or the stream of a group or a
+   * pipeline.
+   */
   #parentOf ({ settings: { name } }: Descriptor): StreamId | undefined {
     const { catalog } = this.#options
     const kind = kindOf(name)

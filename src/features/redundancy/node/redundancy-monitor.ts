@@ -1,7 +1,7 @@
 /**
- * Counts the copies of the streams that this node masters, for the metrics. A stream is counted again while it is at
- * risk, after it has got a new segment or master, and after any node has come or gone. Idle streams of a calm cluster
- * are only counted every few minutes.
+ * Counts the copies of the streams that this node masters, for the metrics. A stream is counted in every run while it
+ * is at risk. It is also counted after it has got a new segment or master, and after any node has come or gone.
+ * Otherwise it is only counted every few minutes.
  */
 import { Job } from '../../../actors/runtime/job.js'
 import { kindOf } from '../../../chain/index.js'
@@ -13,7 +13,10 @@ import type { CopyCount } from '../protocol/redundancy.pb.js'
 import type { CopyCensus } from './copy-census.js'
 
 export const COUNT_EVERY_MS = 10_000
-/** interval between two counts of all streams, in ms: a damaged copy causes no event on this node */
+/**
+ * The interval between two counts of all streams, in ms. They are needed because a damaged copy on another node causes
+ * no event here.
+ */
 const COUNT_ALL_EVERY_MS = 5 * 60_000
 
 export type RedundancyMonitorOptions =
@@ -74,7 +77,7 @@ export class RedundancyMonitor extends Job {
 
   /**
    * Returns true if this node reports on a stream. A locked stream has no master, so the first holder of its last
-   * segment that is up takes that role. Survivors count with their stream.
+   * segment that is up reports on it. A companion isn't reported, because it is counted with its compacted stream.
    */
   #isResponsibleFor (stream: StreamId): boolean {
     const { self, segments, shards, members, peers } = this.#options
@@ -90,7 +93,10 @@ export class RedundancyMonitor extends Job {
     return first?.peerId === self
   }
 
-  /** Returns the number of streams of which each zone has a majority, including the zones with none. */
+  /**
+   * Returns for each zone the number of streams that have an avoidable majority of their copies there, including counts
+   * of 0.
+   */
   #byZone (): Map<string, number> {
     const majorities = this.#atRisk.flatMap(({ zoneMajority }) =>
       zoneMajority?.isAvoidable === true ? zoneMajority : []

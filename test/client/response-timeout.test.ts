@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { ResponseTimeout } from '../../src/client/write/response-timeout.js'
+import { ResponseTimeout } from '../../src/client/routing/response-timeout.js'
 import { ManualClock } from '../manual-clock.js'
 
 describe('a session that owes an answer', () => {

@@ -72,6 +72,8 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
 /** The simulated machines, whose nodes have the defaults of real nodes. */
 class Machines extends CalmCluster {
   readonly bucket = new SimBucket(this)
+  /** Gossipsub sends a lost message again, as long as the nodes are connected. */
+  readonly gossipLoss = 0
   /** the options that `startNode` has given to single nodes */
   readonly ownOptions = new Map<SimMachine, VirtualNodeOptions>()
   readonly time: VirtualTime

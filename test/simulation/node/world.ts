@@ -182,6 +182,8 @@ export interface World {
   readonly nodeOptions?: Partial<RuntimeOptions> | undefined
   /** Returns what a node needs for an archive. @default it has none */
   archiveOf?(machine: SimMachine, life: Life): NodeArchiveParts
+  /** the chance that a gossiped record doesn't reach a node, from 0 to 1 @default 0.2 */
+  readonly gossipLoss?: number
   /** @default keys that cost nothing */
   readonly keys?: Keys
   /** Returns the options of one node, which replace all others. @default none */

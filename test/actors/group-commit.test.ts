@@ -142,7 +142,7 @@ async function afterPowerCut ({ storage, groupCommit }: Bench, durability: Durab
   return await Bench.open(durability, await storage.crash())
 }
 
-describe('a sync groupCommit', () => {
+describe('the group commit of a shard', () => {
   it('with durability sync reports only what is on disk', async () => {
     const bench = await Bench.open('sync')
     bench.append('a', true)

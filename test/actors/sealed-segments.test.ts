@@ -21,7 +21,7 @@ const RECORD: ShardRecord = {
 }
 const FAILED = new CorruptSegmentError('the file', 'a sync failed', 0)
 
-describe('a segment sealedSegments', () => {
+describe('the sealed segments of a node', () => {
   let storage: MemoryStorage
   let clock: ManualClock
   let log: ReturnType<typeof memoryLog>

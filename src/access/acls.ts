@@ -1,4 +1,7 @@
-/** Kafka's ACLs as rules: one rule for each right that an ACL gives, or one without a right. */
+/**
+ * Converts Kafka's ACLs to Catenary's permission rules. An ACL becomes one rule for each right that it gives. An ACL
+ * that gives no right becomes a rule without a right, so that it can still be listed.
+ */
 import { STREAM_NAME_BYTES_MAX } from '../chain/index.js'
 import { ALL, covers, NO_RIGHT, RESOURCE_TYPES, rulesFor } from './rules.js'
 import { isUserName, resolveSubject, USER_PREFIX } from './users.js'
@@ -39,7 +42,7 @@ export function rulesOfAcl ({ user, pattern, resourceType, operation }: Acl): Ar
     .map(right => ({ ...subject, right, pattern, acl: { resourceType, operation } }))
 }
 
-/** Returns the ACL that a rule belongs to; undefined for a native grant. */
+/** Returns the ACL that a rule was made from; undefined if the rule comes from a Catenary grant. */
 export function aclOf ({ user = ALL, pattern, acl }: Rule): Acl | undefined {
   return acl == null ? undefined : { user, pattern, ...acl }
 }
@@ -74,12 +77,18 @@ export function whyNotAcl ({ user, pattern, resourceType, operation }: Acl): str
   return resourceType === RESOURCE_TYPES.cluster && pattern !== ALL ? 'There is only one cluster' : undefined
 }
 
-/** Returns the pattern on which the author of an ACL must be an admin. Only a topic's name is that of a stream. */
+/**
+ * Returns the streams of which the author of an ACL must be an admin. For a topic, the ACL's pattern names streams
+ * directly. The name of any other resource is treated as a prefix.
+ */
 export function scopeOf ({ resourceType, pattern }: Acl): string {
   return resourceType === RESOURCE_TYPES.topic || pattern.endsWith(ALL) ? pattern : pattern + ALL
 }
 
-/** The patterns for which a peer may change ACLs: it is their admin by name, by a rule, and without an end. */
+/**
+ * The stream patterns for which a peer may change ACLs. It must be an admin of them through a rule that names the peer
+ * and never expires. A stream's own list of admins doesn't count.
+ */
 export class AdminScope {
   readonly #patterns: readonly string[]
 

@@ -6,11 +6,14 @@ import { concat, fromText, peerIdOfKey, sha256 } from '../chain/index.js'
 
 /** the built-in key group of all users, however they have logged in */
 export const USERS = '@users'
-/** what a user's name follows in a subject, as in Kafka's principals */
+/** the prefix of a user's name in the subject of a grant, as in Kafka's principals */
 export const USER_PREFIX = 'User:'
 export const USER_NAME_BYTES_MAX = 1024
 
-/** Finding a key that begins with these 12 bytes takes 2⁹⁶ attempts. */
+/**
+ * Every user's peer id is made from a public key that begins with these 12 bytes. Finding a private key for such a
+ * public key takes 2⁹⁶ attempts.
+ */
 const KEY_PREFIX = fromText('catenary/usr')
 const HASH_PART_BYTES = 20
 const FIRST_ID = idOf(new Uint8Array(HASH_PART_BYTES))
@@ -49,7 +52,10 @@ export function userNameIn (subject: string): string | undefined {
   return subject.startsWith(USER_PREFIX) && isUserName(name) ? name : undefined
 }
 
-/** Returns a subject as rules have it: the peer id and the name for `User:billing`, and {@link USERS} for `User:*`. */
+/**
+ * Converts a subject to the form that rules store. `User:billing` becomes the user's peer id and name, and `User:*`
+ * becomes {@link USERS}. Other subjects stay as they are.
+ */
 export function resolveSubject (subject: string): { readonly subject: string, readonly user?: string } {
   const user = userNameIn(subject)
   if (user == null) {

@@ -1,4 +1,7 @@
-/** Decides whether a shard votes for a seal that changes its stream. Pure. */
+/**
+ * Decides whether a shard votes for a seal that changes its stream, such as a trim or new settings. This file does no
+ * I/O.
+ */
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../../base/errors.js'
 import {
   areSameKeys,
@@ -32,7 +35,7 @@ import type { ListedSegment } from '../sealed/segment-list.js'
 export interface Allowance {
   readonly trimBefore?: Height
   readonly change?: SettingsChange
-  /** the generation that this node has audited */
+  /** the result of a compaction that this node has checked itself */
   readonly generation?: CheckedGeneration | undefined
 }
 
@@ -44,13 +47,16 @@ export interface VoterView {
   /** returns the incarnation that a node has reported to the voter, which the catalog may not have yet */
   readonly incarnationOf: (peer: string) => string | undefined
   readonly partitions: number
-  /** the catalog has an admin's order to lock all partitions of the stream */
+  /** true if the catalog has an admin's order to lock all partitions of the stream */
   readonly isLockOrdered?: boolean
   readonly recoveryKeys: readonly string[]
-  /** the seal's request, whose signature is valid */
+  /** the admin's request in the seal, whose signature was already verified */
   readonly request?: StreamRequest | undefined
   readonly may: (peer: string, right: 'lock' | 'trim' | 'alter') => boolean
-  /** the segment with the number from which the seal keeps the stream, unless that is the successor */
+  /**
+   * for a trim: the first segment that the seal would keep, as this node knows it; undefined if that is the next
+   * segment
+   */
   readonly kept?: Pick<ListedSegment, 'segment' | 'baseHeight' | keyof Boundary> | undefined
   /** the time of the last block below the seal's `dataEnd`, if the voter knows that it is committed */
   readonly lastTimestamp?: Timestamp | undefined
@@ -62,7 +68,10 @@ type ContinuingSeal = Seal & { readonly successor: Descriptor }
 
 type Rule = (sealed: EndingSegment, seal: ContinuingSeal, view: VoterView) => CatenaryError | undefined
 
-/** Returns why a shard doesn't vote for a seal; undefined if it does. A `BusyError` means that its view may change. */
+/**
+ * Returns why a shard doesn't vote for a seal; undefined if it does. A `BusyError` means that the shard may still vote
+ * for it later, when it knows more.
+ */
 export function whyNotChange (sealed: EndingSegment, seal: Seal, view: VoterView): CatenaryError | undefined {
   if (view.isLockOrdered === true && seal.successor == null && seal.request == null) {
     return undefined
@@ -91,7 +100,8 @@ function whyNotRequest (
     return new NotAllowedError(author, right, name, 'admin')
   }
 
-  // a recovery may use the numbers of lost segments again
+  // A request counts only once, and only for the history that it was signed for. Its `gaps` must match too, because a
+  // recovery may use the numbers of lost segments again.
   return request.number < requestsFrom || request.number > number || request.gaps !== (lastRecovery?.gaps ?? 0)
     ? new BusyError(`The request for segment ${request.number} of ${name} was used or overtaken. Sign a new one`)
     : undefined
@@ -111,7 +121,8 @@ const RULES: Record<ChangeKind, Rule> = {
   lock: whyNotLock,
 
   shards ({ descriptor: { shards, settings } }, { successor }, { members, wasRemoved, incarnationOf }) {
-    // an early state of the catalog has few members, of which one would be enough
+    // A node that has read only the beginning of the catalog knows few members, and would accept too few shards. So it
+    // refuses until it knows all present shards.
     const unknown = shards.find(({ peerId }) => !wasRemoved(peerId) && members.every(one => one.peerId !== peerId))
     const reason = unknown == null
       ? whyNotShards(

@@ -31,9 +31,9 @@ import type { SealHistory } from '../sealed/seal-history.js'
 import type { Allowance, VoterView } from './change-rules.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
-/** how long a master waits for votes, in ms. Its writers wait as well */
+/** how long a master waits for votes, in ms. The stream's writers wait during that time too */
 const COLLECT_MS = 3_000
-/** how long a voter that lags waits for its shard, and then for the catalog, in ms */
+/** how long a lagging voter waits for its shard to catch up, and then again for its catalog, in ms */
 const CATCH_UP_MS = 1_000
 const LOOK_EVERY_MS = 5
 
@@ -76,7 +76,8 @@ export class SealVoter {
     if (shard == null) {
       throw new BusyError(`This node has no open shard of segment ${segment}`)
     }
-    // an outdated catalog would bring back recovery keys that were withdrawn
+    // Before it refuses, the voter catches up with the catalog and checks again. For a change of the recovery keys it
+    // always catches up, because an outdated catalog could approve keys that were withdrawn since.
     if (
       changesOf(shard, seal).includes('recoveryKeys') ||
       whyNotChange(shard, seal, await this.#view(shard, seal)) != null
@@ -163,12 +164,15 @@ export class SealVoter {
   }
 }
 
-/** Returns true for a refusal that no repetition changes. */
+/** Returns true for a refusal that is permanent, so that asking again is useless. */
 function isVerdict (err: Error): boolean {
   return err instanceof NotAllowedError || err instanceof InvalidArgumentError || err instanceof UpgradeNeededError
 }
 
-/** Returns the time of the block below a height. Undefined if it isn't committed: the master could replace it. */
+/**
+ * Returns the time of the block below a height. It is undefined if that block isn't committed, because the master could
+ * still replace it.
+ */
 function committedTimeBelow ({ descriptor, store, commitEnd }: VotingShard, end: Height): Timestamp | undefined {
   if (end > commitEnd) {
     return undefined

@@ -1,7 +1,9 @@
 /**
- * Keeps the streams that this node masters within their storage quotas. Every seal updates a stream's account, whatever
- * its reason. If the quota doesn't cover the new segment, the stream only takes what it was granted before, and then
- * only tombstones and the records of committed transactions.
+ * Keeps the streams that this node masters within their storage quotas.
+ *
+ * Every seal updates a stream's account, whatever the reason for the seal. If the quota doesn't cover the new segment,
+ * the stream accepts appends only until it has used the storage that it was granted before. After that, it accepts only
+ * tombstones, so that users can free space, and the records of transactions that are already committed.
  */
 import { BusyError, QuotaError } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
@@ -14,7 +16,10 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 import type { StreamBytes } from './stream-bytes.js'
 
 const ACCOUNTS_MAX = 65_536
-/** how long staged bytes count unless their coordinator reports them again, in ms */
+/**
+ * how long the bytes of unfinished transactions count against a quota, in ms, unless their coordinator reports them
+ * again
+ */
 const STAGED_MS = 30_000
 const REPEAT_AFTER_MS = 10
 
@@ -38,10 +43,16 @@ export interface StreamAccountsOptions {
 
 interface Account {
   readonly quota: StorageQuota
-  /** by coordinator: the bytes of one copy that its transactions haven't written yet */
+  /**
+   * for each coordinator of transactions: the bytes of one copy that it has accepted for this stream, but not written
+   * yet
+   */
   readonly staged: Map<StreamId, { readonly bytes: number, readonly untilMs: number }>
   readonly updating: SingleFlight
-  /** set while the quota refuses more storage. The ends count all bytes of frames that the stream has ever had */
+  /**
+   * Set while the quota refuses more storage. Appends are accepted up to `end`, and tombstones up to `tombstonesEnd`.
+   * Both count all bytes of frames that the stream has ever had.
+   */
   limit?: { readonly over: QuotaError, end: number, readonly tombstonesEnd: number } | undefined
 }
 
@@ -53,19 +64,22 @@ export class StreamAccounts {
     this.#options = options
   }
 
-  /** Charges a stream for its open segment, or returns what a trim has freed. */
+  /** Updates a stream's account: charges it for its open segment, or gives back the storage that a trim has freed. */
   async update (stream: StreamId): Promise<void> {
     await this.#accountOf(stream)?.updating.run()
   }
 
-  /** Returns undefined if the master may place a frame now. Otherwise asks the quota again, and returns the error. */
+  /**
+   * Returns undefined if the master may append a frame now. Otherwise it asks for more storage, and resolves with the
+   * error for this append. If storage was granted, that error tells the writer to send the frame again.
+   */
   refusal (owner: SegmentOwner, request: AppendRequest): Promise<Error> | undefined {
     const account = this.#accounts.size === 0 ? undefined : this.#accounts.get(owner.stream)
     const end = endOf(owner) + (request.batchBytes ?? request.frame.length)
     if (account?.limit == null || end <= account.limit.end || isExempt(owner, request, account)) {
       return undefined
     }
-    account.limit.end = 0 // a smaller frame must not overtake this one
+    account.limit.end = 0 // All later frames are refused too, so that a smaller frame doesn't overtake this frame.
     const { over } = account.limit
 
     return account.updating.run().then(() =>
@@ -74,8 +88,8 @@ export class StreamAccounts {
   }
 
   /**
-   * Reserves the next segment, as `StreamBytes.withNext` counts it. Returns true if that exceeds the quota, but an
-   * append that can't be refused waits for it.
+   * Reserves storage for the next segment, as `StreamBytes.withNext` counts it. Returns false if the quota covers it.
+   * Returns true if it exceeds the quota, but is needed for a waiting append that can't be refused.
    *
    * @throws {QuotaError}
    */
@@ -88,7 +102,9 @@ export class StreamAccounts {
     }
     const isAwaited = (): boolean => owner.sealing.parked.some(({ request }) => isExempt(owner, request, account))
     if (settings == null && isAwaited()) {
-      await this.#limit(owner, account, over) // it applies to the other appends that wait, and to tombstones
+      // The limit refuses the other waiting appends. It also restricts tombstones, so the waiting appends are checked
+      // again.
+      await this.#limit(owner, account, over)
       if (isAwaited()) {
         return true
       }
@@ -161,7 +177,10 @@ export class StreamAccounts {
     }
   }
 
-  /** A tombstone is no larger than its record, so twice the granted storage is enough to delete every key. */
+  /**
+   * Limits the stream to the storage that it was granted. Tombstones may use as much again. That is enough to delete
+   * every key, because a tombstone is no larger than its record.
+   */
   async #limit (owner: SegmentOwner, account: Account, over: QuotaError): Promise<void> {
     const { bytes } = this.#options
     const { replication } = owner.descriptor.settings
@@ -184,7 +203,10 @@ function endOf ({ descriptor: { baseBytes = 0 }, store }: SegmentOwner): number 
   return baseBytes + store.usedBytes
 }
 
-/** The append service has verified the producer of a frame with a sequence, and the format of its records. */
+/**
+ * Returns true for an append that the quota doesn't refuse: records of a committed transaction, or tombstones within
+ * their own limit. The append service has already verified the frame's producer and the format of its records.
+ */
 function isExempt (owner: SegmentOwner, { frame }: AppendRequest, { limit }: Account): boolean {
   return (frame.sequence !== 0 && isCoordinatorProducer(toHex(frame.producer))) ||
     (owner.descriptor.settings.compact != null && endOf(owner) + frame.length <= (limit?.tombstonesEnd ?? Infinity) &&

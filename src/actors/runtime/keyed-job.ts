@@ -5,25 +5,32 @@ import type { Logger } from '../../base/log.js'
 import type { JobOptions } from './job.js'
 
 export interface KeyedJobSchedule {
-  /** interval between two looks at which keys are due, in ms */
+  /** interval between two calls of `due`, in ms */
   readonly everyMs: number
   /** most keys in progress @default Infinity */
   readonly concurrency?: number
-  /** the pauses of a key whose work has failed or is unfinished @default until the next look */
+  /** how long a key pauses after its work has failed or is unfinished @default until the next look */
   readonly retry?: BackoffOptions
-  /** keys begin in the order of `due`. Otherwise they take turns, so that no key keeps the others waiting */
+  /**
+   * true if keys begin in the order in which `due` returns them. Otherwise they take turns, so that no key keeps the
+   * others waiting
+   */
   readonly isPrioritized?: boolean
 }
 
-/** After `more`, the job looks for due keys immediately. After `unfinished`, the key pauses, but nothing is logged. */
+/**
+ * The result of one key's work. After `more`, the job immediately looks for due keys again. After `unfinished`, the key
+ * pauses as after a failure, but nothing is logged.
+ */
 export type WorkOutcome = 'done' | 'more' | 'unfinished'
 
 /**
- * A job with separate work for each of many keys, such as streams. It works on a key once at a time, and on a limited
- * number of keys concurrently. A key whose work fails is logged, and pauses without delaying the others.
+ * A job with separate work for each of many keys, such as streams. It works on a limited number of keys concurrently,
+ * and never twice on the same key at the same time. A key whose work fails is logged, and pauses without delaying the
+ * others.
  */
 export abstract class KeyedJob<K> extends Job {
-  /** Reset a key's pause if there is a reason to expect success now. */
+  /** the pauses of failed keys. A subclass resets a key's pause if it has a reason to expect success now */
   protected readonly pauses: Backoffs<K>
   readonly #schedule: KeyedJobSchedule
   readonly #log: Logger
@@ -49,7 +56,7 @@ export abstract class KeyedJob<K> extends Job {
   /** Does a key's work. The key was due at the last look, but may no longer be. */
   protected abstract work (key: K, signal: AbortSignal): Promise<WorkOutcome>
 
-  /** Returns the words after "could not" in the log line of a failure. */
+  /** Describes a key's work for the log line "could not …, will retry". */
   protected abstract describe (key: K): string
 
   /** Limits a key's next pause. @param err - undefined if the work is unfinished */

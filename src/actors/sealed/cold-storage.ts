@@ -6,12 +6,15 @@ export interface SealedSegment extends DescribedSegment {
   readonly seal: CertifiedSeal
 }
 
-/** The reader for which something is loaded. */
+/** The reader on whose behalf archived data is loaded. */
 export interface ColdReader {
   readonly peer: string
-  /** is called before a whole object is read for it, with its size in bytes; throws if the reader may not */
+  /**
+   * called with the size in bytes before a whole object is read for this reader. It throws if the reader's quota
+   * doesn't allow that
+   */
   readonly charge?: (bytes: number) => void
-  /** how long it waits for a load, in ms @default 2_000 */
+  /** how long the reader waits for data from the archive, in ms @default 2_000 */
   readonly waitMs?: number | undefined
 }
 

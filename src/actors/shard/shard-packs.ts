@@ -1,4 +1,7 @@
-/** Packs the frames that a master places, and keeps a shard's newest packs for its followers and readers. */
+/**
+ * Compresses the frames that a master appends into packs, and keeps a shard's newest packs in memory for its followers
+ * and readers.
+ */
 import { LRUCache } from 'lru-cache'
 import {
   BlockKind,
@@ -18,10 +21,16 @@ import type { Frame, Settings } from '../../chain/index.js'
 const RECENT_BYTES_MAX = 16 * 1024 * 1024
 /** the memory of an entry, besides its bytes */
 const ENTRY_BYTES = 512
-/** a follower that gets at least this many bytes of frames without a pack is catching up */
+/**
+ * If one message to a follower has at least this many bytes of frames without packs, the follower is catching up. The
+ * frames are then packed for the transfer.
+ */
 const CATCH_UP_BYTES_MIN = 32 * 1024
 
-/** The packs of a node's newest frames, by their last hash. It has to be cleared when an erasure becomes due. */
+/**
+ * The packs of a node's newest frames, by their last hash. This cache has to be cleared when an erasure becomes due,
+ * because it may have the erased data.
+ */
 export type RecentPacks = LRUCache<string, Pack>
 
 export function recentPacks (): RecentPacks {
@@ -29,7 +38,7 @@ export function recentPacks (): RecentPacks {
 }
 
 export class ShardPacks {
-  /** the codec of the last frame of data; undefined if that isn't to be packed */
+  /** the codec of the last data frame; undefined if that frame isn't compressed */
   codec: Codec | undefined
   readonly #settings: Settings
   readonly #recent: RecentPacks
@@ -43,7 +52,8 @@ export class ShardPacks {
   /**
    * Notes a frame before it is written.
    *
-   * @param isOwn - this shard has just placed it, so it decides on the frame's `codec` and `pack`
+   * @param isOwn - true if this shard has just appended the frame as master. It then sets the frame's `codec` and
+   * `pack`
    */
   add (frame: Frame, isOwn: boolean): void {
     if (frame.kind !== BlockKind.data) {
@@ -59,7 +69,10 @@ export class ShardPacks {
     }
   }
 
-  /** Returns frames of this shard, with the recent packs in their places; undefined if it never had a pack. */
+  /**
+   * Splits bytes into frames, and replaces each frame by its pack if that is still in memory. Returns undefined if this
+   * shard has never had a pack.
+   */
   partsOf (frames: Uint8Array): Array<Pack | Frame> | undefined {
     return !this.#hasPacks ? undefined : Array.from(
       headersOf(frames),
@@ -67,7 +80,10 @@ export class ShardPacks {
     )
   }
 
-  /** Returns what a follower gets for the frames of an Append. Each pack is a piece of its own. */
+  /**
+   * Returns the bytes to send to a follower for these frames, with packs in place of frames where possible. Each pack
+   * is a piece of its own.
+   */
   toSend (pieces: Uint8Array[]): Uint8Array[] {
     const { codec } = this
     if (!this.#hasPacks && codec == null) {

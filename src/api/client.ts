@@ -39,9 +39,9 @@ export class Client extends CoreClient<Stream> {
   }
 
   /**
-   * Writes to several streams, and acknowledges a group's blocks, completely or not at all. `work` collects that, and
-   * nothing is sent if it throws. Resolves when all records can be read. A reader may see those of one stream a moment
-   * before those of another.
+   * Writes to several streams, and acknowledges a group's blocks, completely or not at all. The function `work` adds
+   * the appends and acknowledgements to the transaction. Nothing is sent if it throws. Resolves when all records can be
+   * read. A reader may see those of one stream a moment before those of another.
    *
    * @throws {KeyConflictError} if a condition of `tx.append` fails: nothing was written
    * @throws {LeaseLostError} if another transaction or member has acknowledged one of the blocks
@@ -54,8 +54,8 @@ export class Client extends CoreClient<Stream> {
   }
 
   /**
-   * Counts the copies of streams that exist on the nodes that are up, and reports a zone that has a majority of them.
-   * Each partition has its own count. Streams that the client may not find are left out.
+   * Counts the copies of streams that exist on the nodes that are up, and reports if one zone has a majority of a
+   * stream's copies. Each partition has its own count. Streams that the client may not find are left out.
    *
    * @throws {NotAllowedError} without any permission; {@link ClusterUnavailableError} if no node answers
    */

@@ -27,8 +27,8 @@ import type { TableData } from '../features/tables/client/table.js'
  * A stream with all its partitions, or one of them. Returned by `Client`. Records with the same key go to the same
  * partition, and keep their order. Writers, readers, groups and pipelines continue when partitions are added.
  *
- * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` work while the stream has one,
- * and on each of `partitions`.
+ * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` only work on a stream with a
+ * single partition, or on an element of `partitions`.
  */
 export class Stream extends CoreStream {
   #table: Table | undefined
@@ -65,7 +65,9 @@ export class Stream extends CoreStream {
       const all = this.parts.all.map(({ settings }) => settings)
       const keyIndex = all.some(one => one.keyIndex === true)
       const placedKeys = all.every(one => one.placedKeys === true)
-      // masters accept any key until they have the setting, so all other changes wait for a second check
+      // The keys were checked above, but masters accept misplaced keys until they have the setting. So the setting is
+      // applied first, and the keys are checked again before any other change is made. If that check fails, the setting
+      // is taken back.
       try {
         await super.alter({ keyIndex: true, placedKeys: true }, options)
         await this.#placement.check(signal)
@@ -89,7 +91,8 @@ export class Stream extends CoreStream {
   override async eraseKey (key: TableData, options?: EraseKeyOptions): Promise<StreamErasure[]> {
     const erase = async (): Promise<StreamErasure[]> => await super.eraseKey(key, options)
 
-    // otherwise it could find and erase what a later call of the table writes
+    // The erasure takes its turn among the table's calls. Otherwise it could find and erase a record that a later call
+    // of the table writes.
     return this.settings.keyIndex === true && !this.parts.isFixed
       ? await this.table().inTurn(recordKey.needed.check(key, 'eraseKey: key'), signalOf(options), erase)
       : await erase()
@@ -112,7 +115,7 @@ export class Stream extends CoreStream {
 
   /**
    * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed. The counts
-   * are sums of all partitions, and the horizon is that of the first.
+   * are sums of all partitions, and the horizon is that of the first partition.
    *
    * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
    * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result
@@ -123,9 +126,12 @@ export class Stream extends CoreStream {
   }
 
   /**
-   * Writes the result of `map` for each block to another stream, of this or another cluster: exactly once, and in the
-   * order of each key, even if the pipeline is stopped, killed and restarted, or runs several times. Resolves when this
-   * stream has ended or the signal aborts. The target can't get more partitions afterwards.
+   * Writes the result of `map` for each block to another stream, of this or another cluster. Each result is written
+   * exactly once, and the records of each key keep their order. That holds even if the pipeline is killed and
+   * restarted, or runs in several processes.
+   *
+   * Resolves when this stream is locked and completely copied, or when the signal aborts. The target can't get more
+   * partitions afterwards.
    *
    * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
    * @throws {TrimmedError} if the next block was trimmed

@@ -25,7 +25,7 @@ export async function createNode (options: NodeOptions): Promise<Node> {
   return await startNode(checked, Client, async announced => {
     const secret = kafkaSecret == null ? undefined : await readSecret(kafkaSecret)
     const features = [...nodeFeatures(archiveStore), passwords(secret)]
-    // these two are loaded only if they are used, which shortens a start
+    // The console and the Kafka gateway are loaded only if they are used, which shortens the node's start.
     if (console != null) {
       const { webConsole } = await import('../../features/console/feature.js')
       features.push(webConsole(console, checked))

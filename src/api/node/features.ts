@@ -8,7 +8,7 @@ import type { ObjectStore } from '../../features/archive/store/object-store.js'
 import type { Feature } from '../../node/feature.js'
 
 /**
- * Returns the features that every node has, each after those that it uses.
+ * Returns the features that every node has, in an order in which each feature follows the features that it uses.
  *
  * @param archiveStore - the store of the cluster's archive, which the node closes
  */

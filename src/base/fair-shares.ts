@@ -8,9 +8,9 @@ export interface ShareLimits {
 }
 
 /**
- * Divides a resource among users. A user gets more of the shared part only if it then has no more than what is left
- * now, so none can take all. A few users together can take nearly all, and the reserve keeps them from shutting the
- * others out.
+ * Divides a resource among users, so that no user can take all of it. A user gets more of the shared part only if its
+ * own total stays below the amount that is still free. Several users together can still take nearly all of the shared
+ * part. The reserve then serves users that have little, so that they aren't shut out.
  */
 export class FairShares {
   readonly #limits: ShareLimits
@@ -39,7 +39,7 @@ export class FairShares {
       (held <= reservePerUser ? this.#total + growth <= shared + reserve : held <= shared - this.#total)
   }
 
-  /** Charges a user an amount, whether it is admitted or not. A negative one releases it. */
+  /** Charges a user an amount, whether it is admitted or not. A negative amount is released. */
   add (user: string, amount: number): void {
     const held = (this.#held.get(user) ?? 0) + amount
     this.#total += amount

@@ -1,4 +1,7 @@
-/** Returns the first index for which `test` holds, or else `count`. It must hold for all later ones too. */
+/**
+ * Finds the first index below `count` for which `test` holds, by a binary search. Returns `count` if there is none.
+ * Once `test` holds for an index, it must hold for all later indexes too.
+ */
 export function firstIndex (count: number, test: (index: number) => boolean): number {
   let low = 0
   let high = count

@@ -1,6 +1,8 @@
 /**
- * The cluster's level decides which features its nodes may use (`docs/operations/upgrades.md`). Decoders report the
- * features that they meet, and their callers compare those with the level.
+ * The cluster's level decides which features its nodes may use (`docs/operations/upgrades.md`).
+ *
+ * While a decoder reads a message, it calls `needsLevel` for each field that belongs to a higher level. The caller
+ * wraps the decoding in `withNeed` to learn the highest such level, and compares that with the cluster's level.
  */
 import { BusyError, ProtocolError, UpgradeNeededError } from './errors.js'
 import { VERSION } from './version.js'
@@ -9,7 +11,7 @@ import { VERSION } from './version.js'
 export const LEVEL_MIN: number = 1
 /** the highest level that this build supports */
 export const LEVEL_MAX: number = 2
-/** what a node reports to the catalog */
+/** the version and the supported levels of this build, which a node reports to the catalog */
 export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
 
 /**
@@ -27,7 +29,7 @@ export interface ClusterLevel {
   recheck(): Promise<void>
 }
 
-/** Accepts everything that this build knows. */
+/** A view of the level that accepts every feature of this build. */
 export const ANY_LEVEL: ClusterLevel = { catalog: { level: LEVEL_MAX }, recheck: async () => {} }
 
 /** the highest need since the innermost `withNeed` began */
@@ -41,10 +43,11 @@ export function needsLevel (name: string, level: number): void {
 }
 
 /**
- * Runs a synchronous function, and returns its result with the highest need of everything that it has decoded, also
- * of messages inside fields of bytes.
+ * Runs a synchronous function that decodes messages. Returns its result, and the highest level that anything decoded
+ * has needed. That includes nested messages which the function decodes from fields of bytes.
  *
- * @throws {UpgradeNeededError} if a message is incomplete without its unknown field, like the request of a new call
+ * @throws {UpgradeNeededError} if a message is invalid only because this build doesn't know one of its fields, as in
+ * the request for a newer call
  */
 export function withNeed<T> (decode: () => T): [T, LevelNeed | undefined] {
   const outer = highest
@@ -52,7 +55,8 @@ export function withNeed<T> (decode: () => T): [T, LevelNeed | undefined] {
   try {
     return [decode(), highest]
   } catch (err) {
-    // an error with a cause is about bytes that aren't protobuf
+    // A `ProtocolError` with a cause means that the bytes aren't protobuf at all. Without a cause, an unknown field may
+    // explain the error.
     throw err instanceof ProtocolError && err.cause == null ? whyAbove(highest, LEVEL_MAX) ?? err : err
   } finally {
     if (outer != null) {
@@ -61,7 +65,11 @@ export function withNeed<T> (decode: () => T): [T, LevelNeed | undefined] {
   }
 }
 
-/** Returns what `decode` returns. @throws {UpgradeNeededError} if that is above the level, or unknown */
+/**
+ * Returns what `decode` returns.
+ *
+ * @throws {UpgradeNeededError} if the decoded data needs a higher level, or has unknown fields
+ */
 export function strictly<T> (decode: () => T, level = LEVEL_MAX): T {
   const [value, need] = withNeed(decode)
   checkNeed(need, level)
@@ -69,7 +77,11 @@ export function strictly<T> (decode: () => T, level = LEVEL_MAX): T {
   return value
 }
 
-/** Resolves if the cluster's level is enough. @throws {UpgradeNeededError} only after the node has caught up */
+/**
+ * Resolves if the cluster's level is enough.
+ *
+ * @throws {UpgradeNeededError} if the level is still too low after the node has caught up with the catalog
+ */
 export async function demandLevel (need: LevelNeed, cluster: ClusterLevel): Promise<void> {
   if (need.level > cluster.catalog.level && need.level <= LEVEL_MAX) {
     await cluster.recheck()
@@ -77,7 +89,12 @@ export async function demandLevel (need: LevelNeed, cluster: ClusterLevel): Prom
   checkNeed(need, cluster.catalog.level)
 }
 
-/** Like `demandLevel`, for a call that later ones may overtake meanwhile. @throws {BusyError} if it can be repeated */
+/**
+ * Like `demandLevel`, but always rejects. Use it for a call that must keep its order: later calls may overtake it while
+ * the node catches up, so the client has to send it again.
+ *
+ * @throws {BusyError} if the level is enough now
+ */
 export async function refuseAbove (need: LevelNeed, cluster: ClusterLevel): Promise<never> {
   await demandLevel(need, cluster)
   throw new BusyError("The cluster's level was just raised")

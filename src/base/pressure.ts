@@ -1,6 +1,6 @@
 /**
- * The one signal by which a node knows that it has more work than CPU time: how late its timers are. Admission,
- * background work and reports all read it.
+ * Tells a node whether it has more work than CPU time, by measuring how late its timers fire. This is the node's only
+ * signal for that. The admission of requests, background work and status reports all use it.
  */
 import type { Clock } from './clock.js'
 
@@ -11,11 +11,11 @@ const IDLE_SAMPLE_MS = 450
 const WEIGHT = 1 / 8
 /** most that one sample counts, in ms, so that a single stall isn't taken for overload */
 const SAMPLE_MS_MAX = 120
-/** average delay from which the node is late, in ms */
+/** the average delay of timers from which the node counts as late, in ms */
 const LATE_MS = 20
-/** how long overload lasts after its last sign, in ms */
+/** how long the node still counts as overloaded after it was last late, in ms */
 const CALM_MS = 1_000
-/** how long overload lasts before operators see it, in ms: a burst is no reason to act */
+/** how long overload must last before it is reported to operators, in ms. A short burst is no reason for them to act */
 const REPORTED_AFTER_MS = 3_000
 
 export class Pressure {
@@ -44,7 +44,9 @@ export class Pressure {
     return this.isLate || this.#clock.nowMs() - this.#lateAtMs < CALM_MS
   }
 
-  /** how long the node has been overloaded, in whole ms; undefined unless that is several seconds */
+  /**
+   * how long the node has been overloaded, in whole ms; undefined unless the overload has lasted for several seconds
+   */
   get overloadedMs (): number | undefined {
     const ms = Math.floor(this.#clock.nowMs() - this.#beganMs)
 

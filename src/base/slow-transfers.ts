@@ -2,8 +2,8 @@
  * Keeps timers from expiring while a large message crosses a slow link. The time of such a transfer is excused: timers
  * don't count it, because the awaited answer is that message, or waits behind it on the same connection.
  *
- * A peer can't use this to hold a call without end. It earns time only at a minimum rate, and a timer has a limit on
- * the time that it excuses.
+ * A peer can't use this to delay a call forever. Time is only excused while bytes arrive at a minimum rate, and each
+ * timer excuses a limited time.
  */
 import { lruCache } from './lru-cache.js'
 import type { Clock } from './clock.js'
@@ -15,7 +15,7 @@ export const EXCUSED_MS_MAX = 130_000
 /** A message that arrives within this time isn't slow, in ms. So fast links never delay the detection of a failure. */
 export const SLOW_MESSAGE_MS = 50
 const PEERS_MAX = 4_096
-/** the key of the sum over all nodes */
+/** the key under which the excused time of all nodes together is kept */
 const ANY_NODE = ''
 
 /** Returns how long so many bytes take at the minimum rate, in ms. */
@@ -35,7 +35,10 @@ interface ExcusedTime {
   readonly untilMs: number
 }
 
-/** The slow transfers of a process, which is identified by its clock. */
+/**
+ * Records the slow transfers of one process. There is one instance for each clock, so that simulated nodes in one
+ * process each have their own.
+ */
 export class SlowTransfers {
   static readonly #all = new WeakMap<Clock, SlowTransfers>()
   readonly #clock: Clock
@@ -116,7 +119,7 @@ export class TransferAwareClock {
     return this.#clock.nowMs() - this.#excusedMs()
   }
 
-  /** Calls once after the time, unless the returned function is called before. */
+  /** Calls `call` once after `ms`, not counting slow transfers. The returned function cancels the timer. */
   after (ms: number, call: () => void): () => void {
     let disarm: () => void
     const wait = (waitMs: number): void => {

@@ -24,14 +24,23 @@ const BLOCK_BYTES_MAX = 128 * 1024
 const WINDOW_BITS_MIN = 10
 /** the largest window that every decoder should support (RFC 8878, section 3.1.1.1.2) */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024
-/** `fzstd` moves its window with each block. Moving this many bytes takes as long as decoding one. */
+/**
+ * `fzstd` copies its whole window for each block that it decodes. Copying this many bytes takes as long as decoding one
+ * byte.
+ */
 const MOVED_PER_BYTE = 64
-/** the work for its window that new data may cause `fzstd`, as the number of bytes that take as long to decode */
+/**
+ * The most time that `fzstd` may spend on copying its window for newly written data, expressed as the number of bytes
+ * that take as long to decode.
+ */
 const NEW_WORK_MAX = 8 * 1024 * 1024
-/** the same for stored data. Catenary 0.2.0 has kept frames with a block for each of 16,384 records */
+/**
+ * Like `NEW_WORK_MAX`, for data that is already stored. It is higher because Catenary 0.2.0 has stored zstd frames with
+ * one block for each of 16,384 records.
+ */
 export const STORED_WORK_MAX = 1024 * 1024 * 1024
 
-/** receives the addon's output, whose length isn't known before */
+/** a reused buffer for the addon's output, whose length isn't known in advance */
 let scratch: Uint8Array = new Uint8Array(0)
 
 /** Returns memory for the output of one call of the addon. The next call reuses it. */
@@ -44,7 +53,10 @@ export function scratchOf (bytes: number): Uint8Array {
   return scratch.subarray(0, bytes)
 }
 
-/** Overwrites the memory that codecs and packs reuse in this thread, which has records of their earlier calls. */
+/**
+ * Overwrites the buffers that codecs and packs reuse in this thread. They still contain records of earlier calls, which
+ * an erasure must destroy too.
+ */
 export function wipeWorkingMemory (): void {
   scratch.fill(0)
   scratch = new Uint8Array(0)
@@ -104,14 +116,18 @@ export function decompressWithoutAddon (
   return parts.length === 1 ? parts[0]! : concat(parts)
 }
 
-/** Returns the work that valid zstd data causes here beyond its size, as the number of bytes that take as long. */
+/**
+ * Returns the extra time that decoding valid zstd data takes on this platform, expressed as a number of decoded bytes.
+ * It is 0 unless `fzstd` is used.
+ */
 export function zstdWindowWork (bytes: Uint8Array, bytesMax: number): number {
   return canPack ? 0 : workOf(zstdFramesOf(bytes, bytesMax) ?? [])
 }
 
 /**
- * Returns true if the bytes are up to `framesMax` zstd frames that all decoders read alike, given that each has at most
- * `bytesMax` bytes: it needs no dictionary, and its window covers all of them without being too large for a consumer.
+ * Returns true if every zstd decoder can read these bytes, and gets the same result. They must be at most `framesMax`
+ * zstd frames, each of which decodes to at most `bytesMax` bytes. No frame may need a dictionary. Each frame's window
+ * must cover its whole content, and be small enough for every consumer.
  */
 export function isPortableZstd (bytes: Uint8Array, bytesMax: number, framesMax = 1): boolean {
   const frame = zstdFrameAt(bytes, 0, bytesMax)
@@ -145,7 +161,7 @@ export function decodeInJavaScript (frame: Uint8Array, bytesMax: number): Decomp
   return concat(blocks)
 }
 
-/** Calls a codec of the addon, which must exist. */
+/** Calls a codec of the addon. Only call this if the addon is loaded. */
 export function natively (codec: NativeCodecName, bytes: Uint8Array, bytesMax: number): Decompressed {
   const length = nativeCodecs![codec](bytes, scratchOf(bytesMax))
   if (length === -1) {
@@ -156,20 +172,24 @@ export function natively (codec: NativeCodecName, bytes: Uint8Array, bytesMax: n
 }
 
 function compressNatively (codec: 'zstd' | 'lz4', bytes: Uint8Array): Uint8Array {
-  // both store what they can't compress, with a few bytes for each block
+  // Both codecs store incompressible data as it is, with a few more bytes for each block. So this limit is always
+  // enough.
   return natively(codec, bytes, bytes.length + (bytes.length >>> 7) + 1024) as Uint8Array
 }
 
 interface ZstdFrame {
   readonly from: number
   readonly to: number
-  /** bytes of its content, if it states them */
+  /** the size of the frame's decoded content, if its header states that size */
   readonly size: number | undefined
   readonly hasDictionary: boolean
   readonly window: number
-  /** A window descriptor that is just large enough, if its own is larger: Java announces megabytes for any batch. */
+  /**
+   * A smaller window descriptor that still covers the content; undefined if the frame's own window is no larger than
+   * needed. Java clients announce megabytes for any batch, which a decoder would allocate.
+   */
   readonly enough: number | undefined
-  /** bytes that `fzstd` moves with that window */
+  /** the bytes that `fzstd` copies while it decodes the frame with the smaller window */
   readonly moved: number
 }
 
@@ -199,7 +219,7 @@ function zstdFrameAt (bytes: Uint8Array, from: number, bytesMax: number): ZstdFr
   const flags = littleEndian(bytes, from + 4, 1)
   const descriptor = littleEndian(bytes, from + 5, 1)
   const isWhole = (flags & 0x20) !== 0
-  const dictionaryBytes = (1 << (flags & 3)) >>> 1 // 0, 1, 2 or 4
+  const dictionaryBytes = (1 << (flags & 3)) >>> 1 // The result is 0, 1, 2 or 4.
   const sizeAt = from + 5 + (isWhole ? 0 : 1) + dictionaryBytes
   const sizeFlag = flags >>> 6
   const sizeBytes = sizeFlag === 0 && !isWhole ? 0 : 1 << sizeFlag

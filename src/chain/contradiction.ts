@@ -1,4 +1,4 @@
-/** Compares what the signatures in verified proofs state, to find the keys that have signed two histories. */
+/** Compares verified proofs, to find shards that have signed two different histories of the same segment. */
 import { toHex } from './bytes.js'
 import { chainOf } from './proof-blocks.js'
 import type { Certificate } from './certificate.js'
@@ -10,20 +10,26 @@ import type { Proof } from './proof.js'
 export interface SignedHistory {
   readonly certificate: Certificate
   readonly isSeal: boolean
-  /** the hash below each of these heights, in hex */
+  /** the hash of the block below each known height, in hex */
   readonly hashes: ReadonlyMap<Height, string>
 }
 
 /** Two certificates of a segment that can't both be true. */
 export interface Contradiction {
   readonly segment: SegmentId
-  /** the lowest height at which they are known to differ: they have other blocks there, or one has sealed before */
+  /**
+   * the lowest height at which the two histories are known to differ. They have different blocks there, or one history
+   * is already sealed
+   */
   readonly height: Height
   /** peer ids of the shards that have signed both; two majorities always share one */
   readonly signers: readonly string[]
 }
 
-/** Returns what the shards have signed in a verified proof. A recovery may replace blocks, so it doesn't count. */
+/**
+ * Returns what the shards have signed in a verified proof. Certificates of recoveries are left out, because a recovery
+ * may legitimately replace blocks.
+ */
 export function signedHistoriesOf (proof: Proof): SignedHistory[] {
   const { receipt, from, prevHash, seals, compacted } = proof
   const hashes = new Map([[from, toHex(prevHash)], [receipt.end, toHex(receipt.hash)]])
@@ -39,7 +45,10 @@ export function signedHistoriesOf (proof: Proof): SignedHistory[] {
   ].filter(({ certificate }) => certificate.recovered !== true && certificate.signatures.length > 0)
 }
 
-/** Returns the first contradiction; undefined if they show none, which doesn't prove that there is one history. */
+/**
+ * Returns the first contradiction between two sets of histories; undefined if none is found. Finding none doesn't prove
+ * that the histories are the same.
+ */
 export function contradictionOf (
   ones: readonly SignedHistory[],
   others: readonly SignedHistory[]
@@ -59,7 +68,9 @@ export function contradictionOf (
   return undefined
 }
 
-/** Returns the lowest height at which `other` has a block that `one` excludes, or else Infinity. */
+/**
+ * Returns the lowest height at which `other` has a block that contradicts the first history; Infinity if there is none.
+ */
 function firstDifference ({ certificate, isSeal, hashes }: SignedHistory, other: SignedHistory): Height {
   let height = isSeal && other.certificate.end > certificate.end ? certificate.end : Infinity
   for (const [end, hash] of hashes) {

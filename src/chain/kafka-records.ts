@@ -6,12 +6,15 @@ import { crc32c } from './native.js'
 import type { Content } from './settings.js'
 
 export const BATCH_HEADER_BYTES = 61
-/** bytes before those that the batch's length counts */
+/** the offset after a batch's length field. The length counts the bytes from here on */
 export const LENGTH_END = 12
 /** position of the attributes, where the part covered by the checksum begins */
 export const CRC_END = 21
 export const BATCH_MAGIC = 2
-/** some clients misread batches with times further apart, in ms */
+/**
+ * the largest difference between the times of two records in a batch, in ms. Some clients misread batches with a larger
+ * difference
+ */
 export const TIME_SPAN_MS_MAX = 2 ** 31 - 1
 
 const NO_VALUE = 1
@@ -20,13 +23,16 @@ const TIME_BYTES = 6
 const TIME_END = 2 ** 48
 /** most bytes that a record's own fields can need in a batch, besides those of its data */
 const RECORD_EXTRA_BYTES = 48
-/** a header's name or value takes one more byte in a batch only if it has at least this many */
+/**
+ * A header's name or value can take one more byte in a batch than in a Catenary record, but only if it has at least
+ * this many bytes.
+ */
 const LONG_FIELD_BYTES = 64
 
 /** Reads the fields of Kafka's records, one after the other. */
 export class RecordReader {
   readonly bytes: Uint8Array
-  /** undefined if the record has none */
+  /** the current record's time, in ms; undefined if the record has none */
   time: number | undefined
   /** half-open ranges of the current record; `keyFrom` and `valueFrom` are -1 for null */
   keyFrom = 0
@@ -42,7 +48,7 @@ export class RecordReader {
   /** @param malformed - creates the error for bytes that aren't records */
   constructor (bytes: Uint8Array, malformed: (what: string, isTime?: boolean) => Error) {
     this.#malformed = malformed
-    // parts of a Buffer take several times as long to create
+    // The bytes are wrapped in a plain `Uint8Array`, because `subarray` takes several times as long on a Buffer.
     this.bytes = new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   }
 
@@ -50,7 +56,7 @@ export class RecordReader {
     return this.bytes.length
   }
 
-  /** Moves to the record with this index, whose headers follow at `at`. */
+  /** Reads the next record, which must have this index. Afterwards, `at` is the position of the record's headers. */
   read (index: number, baseTime: number): void {
     if (index > 0) {
       this.#skipHeaders()
@@ -140,7 +146,7 @@ export class RecordReader {
   }
 }
 
-/** Bytes that grow, for one record or one batch after the other. */
+/** A growing buffer that is reused to encode one record or batch after the other. */
 export class Scratch {
   bytes: Uint8Array = new Uint8Array(1024)
   at = 0
@@ -170,7 +176,8 @@ export class Scratch {
       this.copy(bytes, nameFrom === -1 ? nameTo : nameFrom, nameTo)
       this.#optional(bytes, from, reader.at)
     }
-    reader.at = headersFrom // the reader checks them when it moves on
+    // The reader goes back to the headers, because it validates them when it moves to the next record.
+    reader.at = headersFrom
     if (valueFrom !== -1) {
       this.reserve(valueTo - valueFrom)
       this.copy(bytes, valueFrom, valueTo)
@@ -215,7 +222,7 @@ export class Scratch {
 }
 
 interface OpenBatch {
-  /** where it begins in the output */
+  /** the offset at which the batch begins in the output */
   readonly start: number
   readonly offset: number
   readonly count: number
@@ -238,7 +245,7 @@ export function endBatch (
   view.setInt32(23, to - offset - 1)
   view.setBigInt64(27, BigInt(base))
   view.setBigInt64(35, BigInt(latest))
-  view.setBigInt64(43, -1n) // producer, its epoch and sequence
+  view.setBigInt64(43, -1n) // The batch has no producer, epoch or sequence.
   view.setInt16(51, -1)
   view.setInt32(53, -1)
   view.setInt32(57, count)
@@ -306,7 +313,7 @@ export function addRecord (output: Scratch, data: Uint8Array, content: Content, 
 class FieldReader {
   readonly #bytes: Uint8Array
   at = 0
-  /** the last optional field; -1 if it is absent */
+  /** the range of the optional field that was read last. `from` is -1 if that field is absent */
   from = 0
   to = 0
 
@@ -345,7 +352,7 @@ function sizeOfField (from: number, to: number): number {
   return from === -1 ? 1 : sizeOf(to - from) + to - from
 }
 
-/** Returns the bytes of a signed number. */
+/** Returns how many bytes a signed number takes as a varint. */
 function sizeOf (value: number): number {
   let size = 1
   for (let left = value < 0 ? -value * 2 - 1 : value * 2; left > 0x7f; left = Math.floor(left / 0x80)) {

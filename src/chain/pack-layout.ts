@@ -12,7 +12,9 @@ export const PACK_MAGIC = 0x504e5443
 /** bytes of a pack's header */
 export const PACK_HEADER_BYTES = 36
 
-/** Length, count and height are where a frame has them. */
+/**
+ * The offsets of the fields in a pack's header. Length, count and height have the same offsets as in a frame's header.
+ */
 export const PACK_AT = {
   form: 4,
   codec: 5,
@@ -26,22 +28,24 @@ export const PACK_AT = {
   checksum: 32
 } as const
 
-/** what the blocks are in the pack's batch, by the pack's form; form 0 has no batch */
+/**
+ * the content type of a pack's Kafka batch, by the number in the header's field `form`. A pack of form 0 has no batch
+ */
 export const FORMS = [undefined, 'bytes', 'records'] as const
 
 /** A pack, with the fields of its header. */
 export class Pack {
-  /** always shorter than its frames, so every limit for frames also holds for packs */
+  /** the encoded pack. It is always shorter than its frames, so every size limit for frames also holds for packs */
   readonly bytes: Uint8Array
   /** height of the first block */
   readonly height: Height
   /** number of blocks */
   readonly count: number
-  /** bytes of the frames */
+  /** the size of the frames once they are unpacked */
   readonly framesBytes: number
   /** how the producer had compressed the records */
   readonly codec: Codec
-  /** what the blocks are in its batch; undefined if it has no batch */
+  /** the content type of the blocks in the pack's Kafka batch; undefined if the pack has no batch */
   readonly content: Content | undefined
 
   /** Doesn't check `bytes`: use `parsePack` for untrusted bytes. */
@@ -66,7 +70,10 @@ export class Pack {
   }
 }
 
-/** Returns the most bytes that Kafka's records can take for frames of this length: only long headers grow, by 1/64. */
+/**
+ * Returns the most bytes that frames of this length can take as Kafka records. Only long headers grow in that
+ * conversion, by at most 1/64.
+ */
 export function recordsBytesMax (framesBytes: number): number {
   return framesBytes + (framesBytes >>> 6)
 }

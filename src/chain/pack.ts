@@ -1,7 +1,10 @@
 /**
- * A pack is a lossless encoding of consecutive frames (`docs/reference/formats.md`): a header, the frames' headers and
- * seeds, and their blocks as one of Kafka's record batches with zstd. Frames that don't fit this form are compressed as
- * they are. Hashes don't cover packs: the frames that come out of one are parsed and verified like any others.
+ * A pack is a compressed, lossless encoding of consecutive frames (`docs/reference/formats.md`). It has three sections:
+ * a header, the side, and the blocks as a Kafka record batch with zstd, which Kafka's consumers can get unchanged. The
+ * side has what such a batch can't hold: the frames' headers, and the seeds of their salts. Frames that don't fit into
+ * a batch are compressed as they are.
+ *
+ * No hash covers a pack. The frames that come out of a pack are parsed and verified like any other frames.
  */
 import { invariant } from '../base/errors.js'
 import { bytesEqual, concat } from './bytes.js'
@@ -31,18 +34,21 @@ export { Pack, PACK_HEADER_BYTES } from './pack-layout.js'
 export { fitsBatch } from './pure-pack.js'
 
 export interface PackOptions {
-  /** that of the stream; without it, the pack has no batch */
+  /** the stream's content type. Without it, the pack gets no Kafka batch */
   readonly content: Content | undefined
   /** @default Codec.zstd */
   readonly codec?: Codec
-  /** The records that a producer sent, decompressed and as they came. If the frames give the same, they are reused. */
+  /**
+   * The Kafka records that a producer has sent, both decompressed and as zstd. If the frames convert to the same
+   * records, the producer's zstd data is reused instead of compressing again.
+   */
   readonly sent?: { readonly plain: Uint8Array, readonly zstd: Uint8Array } | undefined
 }
 
 /**
  * Packs valid, consecutive frames of at most 1 MiB, or a large frame, into new memory. Returns undefined if the pack
- * wouldn't be smaller than they are, or if this platform can't pack.
- * `withAddon` is false to compare both implementations.
+ * wouldn't be smaller than they are, or if this platform can't pack. Tests set `withAddon` to false, to compare the
+ * native implementation with the one in JavaScript.
  */
 export function packFrames (frames: Uint8Array, options: PackOptions, withAddon = true): Pack | undefined {
   const { codec = Codec.zstd } = options
@@ -86,8 +92,9 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
 }
 
 /**
- * Returns the pack of a frame that `fillFrame` has placed, in new memory, given its pack from before. The frame's
- * blocks and salts must not have changed. A pack with a batch isn't compressed again.
+ * Updates a producer's pack after `fillFrame` has given its frame a height and a time, and returns the result in new
+ * memory. The frame's blocks and salts must not have changed. A pack with a batch is only patched, and not compressed
+ * again.
  */
 export function placePack (pack: Pack, frame: Frame): Pack | undefined {
   invariant(pack.count === frame.count && pack.framesBytes === frame.length, () => `another pack at ${frame.height}`)
@@ -101,7 +108,7 @@ export function placePack (pack: Pack, frame: Frame): Pack | undefined {
   side.set(fieldsOf(frame), ENTRY_AT.fields)
   dataViewOf(batch).setBigInt64(0, BigInt(frame.height))
   if ((view.getUint8(PACK_HEADER_BYTES + ENTRY_AT.flags) & HAS_TIMES) === 0) {
-    for (const at of [27, 35]) { // the first and the latest time
+    for (const at of [27, 35]) { // These are the offsets of the batch's first and latest time.
       dataViewOf(batch).setBigInt64(at, BigInt(Math.floor(frame.timestamp / 1000)))
     }
     finishBatch(batch, Codec.zstd)
@@ -181,7 +188,8 @@ export function unpackFrames (pack: Pack, into?: Uint8Array, withAddon = true): 
       throw invalidPack(`has ${plain.length} bytes of frames, not the stated ${framesBytes}`, PACK_HEADER_BYTES)
     }
     frames.set(plain)
-  } else if (!withAddon || nativePacks?.unpack(bytes, frames) !== true) { // this also names the error
+  } else if (!withAddon || nativePacks?.unpack(bytes, frames) !== true) {
+    // This path also runs if the addon has rejected the pack, because it throws a precise error.
     const plain = isCompressed ? decompressed(side, framesBytes) : side
     join({ side: plain, batch, records: decompressed(zstd, recordsMax) }, content, height, frames)
   }
@@ -203,7 +211,8 @@ export function* partsOf (bytes: Uint8Array): Generator<Pack | Frame, void, unde
 }
 
 /**
- * Returns a run of packs and frames as frames, to parse and verify like any others: `bytes` itself if it has no pack.
+ * Unpacks all packs in a sequence of packs and frames. The caller still has to parse and verify the resulting frames.
+ * Returns `bytes` itself if it contains no pack.
  *
  * @param singleBytesMax - the limit if there is only one part
  * @throws {InvalidFrameError} also if it has a pack and more than `bytesMax` bytes of frames, before it allocates them
@@ -240,7 +249,10 @@ export function framesBytesOf (part: Pack | Frame): number {
   return part instanceof Pack ? part.framesBytes : part.length
 }
 
-/** Returns the pack's batch with zstd, which aliases it; undefined if it has none for a stream of this content. */
+/**
+ * Returns the pack's compressed Kafka batch, which shares the pack's memory. Returns undefined if the pack has no batch
+ * for this content type.
+ */
 export function batchOfPack (pack: Pack, content: Content): Uint8Array | undefined {
   return pack.content === content ? sectionsOf(pack.bytes).batch : undefined
 }
@@ -264,7 +276,12 @@ function sectionsOf (pack: Uint8Array): { side: Uint8Array, batch: Uint8Array } 
   return { side: pack.subarray(PACK_HEADER_BYTES, batchAt), batch: pack.subarray(batchAt) }
 }
 
-/** Returns undefined unless there are frames, and each begins where the one before ends. @throws {InvalidFrameError} */
+/**
+ * Returns the heights that the frames cover, and whether there are several frames. Returns undefined if there is no
+ * frame, or if the frames aren't consecutive.
+ *
+ * @throws {InvalidFrameError}
+ */
 function rangeOf (bytes: Uint8Array): { height: Height, end: Height, isMerged: boolean } | undefined {
   let range: { height: Height, end: Height, isMerged: boolean } | undefined
   let hasGap = false

@@ -1,4 +1,4 @@
-/** Packs on their way between peers, which send them mixed with frames. All limits count their unpacked bytes. */
+/** Decodes the mix of packs and frames that peers send each other. All size limits apply to the unpacked bytes. */
 import { InvalidFrameError } from '../base/errors.js'
 import { canPack } from './codecs.js'
 import { frameLengthAt } from './frame-parser.js'
@@ -8,8 +8,12 @@ import { PACK_AT, PACK_HEADER_BYTES } from './pack-layout.js'
 import type { Frame } from './frame.js'
 
 /**
- * Returns the frames in a run of packs and frames, parsed but not verified. Those from a pack have its `codec`. One
- * that is alone in it has a copy as its `pack`, if that may be passed on: only libzstd is as strict as every reader.
+ * Returns the frames in a sequence of packs and frames, parsed but not verified. A frame from a pack gets that pack's
+ * `codec`.
+ *
+ * A frame that is alone in its pack also keeps a copy of the pack, so that it can be passed on without compressing it
+ * again. That requires a native zstd on this platform: the decoder in JavaScript accepts some data that other readers
+ * would reject.
  *
  * @throws {InvalidFrameError} if a part is invalid, or several would take more than `bytesMax` as frames
  */
@@ -24,7 +28,7 @@ export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
     if (part instanceof Pack) {
       for (const frame of framesOf(unpackFrames(part))) {
         frame.codec = part.codec
-        // a view would keep the whole message in memory
+        // The pack is copied, because a view would keep the whole message in memory.
         frame.pack = canPack && frame.count === part.count ? new Pack(new Uint8Array(part.bytes)) : undefined
         frames.push(frame)
       }
@@ -36,7 +40,10 @@ export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
   return frames
 }
 
-/** Returns the bytes that a run of packs and frames states it has unpacked. Invalid bytes count as they are. */
+/**
+ * Returns the unpacked size of a sequence of packs and frames, as their headers state it. Invalid bytes count with
+ * their own length.
+ */
 export function unpackedBytesOf (bytes: Uint8Array): number {
   let unpacked = bytes.length
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

@@ -1,7 +1,7 @@
 /**
  * Ties a later partition to its stream's id, which is that of partition 0. The partition's genesis names that id, but
  * anyone can invent a genesis. So a majority of the shards of one segment of partition 0 must have signed for the
- * partition, which an honest node does only if its catalog has it.
+ * partition, which an honest node does only if its catalog lists the partition.
  */
 import { concat, fromHex, fromText } from './bytes.js'
 import { majority } from './descriptor.js'
@@ -18,7 +18,10 @@ export interface PartitionLink {
   /** the genesis of partition 0, and the seals that lead to one of its segments */
   readonly genesisBytes: Uint8Array
   readonly seals: readonly CertifiedSeal[]
-  /** by that segment's shards; empty if they have signed the partition's own certificates */
+  /**
+   * the signatures of that segment's shards for the partition; empty if these shards have signed the partition's own
+   * certificates
+   */
   readonly signatures: readonly ShardSignature[]
 }
 

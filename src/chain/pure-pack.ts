@@ -1,9 +1,12 @@
 /**
- * Splits frames into Kafka's records and the rest, the side, and joins them again. `native/pack.c` does the same.
+ * Splits frames into Kafka's records and the remaining information, called the side, and joins them again. This is the
+ * JavaScript version of `native/pack.c`.
  *
  * The side has an entry for each frame: its count (2 bytes), flags (1), time, producer and sequence (32), previous and
- * last hash (64), and its seed or all its salts (16 each). Time to previous hash are stored as their XOR with those of
- * the frame before, whose last hash stands in for its previous one.
+ * last hash (64), and its seed or all its salts (16 each).
+ *
+ * To compress better, time, producer and sequence are stored as their XOR with the same fields of the previous frame.
+ * The previous hash is stored as its XOR with that frame's last hash, which gives zeros.
  */
 import { bytesEqual, concat, isZero } from './bytes.js'
 import { BlockCursor, BlockKind, FRAME_BLOCKS_MAX, FRAME_HEADER_BYTES } from './frame.js'
@@ -19,14 +22,17 @@ import type { Frame } from './frame.js'
 import type { Height } from './numbers.js'
 import type { Content } from './settings.js'
 
-/** flags of an entry: it has a seed instead of salts, and its records have their own times */
+/**
+ * the flag of an entry that has a seed instead of all salts. `HAS_TIMES` means that the frame's records have their own
+ * times
+ */
 const HAS_SEED = 1
 export const HAS_TIMES = 2
 export const ENTRY_AT = { flags: 2, fields: 3, salts: 99 } as const
 
 export interface Split {
   readonly side: Uint8Array
-  /** uncompressed */
+  /** the Kafka records, uncompressed */
   readonly records: Uint8Array
   /** Returns the batch around the compressed records. */
   readonly batchOf: (zstd: Uint8Array) => Uint8Array
@@ -47,7 +53,11 @@ function masked (fields: Uint8Array, before: Uint8Array | undefined): Uint8Array
   return fields.map((byte, at) => before == null || at >= 64 ? byte : byte ^ before[at < 32 ? at : at + 32]!)
 }
 
-/** Returns undefined if the frames don't fit a batch. @param areChecked - the blocks are known to be records */
+/**
+ * Splits frames into Kafka's records and the side. Returns undefined if the frames don't fit a batch.
+ *
+ * @param areChecked - the blocks are known to be records
+ */
 export function split (bytes: Uint8Array, content: Content, areChecked = false): Split | undefined {
   const side: Uint8Array[] = []
   const records = new Scratch()
@@ -98,12 +108,14 @@ export function split (bytes: Uint8Array, content: Content, areChecked = false):
   }
 }
 
-/** the side and the records are decompressed */
+/** The sections of a pack. `side` and `records` are decompressed, and `batch` is the batch as it is stored. */
 type Sections = Record<'side' | 'batch' | 'records', Uint8Array>
 
 /**
- * Fills `frames` completely. No hash covers the batch, and Kafka's consumers receive it as it is. So it must be, byte
- * for byte, the one that these frames give.
+ * Rebuilds a pack's frames in `frames`, which must have exactly their size.
+ *
+ * It also checks that the batch is, byte for byte, the one that these frames convert to. No hash covers the batch, and
+ * Kafka's consumers receive it as it is, so a node could otherwise show them different records.
  *
  * @throws {InvalidFrameError}
  */

@@ -1,6 +1,10 @@
 /**
- * Salts that sum to their seed (`docs/reference/formats.md`). All salts of a frame give the seed, so a pack stores only
- * that. With one salt missing, the others give neither the seed nor that salt, so an erasure destroys both.
+ * Derives the salts of a frame's blocks from one random seed, in such a way that the XOR of all salts is that seed
+ * (`docs/reference/formats.md`).
+ *
+ * So any node can compute the seed from a complete frame, and a pack stores only the seed instead of all salts. An
+ * erasure removes a block's salt. The remaining salts reveal neither that salt nor the seed, so the erased data can't
+ * be guessed from its hash.
  */
 import { InvariantError } from '../base/errors.js'
 import { BlockCursor } from './frame.js'
@@ -45,7 +49,10 @@ export function seedOf (frame: Frame): Uint8Array {
   return seed
 }
 
-/** Draws a seed, and writes its salts into `count` blocks from `at` on, which have `perBlock` bytes before the salt. */
+/**
+ * Draws a random seed, and writes its salts into `count` blocks, the first of which begins at the offset `at`. Each
+ * block has `perBlock` bytes before its salt.
+ */
 export function drawSalts (
   frame: Uint8Array,
   at: number,
@@ -59,7 +66,7 @@ export function drawSalts (
   } else if (!nativePacks.salt(frame, at, count, perBlock, drawn)) {
     throw new InvariantError(`the salts of ${count} blocks could not be drawn`)
   }
-  drawn.fill(0) // the seed isn't kept
+  drawn.fill(0) // The seed isn't kept.
 }
 
 /** Writes one salt of 16 bytes into each block from `from` on. Longer salts end in zeros. */

@@ -23,7 +23,7 @@ export interface EndingSegment {
   readonly descriptor: Descriptor
 }
 
-/** What a seal can change. `request` is the record that an admin's request was used. */
+/** What a seal can change. `request` means that the seal uses up an admin's signed request. */
 export type ChangeKind = 'request' | 'lock' | 'shards' | 'settings' | 'trim' | 'generation' | 'recoveryKeys'
 
 /** Returns true for the same node with the same data directory. */
@@ -31,7 +31,10 @@ export function isSameShard (a: Omit<Shard, 'zone'>, b: Omit<Shard, 'zone'>): bo
   return a.peerId === b.peerId && a.incarnation === b.incarnation
 }
 
-/** Returns the changes for which a seal needs votes: none for an ordinary roll, or a recovery, which a key signs. */
+/**
+ * Returns the changes for which a seal needs votes. An ordinary seal of a full segment has none. A recovery needs no
+ * votes either, because a recovery key signs it.
+ */
 export function changesOf (sealed: EndingSegment, seal: Seal): ChangeKind[] {
   const { descriptor: before } = sealed
   const { successor: after } = seal

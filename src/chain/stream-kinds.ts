@@ -1,6 +1,6 @@
 /**
- * The kinds of streams, and the rules that differ between them. A stream's name determines its kind. Ask for the
- * property that matters, so that a rule covers every kind to which it applies.
+ * The kinds of streams, and the rules that differ between them. A stream's name determines its kind. Code should test a
+ * property such as `holds`, and not the kind's name, so that it covers every kind with that property.
  */
 
 /** name of a cluster's own first stream */
@@ -10,32 +10,39 @@ const GROUPS = '/groups/'
 const PIPELINES = '/pipelines/'
 const COMPANION = '/compacted'
 
-/** the streams of the coordinators of transactions have a number after this */
+/** The streams of the coordinators of transactions are named by this prefix and a number. */
 export const TRANSACTION_STREAM_PREFIX = `${GROUPS}transactions-`
 
 /** The rules for one kind of stream. */
 export interface StreamKind {
   readonly name: 'user' | 'catalog' | 'group' | 'pipeline' | 'companion' | 'coordinator'
   /**
-   * Only `data` can be erased on request, indexed, partitioned, or written by transactions. `survivors` are copies of
-   * the parent's records, and are erased with those.
+   * What the stream contains. Only users' `data` can be erased on request, indexed, partitioned, or written by
+   * transactions. `survivors` are the copies that a compaction makes of the parent's records, and are erased together
+   * with those records.
    */
   readonly holds: 'data' | 'state' | 'survivors'
-  /** who creates it and decides what it contains */
+  /** who creates the stream, and decides what it contains */
   readonly writtenBy: 'clients' | 'nodes'
-  /** Returns the stream with which it is removed and restored. That is empty if it serves the whole cluster. */
+  /**
+   * Returns the name of the parent stream, with which this stream is removed and restored. The name is empty for a
+   * stream that serves the whole cluster, and undefined for a stream without a parent.
+   */
   readonly parentOf: (name: string) => string | undefined
-  /** the grants that apply: those for its own name, those for its parent, or only those of operators */
+  /** which grants apply to the stream: those for its own name, those for its parent, or only those of operators */
   readonly permissions: 'own' | 'parent' | 'operators'
   /**
-   * Whose quota it counts against. A quota limits only the size of a stream that is charged to itself. With `contents`,
-   * each record counts for the stream that it belongs to.
+   * Whose storage quota the stream counts against. With `contents`, each record counts for the stream that the record
+   * belongs to. Only a stream that is charged to `itself` is stopped by a quota.
    */
   readonly chargedTo: 'itself' | 'parent' | 'contents'
-  /** it is shown in lists of streams by default */
+  /** true if lists of streams show it by default */
   readonly isListed: boolean
   readonly isArchived: boolean
-  /** `withParent`: it is backed up, but is meaningless without its parent's id and heights */
+  /**
+   * how backups treat the stream. With `withParent`, it is backed up, but is only usable together with its parent,
+   * whose id and heights it refers to
+   */
   readonly backup: 'copy' | 'withParent' | 'omit'
 }
 
@@ -63,7 +70,10 @@ const GROUP: StreamKind = {
   isArchived: false,
   backup: 'withParent'
 }
-/** Its generation counts for its parent, and a quota never stops a compaction. */
+/**
+ * The companion of a compacted stream. Its current records count against the parent's quota, and a quota never stops a
+ * compaction.
+ */
 const SURVIVORS: StreamKind = {
   ...GROUP,
   name: 'companion',
@@ -71,7 +81,10 @@ const SURVIVORS: StreamKind = {
   parentOf: name => name.slice(0, -COMPANION.length),
   chargedTo: 'contents'
 }
-/** It stages the records of all clients. A backup would keep those that were aborted or erased. */
+/**
+ * The stream in which a coordinator keeps the records of all clients' unfinished transactions. It isn't backed up,
+ * because a backup would keep records that were aborted or erased.
+ */
 const COORDINATOR: StreamKind = {
   ...GROUP,
   name: 'coordinator',

@@ -29,14 +29,17 @@ export function producersLimit (capacity: number, producersPerBlock: number): nu
   return Math.min(PRODUCERS_MAX, blocks * producersPerBlock + Math.max(0, rest))
 }
 
-/** Returns the height at a boundary of the log, without the producers' blocks directly before it. */
+/**
+ * Returns the height at which the data ends before a boundary between two frames. Blocks of the producers' table
+ * directly before that boundary don't count as data.
+ */
 export function dataEndAt (log: LogTable, boundary: number): Height {
   return log.boundary(boundary - partsAppended(log, boundary))
 }
 
 /**
- * Returns the data of the producers' blocks that the log doesn't end with yet. Every master with the same log creates
- * the same blocks.
+ * A segment ends with its table of producers, in several blocks. Returns the data of those blocks that the log doesn't
+ * have yet. Every master with the same log creates the same blocks, so a new master can continue an interrupted table.
  */
 export function missingProducers (log: LogTable, producers: ProducersTable, producersPerBlock: number): Uint8Array[] {
   const entries = producers.entries()

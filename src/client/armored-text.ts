@@ -4,7 +4,7 @@ import { InvalidArgumentError } from '../base/errors.js'
 
 const CHECK_CHARACTERS = 6
 
-/** @param kind - such as `ticket`: the text begins with `catenary-ticket-1.` */
+/** @param kind - what the text is, such as `ticket`. A ticket's text begins with `catenary-ticket-1.` */
 export function toArmoredText (kind: string, bytes: Uint8Array): string {
   const body = toBase64Url(bytes)
 

@@ -4,7 +4,7 @@ import type { ClientContext } from './client-context.js'
 /**
  * Runs a read-only call that any node can answer.
  *
- * @param what - completes "no node could"
+ * @param what - describes the call for the error message "no node could …", such as "list the users"
  */
 export async function askAnyNode<T> (
   { calls, router }: Pick<ClientContext, 'calls' | 'router'>,

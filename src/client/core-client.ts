@@ -77,8 +77,8 @@ import type { NodeConnector } from './ports.js'
 import type { StreamLookups } from './core-stream.js'
 
 /**
- * most streams that are looked up concurrently. The others wait before their request's time limit begins: otherwise
- * all requests of a large burst would time out together, again and again
+ * The most streams that are looked up concurrently. Further lookups wait in a queue, and their time limit begins only
+ * when they leave it. Otherwise all lookups of a large burst would time out together, again and again.
  */
 export const OPENING_MAX = 64
 /** most partitions whose handles are remembered. A forgotten handle still works */
@@ -93,7 +93,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   readonly #sessions: Sessions
   readonly #opening = new PQueue({ concurrency: OPENING_MAX })
   readonly #partitions = lruCache<StreamId, Partition>(OPENED_MAX)
-  /** the handles of whole streams by their first partitions, and those of single partitions */
+  /** the handles of whole streams, by their first partition. `#singles` has the handles of single partitions */
   readonly #wholes = new WeakMap<Partition, S>()
   readonly #singles = new WeakMap<Partition, S>()
   readonly #reports: NodeReports
@@ -132,7 +132,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return this.#context.connector.peerId
   }
 
-  /** the known nodes, those that answered last first */
+  /** the known nodes, beginning with the node that has answered most recently */
   get peers (): readonly PeerAddresses[] {
     return this.#context.metadata.peers
   }
@@ -143,8 +143,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Creates a stream; resolves when a majority of its first segment's shards is open. If a node fails, another one is
-   * tried with the same nonce, so that the stream is created once.
+   * Creates a stream, and resolves when a majority of its first segment's shards is open. If a node fails during the
+   * call, the client repeats the request at another node. The stream is still created only once.
    *
    * @throws {StreamExistsError} if another stream has the name, unless `ifExists` is `open`
    * @throws {SettingsMismatchError} with `ifExists`, naming each given setting that differs from the existing stream's
@@ -186,7 +186,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       }
     }
     const existing = await this.#openAll(name, this.#context.options.trust, signal)
-    // the catalog has the number of partitions before their segments do
+    // The number of partitions is taken from the catalog, because the segments' settings get a new number only later.
     const differences = differencesOf(settings, resolved, { ...existing[0]!.settings, partitions: existing.length })
     if (differences.length > 0 && !acceptDifferences) {
       throw new SettingsMismatchError(name, differences)
@@ -195,12 +195,14 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return existing
   }
 
-  /** the parts that its streams share, for a node that asks others @internal */
+  /**
+   * the components that all streams of this client share. A node uses them to send requests to other nodes @internal
+   */
   get context (): ClientContext {
     return this.#context
   }
 
-  /** what the administration of features needs @internal */
+  /** the components that features need for their administrative calls @internal */
   get admin (): readonly [ClientContext, NodeReports, CatalogClient] {
     return [this.#context, this.#reports, this.#catalog]
   }
@@ -210,17 +212,21 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return this.#context.proven.verify.trustedKeys
   }
 
-  /** the steps of a recovery; created on demand, because the console's build leaves them out @internal */
+  /**
+   * runs the single steps of a recovery. It is created on demand, so that the console's build can leave its code out
+   * @internal
+   */
   get recoverer (): Recoverer {
     return new Recoverer(this.#context, this.#catalog)
   }
 
   /**
-   * Recovers a stream that can't be written to, because a majority of its last segment's shards is permanently lost,
-   * or because a malicious master has made them commit different blocks: remove that node first. A
-   * recovery key seals that segment after its last remaining block, and the stream continues after a gap in its
-   * heights. It keeps its id, tokens, times and everything that refers to them. Only operators may do this. Repeat the
-   * call to finish an interrupted recovery.
+   * Makes a stream writable again after a majority of its last segment's shards is permanently lost. This also works
+   * after a malicious master has made the shards commit different blocks, but remove that node first.
+   *
+   * A recovery key seals the last segment after its last remaining block, and the stream continues after a gap in its
+   * heights. The stream keeps its id, tokens and times, and everything that refers to them. Only operators may recover
+   * a stream. Repeat the call to finish an interrupted recovery.
    *
    * @throws {InvalidArgumentError} if the stream has a majority, a member doesn't answer, `acceptLoss` isn't set, the
    * key isn't a recovery key of the segment, archived segments would be cut off, or this machine's clock is wrong
@@ -236,7 +242,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       const { partitions } = isHashId(nameOrId)
         ? {}
         : await this.#context.metadata.lookup({ key: { name: nameOrId }, limit: 1 }, signal).catch(() => ({
-          partitions: undefined // the recovery reports why the stream can't be found
+          partitions: undefined // If the lookup fails, the recovery below reports why the stream can't be found.
         }))
       if (partitions != null) {
         throw new InvalidArgumentError(
@@ -245,7 +251,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       }
       const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip, keep }, signal)
       const stream = await this.openPartition(recovery.stream, { signal })
-      // it waits for the new segment's master
+      // Asking for the end waits until the new segment has a master.
       await stream.heightOf('end', { signal })
 
       return { stream: this.#handleOf(stream), recovery, isNew, missing: await this.recoverer.missing(stream, signal) }
@@ -284,7 +290,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return created
   }
 
-  /** Checks that the catalog has a stream that a node reports as created: it could have kept it to itself. */
+  /**
+   * Checks that a new stream is really in the catalog. A malicious node could report it as created without telling the
+   * other nodes.
+   */
   async #checkNamed (name: string, { stream, laterGeneses = [] }: StreamCreated, signal: AbortSignal): Promise<void> {
     const reported = [stream, ...laterGeneses.map(bytes => streamIdOf(bytes))]
     const named = await this.#idsOf(name, { stream, partitions: reported }, this.#context.options.trust, signal).catch(
@@ -303,9 +312,11 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens a stream by its name or its id; returns the same handle each time, as long as the stream is among the last
-   * 4,096 opened partitions and isn't removed. The name `orders/3`, or the id of a later
-   * partition, opens only that partition, and `orders/0` only the first one.
+   * Opens a stream by its name or its id. The name `orders/3`, or the id of a later partition, opens only that
+   * partition. The name `orders/0` opens only the first partition.
+   *
+   * Repeated calls return the same handle, as long as the stream is among the last 4,096 opened partitions and isn't
+   * removed.
    *
    * @throws {StreamNotFoundError} {@link StreamUnavailableError}
    * @throws {UnconfirmedError} if no majority of the catalog's shards confirms which stream the name means
@@ -325,21 +336,24 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return whole
   }
 
-  /** Opens one partition: by the name or id of a whole stream, its first one. @internal */
+  /** Opens one partition. Given the name or id of a whole stream, it opens the first partition. @internal */
   async openPartition (nameOrId: string, options: OpenStreamOptions = {}): Promise<Partition> {
     const { trust = this.#context.options.trust, signal } = CALL_OPTIONS.openStream.of(options)
 
     return (await this.#openAll(nameOrId, trust, signal, 1))[0]!
   }
 
-  /** Opens the first `most` partitions that a name means. An id means one. */
+  /**
+   * Opens the partitions of the stream with a name, but no more than `most`. Given an id, it opens only the partition
+   * with that id.
+   */
   async #openAll (
     nameOrId: string,
     trust: Trust,
     signal: AbortSignal | undefined,
     most?: number
   ): Promise<Partition[]> {
-    // nodes accept requests of up to 1 KiB here: a longer one would cost the client its connection
+    // A node closes the connection if this request exceeds 1 KiB, so the name is checked here.
     if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
       throw new InvalidArgumentError(`openStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
     }
@@ -374,7 +388,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return this.#singles.get(partition) ?? this.#keep(this.#singles, new Partitions(this.#context, [partition]))
   }
 
-  /** Returns the handle of the whole stream if this is its only partition. */
+  /**
+   * Returns the handle of the whole stream if the stream has only this partition, and otherwise the handle of the
+   * partition.
+   */
   #handleOf (partition: Partition): S {
     return partitionCountOf(partition.settings) === 1
       ? this.#wholeOf([partition], this.#context.options.trust)
@@ -391,7 +408,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return handle
   }
 
-  /** Opens the partitions of a stream after the `known` ones. Retries until a node reports at least `least` in all. */
+  /**
+   * Opens the partitions that a stream has beyond its first `known`. It retries until a node reports a total of at
+   * least `least`.
+   */
   async #openAdded (
     { id, name, settings }: Partition,
     { known, least, trust }: { readonly known: number, readonly least: number, readonly trust: Trust },
@@ -400,7 +420,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     const { metadata } = this.#context
 
     return this.#ask(signal, () => metadata.unavailable(id), async signal => {
-      // a single partition that has lost its name explains that itself, when it is called
+      // If a stream with one partition was removed, the lookup by name fails. That isn't reported here, because the
+      // next call on the partition gives a better error.
       const isAlone = Math.max(least, known, partitionCountOf(settings)) === 1
       const found = await metadata.lookup({ key: { name }, limit: 1 }, signal).catch((err: unknown) => {
         if (!isAlone || !(err instanceof StreamNotFoundError)) {
@@ -412,7 +433,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       }
       const ids = await this.#idsOf(name, found, trust, signal, least)
       if (ids[0] !== id) {
-        throw new StreamNotFoundError(id) // it was removed, and another stream has its name
+        throw new StreamNotFoundError(id) // The stream was removed, and another stream has its name now.
       }
       if (ids.length < least) {
         throw new BusyError(`The nodes don't know yet that ${name} has ${least} partitions`)
@@ -425,7 +446,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return await Promise.all(ids.map(async stream => (await this.#openBy({ stream }, signal)).partition))
   }
 
-  /** Returns the ids of the partitions that a name means, given one node's answer. */
+  /**
+   * Returns the ids of the partitions of the stream with a name. `found` is one node's answer, which a majority has to
+   * confirm unless `trust` is `node`.
+   */
   async #idsOf (
     name: string,
     found: Pick<LookupAnswer, 'stream' | 'partitions'>,
@@ -442,15 +466,15 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Returns the recoveries of all partitions of a stream, and of their survivors. Their ids, joined by commas, are the
-   * one value that a verifier needs besides the stream's id.
+   * Returns the recoveries of all partitions of a stream, and of the companion streams that hold their compacted
+   * records. To verify a proof, a third party needs the stream's id and the ids of these recoveries, joined by commas.
    *
    * @throws {StreamNotFoundError} {@link NotAllowedError} {@link StreamUnavailableError}
    */
   async recoveriesOf (nameOrId: string, options: OpenStreamOptions = {}): Promise<Recovery[]> {
     const { signal } = CALL_OPTIONS.openStream.of(options)
     const named = await this.openStream(nameOrId, options)
-    // the proofs of one partition also rest on the recoveries of partition 0
+    // The proofs of a later partition also depend on the recoveries of partition 0.
     const whole = named.parts.isFixed ? await this.openStream(wholeNameOf(named.settings), options) : named
     const lists = await whole.parts.eachCurrent(signal, async partition => {
       const companion = await this.openPartition(companionName(partition.name), options).catch((err: unknown) => {
@@ -482,7 +506,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     )
   }
 
-  /** Reads all pages of a list from the first node that returns them. */
+  /** Reads all pages of a list from one node. If that node fails, it starts again with the next node. */
   async #list<T extends StreamSummary> (
     what: string,
     signal: AbortSignal | undefined,
@@ -498,7 +522,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
 
   /**
    * Removes a stream with all its partitions, as `Stream.remove` does. It needs only the catalog, so it also works for
-   * a stream that can't be opened because no node has it. Returns its id.
+   * a stream that can't be opened because no node has it. Returns the stream's id.
    *
    * @throws as `Stream.remove` does; {@link StreamNotFoundError}
    */
@@ -553,8 +577,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens the stream that contains, or did contain, the block with this token; if it has several partitions, only that
-   * of the block.
+   * Opens the stream that contains, or did contain, the block with this token. If the stream has several partitions, it
+   * opens only the block's partition.
    *
    * @throws {BlockNotFoundError} {@link StreamUnavailableError}
    */
@@ -594,8 +618,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Returns the status report of every known node, or its error. Also asks nodes that others report. Doesn't wait for
-   * an unreachable cluster; `cluster.nodes` does.
+   * Returns the status report of every node, or the error that prevented it. This includes nodes that the client only
+   * learns of from the reports. It doesn't wait if the cluster is unreachable, whereas `cluster.nodes` does.
    */
   async status (options: CallOptions = {}): Promise<NodeReport[]> {
     const { signal } = CALL_OPTIONS.status.of(options)
@@ -604,8 +628,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Verifies all sealed segments on the nodes' disks, on all nodes concurrently; resolves with each node's result. Also
-   * asks nodes that others report.
+   * Verifies all sealed segments on the nodes' disks, on all nodes concurrently, and resolves with each node's result.
+   * This includes nodes that the client only learns of from other nodes.
    */
   async scrub (options: ScrubOptions = {}): Promise<ScrubReport[]> {
     return this.#reports.scrub(SCRUB_OPTIONS.of(options))
@@ -631,7 +655,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
         this.#closing = this.#close()
         await this.#closing
       } else {
-        // only the first caller gets the error about unacknowledged blocks
+        // Only the first caller gets the error about unacknowledged blocks.
         await this.#closing.catch(() => {})
       }
     } finally {
@@ -673,14 +697,17 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return this.#context.calls.run(signal, async signal => this.#context.router.complete(signal, makeError, work))
   }
 
-  /** Opens the partition that a key means. The name of a whole stream also gives the ids of the others. */
+  /**
+   * Opens the partition with a name, an id or a segment. For the name of a whole stream, it also returns the ids of the
+   * other partitions.
+   */
   async #openBy (
     key: LookupKey,
     signal: AbortSignal,
     trust = this.#context.options.trust
   ): Promise<{ readonly partition: Partition, readonly others: readonly StreamId[] }> {
     const { metadata } = this.#context
-    // the queue would add a listener to the signal for each of many partitions
+    // The signal isn't passed to the queue, which would add one listener to it for each of many partitions.
     const opening = this.#opening.add(async () => {
       signal.throwIfAborted()
       const found = await metadata.lookup({ key, limit: 1 }, signal, async (answer, signal) => {
@@ -702,14 +729,17 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     const genesisBytes = offered.length > 0 && streamIdOf(offered) === stream
       ? offered
       : await metadata.genesis(stream, signal)
-    // the genesis has the stream's first settings only
+    // The genesis has only the settings that the stream began with, so the current ones are preferred.
     const settings = currentSettingsOf(await metadata.described(answer, signal)) ??
       (genesisBytes == null ? await this.#settingsOf(stream, signal) : decodeGenesis(genesisBytes).descriptor.settings)
 
     return { partition: this.#open(stream, settings, genesisBytes), others }
   }
 
-  /** Checks a node's answer. A segment's id is the hash of the genesis, or of a seal, which names the stream. */
+  /**
+   * Returns true if a segment really belongs to the stream that a node has named. A segment's id is the hash of the
+   * genesis or of a seal, and both name the stream.
+   */
   async #isSegmentOf (segment: SegmentId, answer: LookupAnswer, signal: AbortSignal): Promise<boolean> {
     const { stream, segments, trimmedNumber } = answer
     const number = segments.find(info => info.segment === segment)?.number ?? trimmedNumber ?? 0
@@ -722,7 +752,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   /** Reads the settings from the newest segment's descriptor, for a stream without a genesis. */
   async #settingsOf (stream: StreamId, signal: AbortSignal): Promise<Settings> {
     const reader = new Reader(
-      // without the genesis nothing can be proven, so no block of this stream will be returned
+      // Nothing can be proven without the genesis, so the node is trusted here. Reads of this stream won't return any
+      // block.
       { ...this.#context, stream, genesisBytes: undefined, trust: 'node' },
       { from: { type: 'end' }, limit: 0, waitMs: 0, fresh: false, signal }
     )
@@ -766,8 +797,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
 }
 
 /**
- * Yields a paged list of streams in the order of their ids. Ends at the first page that isn't full or makes no
- * progress.
+ * Collects a paged list of streams in the order of their ids. It ends at the first page that has fewer new streams than
+ * a page can hold.
  */
 async function allPages<T extends { readonly stream: StreamId }> (
   pageAfter: (after: StreamId | undefined) => Promise<readonly T[]>

@@ -55,7 +55,7 @@ import type { CheckedAppend } from './write/appender.js'
 import type { BlockData, RecordData } from './write/block-data.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
 
-/** With `expectTail`, a stream with several partitions needs `partition`. */
+/** The options of `Stream.append`. In a stream with several partitions, `expectTail` also needs `partition`. */
 export interface StreamAppendOptions extends AppendOptions, RouteOptions {}
 
 /** A stream, as the nodes report it. The master, the epoch and the segments are those of its first partition. */
@@ -80,14 +80,15 @@ const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
  * A stream with all its partitions, or one of them. Records with the same key go to the same partition, and keep their
  * order. Writers and readers continue when partitions are added.
  *
- * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` work while the stream has one,
- * and on each of `partitions`. Otherwise they throw an {@link InvalidArgumentError}, or a
- * {@link PartitionsChangedError} if they are the first to notice the added partitions.
+ * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` only work on a stream with a
+ * single partition, or on an element of `partitions`. On a stream with several partitions, they throw an
+ * {@link InvalidArgumentError}. The first call that notices added partitions throws a {@link PartitionsChangedError}
+ * instead.
  */
 export class CoreStream {
   /** the id of its first partition */
   readonly id: StreamId
-  /** requests to destroy the data of blocks, and what became of them */
+  /** the requests to erase blocks of this stream, and their progress */
   readonly erasures: StreamErasures
   /** @internal */
   readonly parts: Partitions
@@ -120,12 +121,15 @@ export class CoreStream {
     )
   }
 
-  /** the name that opens it again: `orders` for a whole stream, and `orders/0` for the first of several partitions */
+  /** the name for `openStream`: `orders` for a whole stream, and `orders/0` for the first of several partitions */
   get name (): string {
     return this.parts.isFixed ? ownNameOf(this.settings) : this.parts.first.name
   }
 
-  /** the partitions that this client knows, each as a stream of its own. Reads, writes and `refresh` find added ones */
+  /**
+   * the partitions that this client knows, each as a stream of its own. Reads, writes and `refresh` discover added
+   * partitions
+   */
   get partitions (): readonly this[] {
     return this.parts.all.map(partition => this.#lookups.handleOf(partition) as this)
   }
@@ -140,7 +144,7 @@ export class CoreStream {
     return this.parts.first.settings
   }
 
-  /** Looks for partitions that were added, and returns all. */
+  /** Looks for partitions that were added, and returns all partitions. */
   async refresh (options?: CallOptions): Promise<readonly this[]> {
     return await this.parts.current(REFRESH_OPTIONS.of(options).signal, async () => this.partitions)
   }
@@ -185,7 +189,8 @@ export class CoreStream {
   writer (options?: WriterOptions): StreamWriter {
     const writer = new StreamWriter(this.parts, options)
     this.parts.context.calls.keep(this)
-    // keep one failed writer whose error no call has reported: `close` can throw only one
+    // Ended writers are dropped, except for one whose error no call has reported yet. `close` will throw that error,
+    // and can't throw more than one.
     const untold = [...this.#writers].find(({ failure, isOver }) => failure != null && !isOver)
     for (const other of this.#writers) {
       if (other !== untold && (other.isOver || other.failure != null)) {
@@ -198,9 +203,11 @@ export class CoreStream {
   }
 
   /**
-   * Yields the stream's data blocks: those of one partition, and those of one key, in order. A majority of each
-   * segment's shards vouches for them. An unavailable partition delays only its own blocks, until the read fails at its
-   * deadline. With `key`, it reads the partition of that key, to which heights then refer.
+   * Yields the stream's data blocks. The blocks of one partition arrive in order, and so do the records of one key. A
+   * majority of each segment's shards vouches for them. An unavailable partition delays only its own blocks, until the
+   * read fails at its deadline.
+   *
+   * With the option `key`, it reads only the partition of that key, and heights in the options refer to that partition.
    *
    * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
    * @throws {CompactedError} if a compaction has removed the block of the token
@@ -218,15 +225,18 @@ export class CoreStream {
       : this.parts.at(partitionOfKey(key, this.parts.count)).stream(options) as Read<StreamBlock>
   }
 
-  /** Like `stream`, but yields many blocks at a time: verified frames, and below the horizon survivors. */
+  /**
+   * Like `stream`, but yields many blocks at a time. A batch has verified frames or, in the compacted part of a stream,
+   * the records that have survived the compaction.
+   */
   batches (options?: ReadOptions): Read<ReadBatch> {
     return new StreamReader(this.parts, 'batches', options).batches()
   }
 
   /**
    * Like `stream`, but yields the verified frames without decoding blocks, for maximum throughput. Includes frames of
-   * all kinds; `blocks()` returns data blocks only. The frames below the horizon of a compacted stream count as
-   * trimmed: use `batches` to get their survivors.
+   * all kinds; `blocks()` returns data blocks only. The compacted part of a stream has no frames, and counts as trimmed
+   * here. Use `batches` to get its remaining records.
    */
   frames (options?: ReadOptions): Read<VerifiedBatch> {
     return new StreamReader(this.parts, 'frames', options).batches() as Read<VerifiedBatch>
@@ -264,7 +274,10 @@ export class CoreStream {
     return found
   }
 
-  /** Calls `work` with the partition of a token. It asks the nodes for that only if there may be a choice. */
+  /**
+   * Calls `work` with the partition that has a token's block. The nodes are only asked for the partition if the stream
+   * may have several.
+   */
   async #withToken<T> (
     token: string,
     signal: AbortSignal | undefined,
@@ -308,8 +321,9 @@ export class CoreStream {
   }
 
   /**
-   * Returns the end of a partition; `positionOf('end')` returns that of all.
-   * With `fresh`, every block that was acknowledged before the call is below it @default true
+   * Returns the end of a partition. For the ends of all partitions, call `positionOf('end')`. With the option `fresh`,
+   * every block that was acknowledged before the call is below the returned end
+   * @default true
    */
   async tail (options?: TailOptions): Promise<Tail> {
     return await this.parts.single('tail: a height').tail(options)
@@ -333,7 +347,10 @@ export class CoreStream {
     return await this.parts.single('heightOf: a height').heightOf(position, options)
   }
 
-  /** Returns the heights that a position has now. For a trimmed position they are the first ones that are kept. */
+  /**
+   * Converts a position, such as a time or `end`, to a height in each partition. A trimmed position becomes the first
+   * height that is kept.
+   */
   async positionOf (at: Position, options: CallOptions = {}): Promise<ExactPosition> {
     const place = position.needed.check(at, 'positionOf: position')
     const { parts } = this
@@ -343,7 +360,8 @@ export class CoreStream {
       const heights = await parts.each(async (stream, index) =>
         given[index] ?? await stream.heightOf('start', { signal })
       )
-      // a reader that begins there has no state that a missed delete could leave behind
+      // A reader that begins at this position has read no earlier record, so it can't have missed a delete. The current
+      // horizons record that, so that the read doesn't fail with a `MissedDeletesError`.
       const horizons = isHeights(place) || this.settings.content !== 'records'
         ? given.horizons
         : await parts.each(async stream => (await stream.compaction({ signal }))?.horizon)
@@ -385,20 +403,26 @@ export class CoreStream {
     return await this.parts.single('recoveries: a recovery').recoveries(options)
   }
 
-  /** Returns the number of blocks with a height in `[from, to)`: the difference without the gaps of recoveries. */
+  /**
+   * Returns the number of blocks with a height in `[from, to)`. That is less than `to - from` if a recovery has skipped
+   * heights in the range.
+   */
   async countBetween (from: Height, to: Height, options?: CallOptions): Promise<number> {
     return await this.parts.single('countBetween: a height').countBetween(from, to, options)
   }
 
-  /** Returns the stream's horizon and generation, as seals prove them; undefined if it was never compacted. */
+  /**
+   * Returns the height up to which the stream is compacted, and what has remained of that part. The result is verified
+   * by seals. It is undefined if the stream was never compacted.
+   */
   async compaction (options?: CallOptions): Promise<CompactionState | undefined> {
     return await this.parts.single('compaction: a horizon').compaction(options)
   }
 
   /**
-   * Verifies the chain and every seal's certificate, by default from the genesis, and then also the survivors of a
-   * compacted stream. With several partitions it verifies all: the counts are sums, and the heights are those of the
-   * first.
+   * Verifies the hash chain and every seal's certificate, by default from the genesis. In a compacted stream, a check
+   * from the genesis also verifies the records that have survived the compaction. With several partitions, the counts
+   * in the result are sums, and the heights are those of the first partition.
    *
    * @throws {BrokenChainError} naming height and node; {@link InvalidCertificateError} naming the segment
    */
@@ -420,11 +444,11 @@ export class CoreStream {
    * Creates a proof that blocks are in this stream and on the disks of a majority of their shards. It can be verified
    * without a cluster: see `verifyProof`, and `encodeProof` for the file format. Pass a block's token, the result of an
    * `append`, or the heights of blocks. The proof contains the data of these blocks, and no other data. It is verified
-   * before it is returned. Below the horizon of a compacted stream, it proves one survivor at a time.
-   * The proof names the id of the blocks' partition.
+   * before it is returned. In the compacted part of a stream, a proof can contain only one record. The proof names the
+   * id of the blocks' partition.
    *
    * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist, or no longer; also if the block at
-   *   the height isn't the one that was appended
+   * the height isn't the one that was appended
    * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if it is invalid
    * @throws {InvalidArgumentError} {@link TooLargeError} {@link StreamUnavailableError}
    */
@@ -474,7 +498,8 @@ export class CoreStream {
     if (count != null) {
       await this.#grow(count, signal)
     }
-    // the lists exist once. They come last, because the caller may give up its own permission
+    // The lists of permitted peers belong to the first partition only. They are changed last, because the caller may
+    // give up its own permission.
     if (hasAny({ writers, readers, admins })) {
       await this.parts.first.alter({ writers, readers, admins }, { signal })
     }
@@ -515,7 +540,8 @@ export class CoreStream {
       if (before === 'end' || before instanceof Date || (parts.count === 1 && !isHeights(before))) {
         return undefined
       }
-      // unlike a reader, an admin who names one height hardly means partition 0 alone
+      // A read takes a single height as a position in partition 0. A trim refuses it, because the admin hardly wants to
+      // trim only that partition.
       if (before !== 'start' && !isHeights(before)) {
         throw needsPartition(`trim: ${typeof before === 'number' ? 'a height' : 'a token'}`)
       }
@@ -533,13 +559,13 @@ export class CoreStream {
   }
 
   /**
-   * Requests that the data of these blocks is destroyed on all nodes. Until the delay is over, `erasures.cancel` takes
-   * that back; then no node serves the data any longer, and `erasures.gone` waits until every node has destroyed it.
-   * Position, time, length and hashes of the blocks remain, so the chain and existing proofs stay valid.
+   * Requests that the data of these blocks is destroyed on all nodes. Until the delay is over, `erasures.cancel`
+   * withdraws the request. After the delay, no node serves the data, and `erasures.gone` waits until every node has
+   * destroyed it. Position, time, length and hashes of the blocks remain, so the chain and existing proofs stay valid.
    * It returns one erasure for each partition that has any of the blocks. If it fails for some, repeat the call.
    *
    * @throws {NotErasableError} if a block doesn't exist, or was written while the stream wasn't erasable. Nothing is
-   *   requested then
+   * requested then
    * @throws {BlockNotFoundError} {@link TrimmedError} for a token without a block
    * @throws {NotAllowedError} without the permission `erase`
    */
@@ -580,10 +606,14 @@ export class CoreStream {
   }
 
   /**
-   * Like `erase`, for all records with a key that the stream has now, in all partitions. Without a key index it reads
-   * the whole stream. It returns no erasure if there is no such record. It doesn't find trimmed records that backups
-   * still have, and copies in other streams are only erased by running pipelines: `catenary stream erase` finds both.
-   * It keeps its place among the calls of the stream's table, but may include any other write that isn't finished.
+   * Like `erase`, for all records that currently have this key, in all partitions. Without a key index, it reads the
+   * whole stream to find them. If there is no such record, it returns no erasure.
+   *
+   * It doesn't find trimmed records that backups still have. Copies in other streams are only erased by running
+   * pipelines. The command `catenary stream erase` covers both cases.
+   *
+   * Later writes through the stream's table wait for this call, and aren't erased. Any other write that is in progress
+   * may be erased too.
    *
    * @throws {InvalidArgumentError} if the stream holds bytes, and not records
    * @throws as `erase` does
@@ -593,8 +623,9 @@ export class CoreStream {
   }
 
   /**
-   * Permanently seals every partition. If it fails for some, which the error names, the cluster locks them as soon as
-   * they are available. A partition that was opened by its number is locked alone.
+   * Permanently ends the stream, by sealing every partition. If that fails for some partitions, the error names them,
+   * and the cluster locks them as soon as they are available. On the handle of a single partition, it locks only that
+   * partition.
    */
   async lock (options: CallOptions = {}): Promise<void> {
     const { signal } = CALL_OPTIONS.lock.of(options)
@@ -602,7 +633,9 @@ export class CoreStream {
     const lockEach = async (): Promise<unknown> =>
       await parts.eachCurrent(signal, async (stream, signal) => stream.lock({ signal }))
     await this.refresh({ signal })
-    // one partition is locked in one step, and the order only keeps others from being added at the same time
+    // A single partition is locked directly. The order in the catalog then only prevents partitions from being added at
+    // the same time. With several partitions, the order comes first, so that the nodes finish the work if this client
+    // can't.
     if (parts.count === 1) {
       await lockEach()
     }
@@ -624,7 +657,7 @@ export class CoreStream {
    * removed
    */
   async remove (options?: RemoveStreamOptions): Promise<void> {
-    // nodes can't tell partition 0 from the whole stream
+    // Partition 0 has the id of the whole stream, so the nodes would remove all partitions.
     this.checkWhole('a removal')
     await this.parts.first.remove(options)
   }

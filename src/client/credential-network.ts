@@ -7,7 +7,7 @@ import type { Channel } from '../protocols/wire/channel.js'
 import type { Network } from '../protocols/wire/network.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 
-/** The events of a libp2p that tell when a node has to get the credential again. */
+/** The part of libp2p that reports lost connections. After such a loss, the node has to get the credential again. */
 interface Disconnections {
   addEventListener(
     type: 'peer:disconnect',
@@ -16,7 +16,8 @@ interface Disconnections {
 }
 
 /**
- * Returns a network that presents this credential, or the given one if there is none.
+ * Wraps a network so that it presents a credential to each node. Without a credential, it returns the network
+ * unchanged.
  *
  * @param credential - as `client.access.credential` returns it
  * @throws {InvalidArgumentError} if the credential is incomplete

@@ -1,6 +1,7 @@
 /**
  * Keeps a client in touch with its cluster while nodes move or are replaced. Calls only learn the addresses that they
- * need, so a client with a single master would miss that all other nodes have moved, until that one stops too.
+ * need. Without this class, a client that only talks to one master wouldn't notice that all other nodes have moved, and
+ * would be cut off when that master stops too.
  */
 import { withTimeout } from '../base/deadline.js'
 import { CATALOG_NAME } from '../chain/index.js'
@@ -25,7 +26,7 @@ export interface MemberTrackerOptions {
     /** Connects to an address, resolving its name again, and returns the peer id of the node that answers. */
     identify(address: string, signal: AbortSignal): Promise<string>
   }
-  /** the given addresses without a peer id: each stands for whichever member answers there */
+  /** the addresses that the user gave without a peer id. Any member of the cluster that answers there is accepted */
   readonly addresses: readonly string[]
   /** the cluster's id @default that of the first node that answers */
   readonly cluster?: StreamId | undefined
@@ -57,7 +58,7 @@ export class MemberTracker implements Network {
       void this.#refresh()
     })
     if (addresses.length > 0 && this.#cluster == null) {
-      void this.#refresh() // a search has to know the cluster's id
+      void this.#refresh() // A later search needs the cluster's id, which this request learns.
     }
   }
 
@@ -78,7 +79,10 @@ export class MemberTracker implements Network {
     this.#options.network.disconnect(peerId, reason)
   }
 
-  /** Asks the connected nodes until one answers. It dials none, so an idle client doesn't reconnect. Never rejects. */
+  /**
+   * Gets the members' addresses from the first connected node that answers. It dials no node, so an idle client doesn't
+   * reconnect. It never rejects.
+   */
   async #refresh (): Promise<void> {
     const connected = this.#options.host.connected()
     if (this.#isRefreshing || connected.length === 0) {
@@ -112,7 +116,7 @@ export class MemberTracker implements Network {
   async #searchAt (address: string): Promise<void> {
     const { host, clock } = this.#options
     if (this.#cluster == null) {
-      return // a node of another cluster couldn't be told from a member
+      return // Without the cluster's id, a node of another cluster would be taken for a member.
     }
     this.#searching.add(address)
     try {
@@ -127,7 +131,7 @@ export class MemberTracker implements Network {
         this.#learn([peer])
       }
     } catch {
-      // the client's calls report that no node answers
+      // The client's calls report that no node answers.
     } finally {
       this.#searching.delete(address)
     }
@@ -154,7 +158,7 @@ export class MemberTracker implements Network {
       this.#learn(peers)
       return true
     } catch {
-      return false // the client's own calls report what is wrong with the node
+      return false // The client's own calls report what is wrong with the node.
     }
   }
 }

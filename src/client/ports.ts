@@ -26,7 +26,10 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
   readonly verify: VerifySignature
   /** traces writes @default no traces */
   readonly tracer?: Tracer
-  /** requests that no node can answer fail immediately, because the original caller retries @default false */
+  /**
+   * true if a request that no node can answer fails immediately. A node sets this, because its own callers retry
+   * @default false
+   */
   readonly asksOnce?: boolean
   /** returns the nodes that the connector currently knows itself */
   readonly nodes?: () => readonly PeerAddresses[]
@@ -34,8 +37,8 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
   readonly onNodes?: (learn: (nodes: readonly PeerAddresses[]) => void) => void
 
   /**
-   * Returns true for this process itself: its append sessions share and modify the memory that they receive, so the
-   * client passes copies.
+   * Returns true if the peer is this process itself. Its append sessions modify the memory that they receive, so the
+   * client has to pass them copies.
    */
   isLocal(peerId: string): boolean
 
@@ -43,7 +46,7 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
   appendSession(peer: PeerAddresses, signal: AbortSignal): Promise<AppendSession>
   /** Reads frames. Ending the iteration early ends the read at the node. */
   read(peer: PeerAddresses, request: ReadRequest, signal: AbortSignal): AsyncIterable<ReadEvent>
-  /** Returns the calls of a protocol. */
+  /** Returns an object with one method for each call of a protocol. */
   dialer<Q, A>(protocol: Calls<Q, A>): Dialer<Q, A>
   /**
    * Opens a stream of a protocol, and yields the node's events until the iteration ends. Calls `onOpen` with the

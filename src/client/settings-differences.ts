@@ -22,7 +22,7 @@ export function differencesOf (given: StreamSettings, wanted: Settings, existing
   )
 }
 
-/** Returns the settings as text, in the terms of `StreamSettings`. */
+/** Converts each setting to text, under the name that it has in `StreamSettings`. */
 function comparable (settings: Settings): Record<string, string> {
   const { replication, segmentBytes, frameBytesMax, durability, retention, compact, writers, readers, admins } =
     settings

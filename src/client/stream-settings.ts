@@ -27,13 +27,15 @@ import type { SettingsChange } from '../protocols/admin/service.js'
 /** The settings of a new stream. All have defaults. */
 export interface StreamSettings {
   /**
-   * number of partitions, 1 to 1,024; it can only grow. Each has its own master and all settings, keeps what
-   * `retention` says, and keeps the order of its own records @default 1
+   * Number of partitions, 1 to 1,024. It can only be increased. Each partition has its own master, and keeps the order
+   * of its own records. All settings, including `retention`, apply to each partition separately.
+   * @default 1
    */
   readonly partitions?: number | undefined
   /**
-   * shards of each segment, 1 to 9; a smaller cluster has fewer. Writes and reads of the open segment need a majority
-   * of them, so of two they need both @default 3
+   * Number of copies (shards) of each segment, 1 to 9. A cluster with fewer nodes keeps fewer. Writes and reads of the
+   * open segment need a majority of the shards, so with two shards they need both.
+   * @default 3
    */
   readonly replication?: number | undefined
   /** bytes of a segment, 64 KiB to 1 GiB @default 64 MiB */
@@ -41,8 +43,9 @@ export interface StreamSettings {
   /** maximum bytes of a frame, up to 1 MiB and up to an eighth of the segment @default 1 MiB */
   readonly frameBytesMax?: number | undefined
   /**
-   * maximum bytes of a block's data, from 1 MiB to 8 MiB + 64 KiB. A block that exceeds a frame gets a larger one of
-   * its own. It can only be increased @default what fits a frame
+   * Maximum bytes of a block's data, from 1 MiB to 8 MiB + 64 KiB. A block that exceeds `frameBytesMax` gets a larger
+   * frame of its own. The setting can only be increased.
+   * @default what fits a frame
    */
   readonly blockBytesMax?: number | undefined
   /** `sync`: every acknowledgement waits for the disks; `interval`: disks are synced within 50 ms @default 'sync' */
@@ -63,15 +66,14 @@ export interface StreamSettings {
    */
   readonly keyIndex?: boolean | undefined
   /**
-   * whether a record is refused outside the partition of its key. A table with several partitions can only be viewed
-   * and watched without it. Turning it on reads the whole stream @default true with `keyIndex`
+   * Whether masters refuse a record whose key belongs to another partition. Without this setting, a table with several
+   * partitions can only be viewed and watched. Turning it on reads the whole stream, to check the existing records.
+   * @default true with `keyIndex`
    */
   readonly placedKeys?: boolean | undefined
   /** keep only the latest record of each key. It implies `keyIndex` @default false */
   readonly compact?: boolean | CompactOptions | undefined
-  /**
-   * whether the data of single blocks may be erased later. A segment keeps what it was created with @default true
-   */
+  /** whether the data of single blocks may be erased later. A change applies to new segments only @default true */
   readonly erasable?: boolean | undefined
   /** peer ids that may append, or `*` for everyone, in addition to admins and grants @default none */
   readonly writers?: readonly string[] | undefined
@@ -79,7 +81,7 @@ export interface StreamSettings {
   readonly readers?: readonly string[] | undefined
   /** peer ids that have full access and may grant permissions @default the creator */
   readonly admins?: readonly string[] | undefined
-  /** minimum retention @default everything */
+  /** how much of the stream is kept at least. Older segments are deleted @default everything */
   readonly retention?: RetentionOptions | undefined
 }
 
@@ -100,15 +102,15 @@ export interface CompactOptions {
 export type ChangeableSettings = Omit<StreamSettings, 'content'>
 
 /**
- * How much of a stream is kept: a segment goes when it is wanted by none of what is given. Without any, everything is
- * kept.
+ * How much of a stream is kept. A segment is deleted when none of the given limits requires it. Without any limit,
+ * everything is kept.
  */
 export interface RetentionOptions {
-  /** the newest bytes, as segments' files take them */
+  /** keep at least this many of the newest bytes */
   readonly bytes?: number | undefined
-  /** what isn't older, in ms */
+  /** keep all blocks up to this age, in ms */
   readonly ageMs?: number | undefined
-  /** the newest segments that were sealed because they were full */
+  /** keep at least this many of the newest segments. Only segments that were sealed because they were full count */
   readonly segments?: number | undefined
 }
 

@@ -1,4 +1,7 @@
-/** Computes what a partition keeps from the totals in its descriptors, so it doesn't matter where its segments are. */
+/**
+ * Computes the size of a partition from the running totals in its descriptors. So no segment has to be read, and it
+ * doesn't matter where the segments are stored.
+ */
 import { SEGMENTS_PER_LOOKUP } from './routing/segment-listing.js'
 import type { Descriptor, Height } from '../chain/index.js'
 import type { ClientContext } from './client-context.js'
@@ -6,13 +9,19 @@ import type { StreamOf } from './read/proven-segments.js'
 
 /** What a stream keeps: archived segments and the survivors of compactions count, and trimmed segments don't. */
 export interface StreamSize {
-  /** the number of blocks, including those that nodes write, such as seals. The gaps of recoveries have none */
+  /**
+   * the number of blocks, including those that nodes write, such as seals. Heights that a recovery has skipped don't
+   * count
+   */
   readonly blocks: number
-  /** the size of one copy of their frames */
+  /** the bytes of one copy of these blocks, including the headers of their frames */
   readonly bytes: number
 }
 
-/** A partition's newest segment, whose size no descriptor has yet. */
+/**
+ * A partition's newest segment. Its size isn't in any descriptor yet, because only the next segment's descriptor will
+ * include it.
+ */
 export interface NewestSegment {
   readonly number: number
   readonly end: Height
@@ -33,7 +42,7 @@ export async function sizeUpTo (context: SizeContext, newest: NewestSegment, sig
   }
 }
 
-/** Asks for the newest segment, of which only its shards know the size. @throws {StreamUnavailableError} */
+/** Asks the shards of the newest segment for its size, which only they know. @throws {StreamUnavailableError} */
 export async function newestSegment (
   { metadata, stream }: SizeContext,
   signal: AbortSignal
@@ -41,7 +50,7 @@ export async function newestSegment (
   const { master, tail: { number, shards } } = await metadata.newest(stream, signal)
   for (const { peerId } of [master ?? [], shards].flat()) {
     const answer = await metadata.ask(metadata.peer(peerId), { key: { stream }, fromNumber: number, limit: 1 }, signal)
-      .catch(() => signal.throwIfAborted()) // try the next shard
+      .catch(() => signal.throwIfAborted()) // Try the next shard.
     const bytes = answer?.segments[0]?.bytes
     if (bytes != null) {
       return { number, bytes }
@@ -52,8 +61,8 @@ export async function newestSegment (
 }
 
 /**
- * Returns the disk space of one copy of a partition's segments, as the nodes with files of them report it. It asks
- * further nodes only for segments that the first ones lack.
+ * Returns the disk space of one copy of a partition's segments, as the nodes with files of them report it. It asks the
+ * shards of the newest segment first, and other nodes only for segments that these shards lack.
  */
 export async function storedBytesOf ({ metadata, stream }: SizeContext, signal: AbortSignal): Promise<number> {
   const { master, tail } = await metadata.newest(stream, signal)
@@ -66,7 +75,7 @@ export async function storedBytesOf ({ metadata, stream }: SizeContext, signal: 
         fromNumber,
         limit: SEGMENTS_PER_LOOKUP
       }, signal)
-        .catch(() => signal.throwIfAborted()) // try the next node
+        .catch(() => signal.throwIfAborted()) // Try the next node.
       for (const { number, storedBytes, shards, archived } of answer?.segments ?? []) {
         stored.set(number, stored.get(number) ?? storedBytes ?? (archived === true ? 0 : undefined))
         if (stored.get(number) == null) {

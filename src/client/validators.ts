@@ -1,4 +1,7 @@
-/** Validators for the options of a client's calls, besides numbers, choices and texts. */
+/**
+ * Validators for the options of a client's calls. The general ones for numbers, choices and texts are in
+ * `base/options.ts`.
+ */
 import { isHashId, isPeerId, parseToken, PARTITIONS_MAX, PEERS_MAX } from '../chain/index.js'
 import { custom, listOf, oneOf, whole } from '../base/options.js'
 import { parseFuture, parsePast } from '../base/times.js'
@@ -15,8 +18,8 @@ import type { Ack } from '../chain/ack.js'
 export type From = string | number | Date | 'start' | 'end'
 
 /**
- * A block to erase: its token, its height, or the block itself, as returned by a read or an append. A
- * height means the block that has it at the moment of the call.
+ * A block to erase: its token, its height, or the block itself, as returned by a read or an append. A height means the
+ * block that is at this height at the moment of the call.
  */
 export type BlockToErase = string | Height | { readonly height: Height, readonly token: string }
 
@@ -30,26 +33,26 @@ export const blockToErase = custom<BlockToErase>('a height, a token or a block',
   const block = typeof value === 'object' && value !== null ? value as { height?: unknown, token?: unknown } : {}
   return isHeight(value) || isToken(value) || (isHeight(block.height) && isToken(block.token))
 })
-/** converts text that contains a time to a Date */
+/** validates a position, and converts text that contains a time to a Date */
 export const place = custom<From>(
   "'start', 'end', a token, a height, or a time since 1970: a Date, or text such as 2030-01-31T12:00 or 24h",
   isPlace,
   given => typeof given === 'string' ? parsePast(given) ?? given : given
 )
-/** a time in the past; a duration counts back from now */
+/** validates a time in the past. A duration such as `24h` counts back from now */
 export const pastTime = custom<Date | Timestamp>(
   TIME_WORDS,
   isTimestamp,
   given => typeof given === 'string' ? parsePast(given) ?? given : given
 )
-/** an expiry; a duration counts from now */
+/** validates a time of expiry. A duration such as `24h` counts from now */
 export const futureTime = custom<Date | Timestamp>(
   TIME_WORDS,
   isTimestamp,
   given => typeof given === 'string' ? parseFuture(given) ?? given : given
 )
 export const expectedTail = custom<string>("'empty' or a token", value => value === 'empty' || isToken(value))
-/** copies a key, and converts text to UTF-8 */
+/** validates a record's key, and returns a copy of its bytes. Text is converted to UTF-8 */
 export const recordKey = custom<Uint8Array>(
   'text or bytes',
   value => value instanceof Uint8Array,
@@ -61,7 +64,7 @@ export const recordKey = custom<Uint8Array>(
 export const clusterId = custom<StreamId>("a cluster's id", isId)
 export const segmentId = custom<SegmentId>("a segment's id", isId)
 export const peer = custom<string>('an Ed25519 peer id', isPeer)
-/** peers that get a permission */
+/** validates a list of peers that get a permission, in which `*` stands for everyone */
 export const peersOrAll = listOf(
   custom<string>('an Ed25519 peer id or *', value => value === '*' || isPeer(value)),
   PEERS_MAX
@@ -96,12 +99,15 @@ function isToken (value: unknown): boolean {
   try {
     return typeof value === 'string' && parseToken(value) != null
   } catch {
-    // any error means that it is invalid
+    // Whatever the parser throws, the value isn't a token.
     return false
   }
 }
 
-/** Whose word a reader accepts: that of a majority of a segment's shards, or that of any one node. */
+/**
+ * Who must confirm the blocks that a reader returns: a majority of the segment's shards, or just the node that sends
+ * them.
+ */
 export type Trust = 'majority' | 'node'
 
 export const trust = oneOf<Trust>('majority', 'node')

@@ -15,15 +15,15 @@ import type { ClientContext } from '../client-context.js'
 import type { CatalogClient } from './catalog-client.js'
 
 /**
- * Limits that all peers covered by the grant share; omitted ones are unlimited. They don't apply to peers that have the
- * same permission by another grant without a quota.
+ * Limits that all peers covered by the grant share. An omitted limit is unlimited. The limits don't apply to a peer
+ * that has the same permission through another grant without a quota.
  */
 export interface QuotaOptions {
   /** bytes that streams created under this grant may use on all nodes together, until they are purged */
   readonly roomBytes?: number | undefined
-  /** number of streams created under it that aren't purged */
+  /** number of streams that may be created under this grant. Removed streams count until they are purged */
   readonly streams?: number | undefined
-  /** bytes appended per second at each node, and as many read */
+  /** bytes that may be appended per second at each node. The same number may be read */
   readonly bytesPerSecond?: number | undefined
   /** blocks appended per second at each node */
   readonly blocksPerSecond?: number | undefined
@@ -52,7 +52,7 @@ export interface RevokeOptions {
   readonly subject: string
   /** permissions to revoke @default all */
   readonly rights?: readonly GrantedRight[] | undefined
-  /** the streams that were granted, or some of them */
+  /** a stream's name, or a prefix that ends in `*`. It selects the grants for these streams */
   readonly streams: string
   readonly signal?: AbortSignal | undefined
 }
@@ -68,7 +68,7 @@ export interface KeyGroupOptions {
 export interface CredentialOptions {
   /** peer id of the credential's holder */
   readonly holder: string
-  /** permissions that the issuer has: `append`, `read` */
+  /** the permissions to pass on, `append` or `read`. The issuer must have them */
   readonly rights: readonly PassedOn[]
   /** a stream's name, or a prefix that ends in `*` */
   readonly streams: string
@@ -146,8 +146,8 @@ const LIST = new Options(
 )
 
 /**
- * Manages the cluster's permissions. A change applies on the node that answered when its call resolves, and within a
- * moment on all nodes that can follow the catalog.
+ * Manages the cluster's permissions. When a call resolves, the change applies on the node that has answered. All other
+ * nodes that can reach the catalog follow within a moment.
  */
 export class ClusterAccess {
   readonly #context: ClientContext
@@ -198,8 +198,8 @@ export class ClusterAccess {
 
   /**
    * Creates a credential: a text that lets another peer use some of the caller's own permissions for a limited time,
-   * without a change to the catalog. Pass it to `connect` as `credential`. It is never worth more than the issuer's
-   * current permissions. It isn't secret, because only its holder can use it.
+   * without a change to the catalog. Pass it to `connect` as `credential`. If the issuer loses a permission, the holder
+   * loses it too. It isn't secret, because only its holder can use it.
    */
   async credential (options: CredentialOptions): Promise<string> {
     const { holder, rights, streams, until, signal } = CREDENTIAL.of(options)

@@ -16,13 +16,13 @@ import type { ClientContext } from '../client-context.js'
 import type { CatalogPlace } from '../options.js'
 import type { CatalogQuestion, CatalogVote } from '../routing/catalog-vote.js'
 
-/** a command is rejected only if its time differs from the nodes' time by much more than this, in µs */
+/** Nodes reject a command because of its time only if that time differs from theirs by much more than this, in µs. */
 const CLOCK_SLACK_MICROS = 60_000_000
 
 /** A client's view of its cluster's catalog: finds its newest segment, and submits signed commands. */
 export class CatalogClient {
   readonly #context: ClientContext
-  /** the newest segment that certified seals have led to */
+  /** the newest segment of the catalog that this client has proven so far */
   #newest: DescribedSegment | undefined
   /** how far this clock is behind the nodes' time, in µs, as the last rejected command has shown */
   #behindMicros = 0
@@ -44,14 +44,18 @@ export class CatalogClient {
   }
 
   /**
-   * Signs a command once, so that it is applied once, whichever nodes receive it. Resolves with its height once a
-   * majority of the catalog's shards has applied it. With `dryRun`, a node only checks it.
+   * Submits a command to the catalog, and resolves with its height once a majority of the catalog's shards has applied
+   * it. All attempts have the same nonce, so the command is applied once, however many nodes receive it. With `dryRun`,
+   * a node only checks the command.
    */
   async command (change: CatalogChange, signal?: AbortSignal, { dryRun = false } = {}): Promise<Height> {
     const { calls, connector, metadata, router, options: { clock } } = this.#context
     const { signer } = connector
     const nonce = clock.randomHex(16)
-    /** the same for all attempts: the catalog forgets a nonce once that time is too long ago, and then refuses it */
+    /**
+     * The time in the command, which must be the same for all attempts. The catalog forgets a nonce once this time is
+     * too long ago. It then refuses the old command, but would apply one with a newer time again.
+     */
     let issuedAt: number | undefined
     let attempts = 0
 
@@ -71,7 +75,8 @@ export class CatalogClient {
             metadata.cluster ??= (await connector.status(peer, signal)).cluster
             return await give(metadata.cluster)
           } catch (err) {
-            // nodes compare a command's time with their own, not with this machine's clock
+            // The command may have been refused because this machine's clock is wrong. Ask the node for its time, so
+            // that the command can be signed with that time instead.
             const { cluster, nowMicros } = err instanceof InvalidArgumentError || err instanceof InvalidDescriptorError
               ? await connector.status(peer, signal)
               : {}
@@ -101,9 +106,10 @@ export class CatalogClient {
   }
 
   /**
-   * Returns the height at which a majority of the catalog's shards has applied a command that a node has acknowledged.
+   * Checks a node's claim that a command was applied at a height, by asking the catalog's shards. Returns the height
+   * that a majority of them reports.
    *
-   * @throws {ProtocolError} otherwise, at which the command goes to the next node
+   * @throws {ProtocolError} if no majority confirms the command. The command is then sent to the next node
    */
   async #confirmed (command: Uint8Array, node: string, height: Height, signal: AbortSignal): Promise<Height> {
     const { connector, metadata, router, options: { trust } } = this.#context
@@ -132,7 +138,10 @@ export class CatalogClient {
     return result.answer
   }
 
-  /** Asks the catalog's shards until a majority gives the same answer. Returns the result, and these shards. */
+  /**
+   * Asks the catalog's shards until a majority gives the same answer. Returns the result, and the shards that were
+   * asked.
+   */
   async vote<T> (question: CatalogQuestion<T>): Promise<CatalogVote<T>> {
     return await voteInCatalog(this.#context, await this.clusterId(question.signal), question)
   }
@@ -177,7 +186,8 @@ export class CatalogClient {
   }
 
   /**
-   * Returns the catalog's first segment. Streams without read permission look missing, but every cluster has a catalog.
+   * Returns the catalog's first segment. Nodes report a stream as missing to a client that may not read it. Every
+   * cluster has a catalog, so here that answer means that the permission is missing.
    * @throws {NotAllowedError}
    */
   async #first (cluster: StreamId, signal: AbortSignal): Promise<DescribedSegment> {

@@ -1,4 +1,7 @@
-/** Chooses among the logs of a segment's shards, which a malicious master may have made differ in committed blocks. */
+/**
+ * Chooses the log from which a recovery continues, among the logs of a segment's shards. Usually one log is a prefix of
+ * the next. But a malicious master may have made the shards commit different blocks, so that the logs branch.
+ */
 import { bytesEqual, majority } from '../../chain/index.js'
 import type { Height } from '../../chain/index.js'
 import type { LogPlace } from '../../protocols/recover/service.js'
@@ -7,30 +10,38 @@ import type { LogTable } from '../../chain/log/log-table.js'
 /** What a shard reports about its log. */
 export interface ShardClaims {
   readonly name: string
-  /** the height after its last block, which may be a seal without a certificate */
+  /** the height after the shard's last block. That block may be a seal that has no certificate */
   readonly end: Height
-  /** up to where it knows that blocks are committed, and up to where it may have signed them */
+  /** `committed` is how far the shard knows its blocks to be committed, and `signed` how far it may have signed them */
   readonly committed?: LogPlace | undefined
   readonly signed?: LogPlace | undefined
-  /** Returns its verified log, without such a seal. */
+  /** Returns the shard's verified log, without a final seal that has no certificate. */
   readonly read: () => Promise<LogTable>
 }
 
 export interface Branch<Shard> {
   readonly shard: Shard
-  /** the names of the shards that refuse the master whom an election would choose, because it lacks their blocks */
+  /**
+   * the names of the shards that have committed or signed blocks which the preferred shard lacks. They wouldn't accept
+   * it as master
+   */
   readonly dissenters: readonly string[]
-  /** set if receipts may exist for several branches, and none was chosen: the shards that have one */
+  /**
+   * set if receipts may exist for several branches, and the operator has chosen none: each shard, and how far a receipt
+   * may cover its log
+   */
   readonly undecided?: ReadonlyArray<{ readonly name: string, readonly signedEnd: Height }> | undefined
 }
 
 /**
- * Returns the shard whose log has the longest prefix that a majority less one has signed: with a malicious node's
- * signature, that may have a receipt. Normally, it is the first one.
+ * Returns the shard whose log contains every block that may have a receipt. Normally, that is the first shard.
+ *
+ * A receipt needs the signatures of a majority, and one of these may come from a malicious node. So a block may have a
+ * receipt if one shard fewer than a majority reports that it has signed the block.
  *
  * @param shards - at least one, in the order in which an election prefers them
  * @param count - the number of the segment's shards
- * @param keep - the name of the shard to choose, if there are several such prefixes
+ * @param keep - the name of the shard to choose, if no log contains all such blocks
  */
 export async function chooseBranch<Shard extends ShardClaims> (
   shards: readonly Shard[],

@@ -1,4 +1,7 @@
-/** Finds the last segment of a stream that any source can open, and the blocks that remain of it. */
+/**
+ * Finds the cut of a recovery: the stream's last segment that any source can open, and the height up to which its
+ * blocks still exist.
+ */
 import { InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
 import { firstSegment, namedBySeal, verifyCertificate, verifySeal } from '../../chain/index.js'
 import { SealWalk } from '../../protocols/directory/seal-walk.js'
@@ -14,14 +17,14 @@ import type { RecoverySource, SourceSegment } from './stream-source.js'
 
 /** The end of a stream's chain, and the blocks that remain of its last segment. */
 export interface Cut extends Partial<Pick<Branch<unknown>, 'dissenters' | 'undecided'>> {
-  /** proven from the genesis */
+  /** the stream's last segment, which certified seals prove from the genesis */
   readonly segment: DescribedSegment
   readonly openProof: OpenProof
   /** true if the segment is sealed, because the stream is locked */
   readonly isLocked: boolean
   /** the height after the last remaining block */
   readonly height: Height
-  /** the copy that has these blocks; undefined if there are none */
+  /** the copy of the segment that has the remaining blocks; undefined if no block remains */
   readonly copy: SourceSegment | undefined
   readonly receipt: Receipt | undefined
   /** what each source has of the segment */
@@ -38,11 +41,14 @@ export interface CutRequest {
 }
 
 /**
- * The certified seals that reach the greatest height win. After them, the shard of `chooseBranch` wins if it has the
- * blocks of the last receipt, and otherwise the backup with that receipt. Everything is verified.
+ * Chooses the point from which a stream continues, and verifies everything up to it.
+ *
+ * The last segment is the newest one that any source can prove with certified seals. Its blocks come from the shard
+ * that `chooseBranch` selects. If a backup has a receipt for blocks that this shard lacks, they come from that backup
+ * instead.
  *
  * @throws {StreamUnavailableError} if no source has the seals before the last segment
- * @throws {BrokenChainError} {@link InvalidCertificateError} if the winner is damaged or forged
+ * @throws {BrokenChainError} {@link InvalidCertificateError} if the chosen source is damaged or forged
  */
 export async function chooseCut (request: CutRequest, signal: AbortSignal): Promise<Cut> {
   const { sources, verify } = request
@@ -77,7 +83,7 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
   if (receipt != null) {
     await verifyOwn(receipt, segment, verify)
   }
-  // without a receipt, nothing shows that a shorter log isn't just behind
+  // Without a receipt to decide, the longer log is used, because the shorter log may just be behind.
   const prefersBackup = receipt == null && (shard?.end ?? 0) < (backup?.end ?? 0)
   const candidates = prefersBackup ? [backup] : [shard, backup]
   for (const copy of candidates) {
@@ -90,7 +96,7 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
   throw new InvalidCertificateError(`no copy of segment ${segment.segment} has the blocks that its last receipt covers`)
 }
 
-/** Returns the remaining blocks of the last segment, for one reading. */
+/** Returns the remaining blocks of the last segment. The result can be iterated only once. */
 export function logOf (
   { segment, openProof, copy }: Pick<Cut, 'segment' | 'openProof' | 'copy'>,
   signal: AbortSignal
@@ -128,7 +134,8 @@ async function lastSegment (
   }
 
   const { source, openProof, descriptor: { number } } = best
-  // the winner comes first, because others may have seals of a history that was cut off
+  // The source with the newest segment is asked first, because other sources may have seals of a history that a
+  // recovery has cut off.
   const byName = new Map([source, ...sources].map(each => [each.name, each]))
   const walk = new SealWalk({
     peers: () => [...byName.keys()],

@@ -1,14 +1,14 @@
 import { compareNames } from '../../chain/index.js'
 import type { NodeStatus } from '../../protocols/admin/service.js'
 
-/** A node's build: as it reports it, or as the catalog has it if the node doesn't answer. */
+/** The version of a node, as the node reports it. For a node that doesn't answer, it is the version in the catalog. */
 export interface NodeVersion {
   readonly peerId: string
-  /** its name, or its peer id if that isn't known yet */
+  /** the node's name, or its peer id if the name isn't known yet */
   readonly name: string
-  /** of Catenary; undefined if the node has never reported it */
+  /** the version of Catenary; undefined if the node has never reported it */
   readonly version: string | undefined
-  /** the highest level that it supports */
+  /** the highest cluster level that the node supports */
   readonly levelMax: number
 }
 
@@ -22,7 +22,10 @@ export interface ClusterVersion {
   readonly nodes: readonly NodeVersion[]
 }
 
-/** Combines the reports of at least one node. The one that has read most of the catalog knows level and members. */
+/**
+ * Combines the reports of at least one node. The level and the members come from the node that has read furthest in the
+ * catalog.
+ */
 export function clusterVersionOf (statuses: readonly NodeStatus[]): ClusterVersion {
   const newest = statuses.reduce((best, status) => (status.catalogEnd ?? 0) > (best.catalogEnd ?? 0) ? status : best)
   const { level } = newest

@@ -55,7 +55,10 @@ const DELAY_MS_MAX = 365 * DELAY_MS
 const REFERENCE_LENGTH_MAX = 64
 /** pause between two requests for statements, in ms */
 const ASK_EVERY_MS = 1_000
-/** most requests to one node before all are asked again: it may wait for another one that needs an operator */
+/**
+ * How often one unfinished node is asked before all nodes are asked again. It may be waiting for another node that
+ * needs an operator, which only a full report shows.
+ */
 const ASKS_PER_REPORT = 10
 
 export interface EraseOptions extends CallOptions {
@@ -71,7 +74,7 @@ export interface EraseOptions extends CallOptions {
   readonly reference?: string | undefined
 }
 
-/** What `gone` is waiting for. */
+/** What a call of `gone` is still waiting for. */
 export interface ErasureProgress {
   /** erasures that can still be canceled; nodes are only asked once there are none */
   readonly pending: readonly Erasure[]
@@ -104,15 +107,15 @@ const GONE_OPTIONS = new Options(
 )
 const blocksToErase = listOf(blockToErase)
 
-/** What the nodes state about data that must be destroyed. */
+/** The nodes' signed statements that they have destroyed erased data, and the nodes that haven't made one. */
 export interface ErasureReport {
   /** signed statements of the nodes that have destroyed everything that was due in the stream */
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
   /** nodes without such a statement, and why */
   readonly missing: ReadonlyArray<{ readonly peerId: string, readonly reason: string }>
   /**
-   * peer ids of removed nodes, which keep their data directories and erase nothing. Delete these, and confirm it with
-   * `cluster.forget`
+   * peer ids of removed nodes, which keep their data directories and erase nothing. Delete these directories, and
+   * confirm that with `cluster.forget`
    */
   readonly removed: readonly string[]
 }
@@ -210,7 +213,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Requests the erasure of blocks without reading them, and without a delay: an archive already lacks their data.
+   * Erases blocks again after a restore, because an archive already lacks their data. It doesn't read the blocks, and
+   * has no delay.
    *
    * @internal
    */
@@ -228,10 +232,10 @@ export class PartitionErasures {
   }
 
   /**
-   * In a compacted stream, returns the heights of all earlier records with the keys of these blocks. An erased record
-   * has no key, so the one before it would become the latest again.
+   * In a compacted stream, returns the heights of all earlier records with the keys of these blocks. These must be
+   * erased too: an erased record has no key, so the key's previous record would become its latest record again.
    *
-   * @param named - ascending
+   * @param named - the heights of the blocks that the caller has named, in ascending order
    */
   async #earlierRecords (named: readonly Height[], signal: AbortSignal | undefined): Promise<Height[]> {
     const { calls, proven } = this.#context
@@ -244,7 +248,8 @@ export class PartitionErasures {
     const earlier = new Set<Height>()
     const options = { horizon: ANY_HORIZON, signal }
     for (const height of named.filter(height => height >= startHeightOf(descriptor)).reverse()) {
-      // the blocks are often all records of one key, which one search finds
+      // The caller often names all records of one key. The search for the newest of them finds all others, so those
+      // need no search.
       if (earlier.has(height)) {
         continue
       }
@@ -262,7 +267,10 @@ export class PartitionErasures {
     return [...earlier]
   }
 
-  /** Returns no bytes if the client may not read: then the height alone names the block. */
+  /**
+   * Returns the hash of the block at a height; undefined if there is no such block. A client that may not read gets an
+   * empty hash, so that its request identifies the block by the height alone.
+   */
   async #hashAt (height: Height, signal: AbortSignal | undefined): Promise<Uint8Array | undefined> {
     return await hashAt(this.#blocks, height, signal).catch((err: unknown) => {
       if (err instanceof NotAllowedError) {
@@ -290,7 +298,10 @@ export class PartitionErasures {
     })
   }
 
-  /** Lets a node check a request against the stream's chain. Repeats the work after errors that may pass. @internal */
+  /**
+   * Runs `work` with access to the stream's verified chain, so that a node can check a request for an erasure. The work
+   * is repeated after retryable errors. @internal
+   */
   async inspect (
     signal: AbortSignal | undefined,
     work: (chain: ProvenChain, signal: AbortSignal) => Promise<void>
@@ -327,8 +338,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Returns the erasures that are due, in the order in which they became due, as far as enough nodes list them alike: a
-   * majority of the stream's copies. A single malicious node could invent an erasure.
+   * Returns the erasures that are due, in the order in which they became due. The list ends where a majority of the
+   * stream's shards no longer agrees on it, because a single malicious node could invent an erasure.
    *
    * @throws {BusyError} if too few nodes answer @internal
    */
@@ -348,8 +359,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. Nodes that
-   * are away are waited for: `report` names them.
+   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. It also
+   * waits for nodes that are down, which `report` names.
    *
    * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
    */
@@ -374,7 +385,8 @@ export class PartitionErasures {
           }
           onProgress?.({ pending, missing: report?.missing ?? [] })
           if (isWorking != null) {
-            // one node is asked until it is done: a report of all nodes every second would delay their writers
+            // Only one unfinished node is polled, because asking all nodes for statements every second would delay
+            // their writers.
             let asked = 0
             do {
               await pause(clock, ASK_EVERY_MS, signal)
@@ -392,8 +404,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Returns the height of a block to erase, which may already be erased. Unlike `Stream.heightOf`, fails for a trimmed
-   * block: the first one that is kept is another one. @internal
+   * Returns the height of a block to erase, which may already be erased. It fails for a trimmed block.
+   * `Stream.heightOf` would return the first height that is kept, and so erase the wrong block. @internal
    */
   async heightOf (token: string, signal: AbortSignal | undefined): Promise<Height> {
     return await this.#blocks.fetch(token, { signal }).then(({ height }) => height, (err: unknown) => {
@@ -410,7 +422,7 @@ export class PartitionErasures {
   ): Promise<{ readonly report: ErasureReport, readonly isWorking: (() => Promise<boolean>) | undefined }> {
     const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
     const known = await this.#reports.once(signal)
-    // the client may also know nodes that have left the cluster
+    // The client may also know nodes that have left the cluster.
     const members = new Set(known.flatMap(({ status }) => status?.nodes ?? []).map(({ peerId }) => peerId))
     const reports = known.filter(({ peerId, status }) => status != null || members.has(peerId))
     const cluster = reports.find(({ status }) => status != null)!.status!.cluster
@@ -427,7 +439,7 @@ export class PartitionErasures {
         const statement = await ask()
         if (statement.left.length > 0) {
           missing.push({ peerId, reason: `still has data in ${statement.left.join(', ')}` })
-          // the next report names the error
+          // An error ends the polling. The next full report then names that error.
           isWorking = async () =>
             await ask().then(({ left }) => left.length > 0 && !left.join().includes(NEEDS_OPERATOR), () => false)
         } else if (statement.asOf > due) {
@@ -459,11 +471,14 @@ export class PartitionErasures {
     return { ...await readErasureStatement(signed, expected, connector.verify), signed }
   }
 
-  /** Returns what any node lists, with repetitions: one node could leave out an erasure that isn't done yet. */
+  /**
+   * Returns the erasures that all nodes list, with duplicates. Asking only one node isn't enough, because it could hide
+   * an unfinished erasure.
+   */
   async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
     const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)
 
-    // if no node has answered, `list` retries, or throws the reason
+    // If no node has answered, `list` retries, or throws the reason.
     return lists.length === 0 ? await this.list({ signal }) : lists.flat()
   }
 
@@ -484,7 +499,7 @@ export function dueOf (erasures: readonly Erasure[]): Erasure[] {
   return erasures.filter(erasure => erasure.due != null).sort((a, b) => a.due! - b.due!)
 }
 
-/** Returns the longest beginning that `needed` of the lists have in common. */
+/** Returns the longest prefix that at least `needed` of the lists have in common. */
 export function commonStart (lists: ReadonlyArray<readonly Erasure[]>, needed: number): Erasure[] {
   const common: Erasure[] = []
   for (let agreeing = lists;;) {

@@ -9,14 +9,17 @@ export interface NeededSegment {
   /** the stream's name */
   readonly name: string
   readonly number: number
-  /** it is written to, and the node has one of its shards */
+  /** true if the segment is still being written, and the node has one of its shards */
   readonly isOpen: boolean
-  /** remaining nodes that have all of it, or a shard of it while it is open, and how many should */
+  /**
+   * the number of remaining nodes that have a complete copy of the segment, or a shard of it while it is open. `wanted`
+   * is how many should
+   */
   readonly copies: number
   readonly wanted: number
   /** size of its file, as far as known */
   readonly bytes: number
-  /** without the node it can't be read, or, if it is open, can't be written to */
+  /** true if the segment can't be read without the node, or, if it is open, can't be written to */
   readonly isLost: boolean
 }
 
@@ -132,7 +135,10 @@ export class HoldingsCount {
   }
 }
 
-/** Returns how many copies a segment needs, by the one of two reports that knows more of its stream. */
+/**
+ * Returns how many copies a segment needs. Of two reports, the one counts whose node knows more of the stream. A
+ * trimmed segment needs none.
+ */
 function copiesNeeded (one: HeldSegment, other: HeldSegment): Pick<HeldSegment, 'copies' | 'copiesAsOf'> {
   const isTrimmed = one.copies === 0 || other.copies === 0
   const { copies, copiesAsOf } = (other.copiesAsOf ?? 0) > (one.copiesAsOf ?? 0) ? other : one

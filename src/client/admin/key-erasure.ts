@@ -1,4 +1,7 @@
-/** Erases all records of a key. The command line uses the steps, between which it asks and looks for copies. */
+/**
+ * Erases all records of a key. The single steps are exported for the command line, which asks for confirmation and
+ * looks for copies between them.
+ */
 import { InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
 import { flag, Options } from '../../base/options.js'
 import { hasKey } from '../../chain/index.js'
@@ -12,7 +15,7 @@ import type { StreamErasure } from '../partitions/stream-erasures.js'
 import type { BlockToErase } from '../validators.js'
 import type { EraseOptions } from './erasures.js'
 
-/** most blocks in one request, if they may all be separate */
+/** most blocks in one request. So many fit even if no two of them have consecutive heights */
 const BLOCKS_AT_ONCE = 16_384
 
 export interface EraseKeyOptions extends EraseOptions {
@@ -28,7 +31,10 @@ const ERASE_KEY_OPTIONS = new Options(
   { ...ERASE_TABLE, tombstone: flag.or(true) } satisfies OptionTable<EraseKeyOptions>
 )
 
-/** Blocks in ascending order. They have tokens if possible, because others may take their heights after a power cut. */
+/**
+ * Blocks in ascending order. They have tokens if possible, because after a power cut other blocks may be written at the
+ * same heights.
+ */
 export type NamedBlocks = ReadonlyArray<{ readonly height: Height, readonly token?: string }>
 
 /** Does the work of `Stream.eraseKey`. */
@@ -43,7 +49,8 @@ export async function eraseKey (
   if (parts.first.settings.content !== 'records') {
     throw new InvalidArgumentError(`eraseKey: ${parts.first.name} is a stream of bytes, whose blocks have no keys`)
   }
-  // a key has records in several partitions if some were added, or a writer has chosen them
+  // All partitions are searched. A key has records in several of them if partitions were added, or if a writer has
+  // chosen the partition itself.
   const found = await parts.eachCurrent(signal, async partition => {
     const blocks = await blocksOfKey(partition, key, signal)
     await checkErasure(partition, blocks, erase)
@@ -85,8 +92,8 @@ export async function checkErasure (partition: Partition, blocks: NamedBlocks, o
 }
 
 /**
- * Writes a tombstone if the partition belongs to a table, because an erasure itself doesn't reach its views. Returns
- * its height; undefined if there is no table, or it is locked.
+ * Deletes a key from a table by writing a tombstone, because the table's views wouldn't notice an erasure. Returns the
+ * tombstone's height; undefined if the partition has no key index, or is locked.
  */
 export async function deleteKey (
   partition: Partition,

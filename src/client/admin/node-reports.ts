@@ -30,7 +30,7 @@ export type ScrubReport =
   | { readonly peerId: string, readonly progress: ScrubProgress, readonly error?: undefined }
   | { readonly peerId: string, readonly progress?: undefined, readonly error: Error }
 
-/** Collects reports of all nodes, also of those that only other nodes know. */
+/** Collects the status reports of all nodes, including nodes that the client only learns of from these reports. */
 export class NodeReports {
   readonly #context: ClientContext
   /** names of the members by peer id, as last reported */
@@ -91,7 +91,10 @@ export class NodeReports {
 
   async #all (signal: AbortSignal): Promise<NodeReport[]> {
     const reports = new Map<string, NodeReport>()
-    /** the addresses that each node was last asked at: one that didn't answer may have moved, as others report */
+    /**
+     * the addresses at which each node was last asked. A node that didn't answer is asked again if a report has new
+     * addresses for it
+     */
     const asked = new Map<string, string>()
 
     while (true) {

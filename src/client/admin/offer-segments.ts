@@ -1,4 +1,7 @@
-/** Serves a stream's seals and sealed segments to a node, which asks for those that it can't get from other nodes. */
+/**
+ * Uploads a stream's seals and sealed segments to a node, during a recovery or a restore. The client offers the
+ * segments, and each answer of the node names the next part that it can't get from other nodes.
+ */
 import { retry } from '../../base/retry.js'
 import { CatenaryError, StreamUnavailableError } from '../../base/errors.js'
 import { concat, decodeGenesis, FRAME_BYTES_MAX, namedBySeal, NONCE_BYTES, packFrames } from '../../chain/index.js'
@@ -10,9 +13,9 @@ import type { OfferedPart, WantedPart } from '../../protocols/recover/service.js
 import type { ClientContext } from '../client-context.js'
 import type { SourceSegment, StreamSource } from './stream-source.js'
 
-/** a part ends with the frame or seal that exceeds this */
+/** A part of the upload ends with the first frame or seal that takes it beyond this size. */
 const PART_BYTES = FRAME_BYTES_MAX / 2
-/** copies that are continued without opening their source again: more than a node makes concurrently */
+/** how many unfinished uploads keep their source open. A node copies fewer segments than this concurrently */
 const COPIES_MAX = 4
 const RETRY = { firstMs: 100, maxMs: 2_000 }
 const NOTHING: Omit<OfferedPart, 'id'> = { seals: [], frames: new Uint8Array(0) }
@@ -22,15 +25,15 @@ export interface OfferedSegments {
   /** the numbers of the segments that the node has to complete: `[from, to)`. All of them are sealed */
   readonly from: number
   readonly to: number
-  /** asked in this order */
+  /** the sources of the segments, in the order in which they are asked */
   readonly sources: readonly StreamSource[]
 }
 
 /**
- * Resolves once the node has those of the segments that belong on it, as far as the sources have them.
+ * Resolves once the node has all offered segments that it should store, as far as the sources have them.
  *
  * @param progressMs - when each node last made progress with any offer of this client, by peer id. A node copies only a
- *   few segments at a time, so one offer may wait long for the others
+ * few segments at a time, so one offer may wait long for the others
  * @throws {StreamUnavailableError} if the node makes no progress within the client's deadline; the errors of sources
  */
 export async function offerSegments (
@@ -88,11 +91,11 @@ export async function offerSegments (
 }
 
 class PartServer {
-  /** grows with each part that wasn't served before: a node that asks for the same again and again is stuck */
+  /** counts the parts that weren't served before. It stands still if a node asks for the same part again and again */
   progress = 0
   readonly #offered: OfferedSegments
   readonly #signal: AbortSignal
-  /** the furthest height that was served of each segment, and number of a seal */
+  /** the highest height that was served of each segment, and under `seals` the highest number of a served seal */
   readonly #furthest = new Map<SegmentId | 'seals', number>()
   /** unfinished copies, by segment and next height */
   readonly #copies = lruCache<string, AsyncIterator<Frame>>(COPIES_MAX, copy => this.#abandoned.push(copy))
@@ -172,7 +175,7 @@ class PartServer {
       this.#reach(segment, end)
     }
 
-    // a pack tells the node to keep the segment packed
+    // Compressed frames are sent as packs, so that the node stores the segment compressed again.
     return concat(
       frames.map(({ bytes, codec }) =>
         (codec == null ? undefined : packFrames(bytes, { content: undefined, codec })?.bytes) ?? bytes

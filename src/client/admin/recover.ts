@@ -51,7 +51,10 @@ import type { RecoverySource, SourceSegment, StreamSource } from './stream-sourc
 
 /** maximum difference between the signer's clock and the nodes', in µs */
 const CLOCKS_APART_MICROS = 10 * 60_000_000
-/** time after a recovery in which a call counts as its repetition, although the stream has a majority again, in µs */
+/**
+ * For this long after a recovery, in µs, another call succeeds as a repetition of it. Later calls fail, because the
+ * stream has nothing to recover.
+ */
 const REPEATED_MICROS = 60 * 60_000_000
 
 /** The result of `Client.recoverStream`. */
@@ -64,7 +67,7 @@ export interface RecoveredStream<S> {
   readonly missing: readonly HeightRange[]
 }
 
-/** What the members have of a stream, all of them with the current catalog. */
+/** What each member of the cluster has of a stream. Every member has read the current catalog before it answered. */
 export interface Survey {
   readonly stream: StreamId
   readonly name: string
@@ -72,7 +75,7 @@ export interface Survey {
   readonly members: readonly MemberSource[]
   /** the stream's last recovery in the catalog */
   readonly listed: CertifiedSeal | undefined
-  /** its segments before this number are archived */
+  /** the number below which the stream's segments are archived */
   readonly archivedBelow: number
   /** peer id of the shard whose branch to keep, if the shards have signed several */
   readonly keep?: string | undefined
@@ -89,9 +92,9 @@ export type RecoveryPlan =
   Survey &
   { readonly cut: Cut } &
   (
-    /** the stream has a majority, or is locked. `recovery` is its last one */
+    /** The stream has a majority, or is locked. `recovery` is its last recovery, if any. */
     | { readonly needs: 'nothing', readonly recovery: Recovery | undefined }
-    /** a recovery is recorded, and its segment may still have to be served */
+    /** The catalog already has a recovery, but the recovered segment may still have to be uploaded to the nodes. */
     | { readonly needs: 'serving', readonly signed: SignedRecovery }
     | { readonly needs: 'signing' }
   )
@@ -101,22 +104,25 @@ export interface SigningOptions {
   readonly signer?: Signer | undefined
   /** heights to add to the gap @default 0 */
   readonly skip?: number | undefined
-  /** @default those of the recovered segment */
+  /** the settings of the next segment @default those of the recovered segment */
   readonly settings?: Settings | undefined
-  /** allows a key that the segment doesn't name @default whether it is one of the client's `trustKeys` */
+  /**
+   * allows a signer that isn't among the segment's recovery keys
+   * @default whether it is one of the client's `trustKeys`
+   */
   readonly isNewKey?: boolean | undefined
 }
 
 /** A segment that a backup is about to copy. */
 export interface WantedSegment {
   readonly segment: DescribedSegment
-  /** the verified seal that names it; undefined for a stream's first segment */
+  /** the verified seal of the previous segment; undefined for a stream's first segment */
   readonly after: CertifiedSeal | undefined
   /** the height after the last block that is needed */
   readonly end: Height
-  /** true if a later segment has blocks, so that an open proof without its producers will do */
+  /** true if a later segment has blocks. The open proof may then lack the table of producers */
   readonly isOld?: boolean
-  /** true if no member had it the last time, so that one that doesn't answer isn't waited for */
+  /** true if no member had the segment at the last backup. A member that doesn't answer then isn't waited for */
   readonly wasLost: boolean
 }
 
@@ -179,10 +185,11 @@ export class Recoverer {
   }
 
   /**
-   * Signs and records a recovery unless another call has, and serves its segment, so that the successor opens. Returns
-   * the stream's last recovery, and the plan that was carried out in the end.
+   * Carries out a plan. It signs the recovery and records it in the catalog, unless another call has already done so.
+   * Then it uploads the recovered segment to the nodes, so that they open the next segment. Returns the stream's last
+   * recovery, and the plan that was finally used.
    *
-   * @param backups - the further sources of the plan
+   * @param backups - the sources of the plan besides the members
    */
   async carryOut (
     plan: RecoveryPlan,
@@ -199,7 +206,7 @@ export class Recoverer {
         signed = await this.sign(plan, options, signal)
         await this.record(plan, signed, signal)
       } catch (err) {
-        // a concurrent call may have been faster
+        // A concurrent call may have been faster.
         const survey = await this.survey(plan.stream, signal).catch(() => plan)
         if (idOf(survey.listed) === idOf(plan.listed)) {
           throw err
@@ -214,7 +221,7 @@ export class Recoverer {
     return { plan, recovery, isNew: plan.needs === 'signing' }
   }
 
-  /** Returns true if a call that finds this recovery complete counts as its repetition. */
+  /** Returns true if a recovery is so recent that another call counts as its repetition. */
   isRecent ({ timestamp }: Recovery): boolean {
     return this.nowMicros - timestamp <= REPEATED_MICROS
   }
@@ -223,7 +230,7 @@ export class Recoverer {
    * Asks every member about a stream.
    *
    * @param purged - the stream's genesis, if it may be purged
-   * @throws {InvalidArgumentError} if one doesn't answer; {@link StreamNotFoundError} {@link NotAllowedError}
+   * @throws {InvalidArgumentError} if a member doesn't answer; {@link StreamNotFoundError} {@link NotAllowedError}
    */
   async survey (nameOrId: string, signal: AbortSignal, purged?: Uint8Array): Promise<Survey> {
     const { connector, metadata, router } = this.#context
@@ -246,7 +253,8 @@ export class Recoverer {
     }
     metadata.learn(peers)
 
-    // a Map's iteration includes the entries that are added meanwhile
+    // An answer may name further members. The loop below asks them too, because a Map's iteration includes entries that
+    // are added meanwhile.
     const members = new Map(peers.map(({ peerId }) => [peerId, this.#inspect(peerId, stream, name, signal)]))
     await Promise.all(members.values())
     const answered: MemberSource[] = []
@@ -287,7 +295,7 @@ export class Recoverer {
   /**
    * Chooses the cut, and finds out what is left to do. It changes nothing.
    *
-   * @param backups - further sources
+   * @param backups - sources of the stream besides the members
    * @throws as {@link chooseCut}
    */
   async plan (survey: Survey, backups: readonly RecoverySource[], signal: AbortSignal): Promise<RecoveryPlan> {
@@ -297,7 +305,8 @@ export class Recoverer {
     const { segment, descriptor: { shards, baseHeight } } = cut.segment
     const recovery = listed == null ? undefined : recoveryOf(listed)
     const wasPurged = members.some(({ inspected }) => inspected.wasPurged)
-    // a shard that isn't open yet still has its vote, and one that refuses every new master has none
+    // A shard counts even if it isn't open yet, because it can still vote. A dissenter doesn't count, because it would
+    // refuse every new master.
     const hasMajority = (shards: Descriptor['shards'], copies?: Cut['copies']): boolean =>
       !wasPurged &&
       members.filter(member =>
@@ -308,10 +317,12 @@ export class Recoverer {
       ).length >= majority(shards.length)
 
     if (recovery?.segment === segment) {
-      // its successor may have had blocks, if that is lost as well
+      // The recorded recovery can only be completed if the next segment still has a majority. Otherwise that segment
+      // may have had blocks that are lost too, and a new recovery is needed.
       const isUsable = hasMajority(namedBySeal(survey.stream, listed!.frameBytes)!.descriptor.shards)
       const frames = isUsable ? await framesAfterCut(logOf(cut, signal), listed!) : undefined
-      // a seal that isn't signed with a recovery key is replaced, like one that no source can complete
+      // The recorded seal is replaced by a new recovery if no source has its blocks, or if no recovery key has signed
+      // it.
       if (frames != null && await verifySeal(cut.segment, listed!, verify).then(() => true, () => false)) {
         return { ...survey, cut, needs: 'serving', signed: { recovery, seal: listed!, frames } }
       }
@@ -340,7 +351,8 @@ export class Recoverer {
   }
 
   /**
-   * Lets a node choose the successor's shards, and signs the seal. Nothing changes until it is recorded.
+   * Lets a node choose the successor's shards, and signs the seal. The seal has no effect until `record` has added it
+   * to the catalog.
    *
    * @throws {InvalidArgumentError} for a wrong key or clock; {@link NoRoomError}
    */
@@ -367,7 +379,7 @@ export class Recoverer {
         } minutes ${now < nowMicros ? 'behind' : 'ahead of'} the nodes'. Correct it`
       )
     }
-    // one node alone must not be able to name its own key
+    // All members must report the same recovery keys. Otherwise one malicious node could add its own key.
     if (members.some(({ inspected }) => inspected.recoveryKeys.join() !== recoveryKeys.join())) {
       throw new InvalidArgumentError(
         `${name} can't be recovered while the nodes report different recovery keys. Try again`
@@ -398,7 +410,10 @@ export class Recoverer {
     await this.#catalog.command({ streamsRecovered: { streams } }, signal)
   }
 
-  /** Records that the archive has a stream's segments before a number, unless the catalog has got further meanwhile. */
+  /**
+   * Records that the archive has a stream's segments before a number, unless the catalog already has this number or a
+   * higher one.
+   */
   async recordArchived ({ stream, listed }: Survey, archivedBelow: number, signal: AbortSignal): Promise<void> {
     const streams = [{ streamId: stream, archivedBelow, recovery: idOf(listed) }]
     await this.#catalog.command({ segmentsArchived: { streams } }, signal).catch(async (err: unknown) => {
@@ -408,13 +423,16 @@ export class Recoverer {
     })
   }
 
-  /** Names a purged stream again, or a partition that the catalog lacks, so that it can be recovered. */
+  /**
+   * Adds a purged stream to the catalog again, so that it can be recovered. This also works for a partition that the
+   * catalog lacks.
+   */
   async bringBack (
     { stream, genesisBytes: genesis }: Pick<Survey, 'stream' | 'genesisBytes'>,
     signal: AbortSignal
   ): Promise<void> {
     await this.#catalog.command({ streamReturned: { genesis } }, signal).catch((err: unknown) => {
-      // a concurrent restore was faster
+      // A concurrent restore was faster.
       if (!(err instanceof StreamExistsError) || err.stream !== stream) {
         throw err
       }
@@ -422,7 +440,7 @@ export class Recoverer {
   }
 
   /**
-   * Offers sealed segments to all members, until each has those that belong on it.
+   * Offers sealed segments to all members, until each member has the segments that it should store.
    *
    * @throws {StreamUnavailableError} if a member makes no progress
    */
@@ -482,7 +500,8 @@ export class Recoverer {
 
   /** Returns the heights of a stream's sealed segments that no member has, and that aren't archived. */
   async missing (stream: Partition, signal: AbortSignal): Promise<HeightRange[]> {
-    // the stream is in use again, so a segment may have been sealed or trimmed during the first look
+    // The stream is in use again, so a segment that was sealed or trimmed during the first check may seem missing. A
+    // second check rules that out.
     return (await this.#missing(stream, signal)).length === 0 ? [] : await this.#missing(stream, signal)
   }
 
@@ -529,7 +548,10 @@ async function isComplete (
   return false
 }
 
-/** Returns the source of a recovered segment: the blocks below the cut, followed by the recovery's own. */
+/**
+ * Returns a source for the recovered segment. It has the blocks below the cut, followed by the frames that the recovery
+ * has added.
+ */
 export function recoveredSource (cut: Cut, { recovery, seal, frames }: SignedRecovery): StreamSource {
   const recovered: SourceSegment = {
     openProof: cut.openProof,

@@ -19,7 +19,7 @@ export async function scrubNode (
   onProgress: ScrubOptions['onProgress']
 ): Promise<ScrubProgress> {
   const { connector, router, options } = context
-  // a scrub takes hours: a lost answer doesn't end it
+  // A scrub takes hours, so a single lost answer must not make the call fail.
   const ask = async (request: ScrubRequest): Promise<ScrubProgress> => {
     const giveUpAt = options.clock.nowMs() + options.giveUpMs
     return await new Attempts(options).run(
@@ -38,7 +38,7 @@ export async function scrubNode (
     onProgress?.(peer.peerId, progress)
     await pause(options.clock, ASK_EVERY_MS, signal)
     const next = await ask({ start: false })
-    // a restarted process has no scrub in progress
+    // A restarted process has no scrub in progress.
     progress = next.running || next.of >= progress.of ? next : await ask({ start: true })
   }
 

@@ -1,4 +1,7 @@
-/** The places that store a stream: members, data directories, backups and archives. No source is trusted. */
+/**
+ * The sources from which a recovery or a restore reads a stream: members, data directories, backups and archives. No
+ * source is trusted.
+ */
 import { retry } from '../../base/retry.js'
 import { CatenaryError, UnknownSegmentError } from '../../base/errors.js'
 import { framesOf } from '../../chain/index.js'
@@ -19,34 +22,37 @@ import type { InspectedStream, ShardLog } from '../../protocols/recover/service.
 import type { ClientContext } from '../client-context.js'
 
 const RETRY = { firstMs: 50, maxMs: 500 }
-/** how long a member's failures are retried, in ms: it may be opening or sealing the segment */
+/** how long a member's failures are retried, in ms: the member may be opening or sealing the segment */
 const RETRY_FOR_MS = 3_000
 
 type Context = Pick<ClientContext, 'connector' | 'router' | 'options'>
 
 /** What one source has of one stream. */
 export interface StreamSource<Segment extends SegmentCopy = SourceSegment> {
-  /** Returns the seals of consecutive segments from a number on, as far as it has them. */
+  /** Returns the seals of consecutive segments from a number on, as far as the source has them. */
   seals(from: number, limit: number, signal: AbortSignal): Promise<readonly CertifiedSeal[]>
-  /** Returns undefined if it has nothing of the segment. */
+  /** Returns the source's copy of a segment; undefined if it has nothing of the segment. */
   segment(segment: SegmentId, signal: AbortSignal): Promise<Segment | undefined>
-  /** set if it stores the segment after its seals, but can't read it */
+  /** set if the source has the segment that follows its last seal, but can't read that segment */
   readonly damage?: Error | undefined
 }
 
-/** A source from which a stream can continue. It may have read its last segments to find out how. */
+/** A source that knows its newest segment, so that a recovered stream can continue from it. */
 export interface RecoverySource extends StreamSource {
-  /** identifies it in errors */
+  /** identifies the source in error messages */
   readonly name: string
-  /** opens the newest segment that it has blocks of, or the next one if that is sealed; undefined if it has none */
+  /**
+   * the open proof of the newest segment that the source has blocks of, or of the next segment if that one is sealed;
+   * undefined if the source has no segment
+   */
   readonly newest: OpenProof | undefined
 }
 
 /** A source's copy of a segment. */
 export interface SegmentCopy {
-  /** that of its seal, if the copy is complete */
+  /** the certificate of the segment's seal, if the copy is complete */
   readonly certificate?: Certificate | undefined
-  /** the last receipt of its shards, if it isn't sealed */
+  /** the last receipt that the segment's shards have signed, if the segment isn't sealed */
   readonly receipt?: Receipt | undefined
   /** the height after its last block */
   readonly end: Height
@@ -57,7 +63,7 @@ export interface SegmentCopy {
 /** A copy that a node can take over. */
 export interface SourceSegment extends SegmentCopy {
   readonly openProof: OpenProof
-  /** only for a member's shard */
+  /** the state of the shard, if the copy is a shard on a member of the cluster */
   readonly shard?: Pick<ShardLog, 'committed' | 'signed'> & {
     readonly epoch: Epoch,
     readonly logEpoch: Epoch,
@@ -65,7 +71,7 @@ export interface SourceSegment extends SegmentCopy {
   }
 }
 
-/** Sends a request to a member that no other one can stand in for. */
+/** Sends a request that only this member can answer, and retries it for a few seconds. */
 export async function askMember<T> (
   { router, options: { clock } }: Context,
   peer: PeerAddresses,

@@ -12,7 +12,7 @@ import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
 import type { CatalogClient } from './catalog-client.js'
 
-/** What to change of a user. Whatever is left out stays as it is. */
+/** The changes to a user. Options that are left out keep their values. */
 export interface UserOptions extends CallOptions {
   /** the password for SCRAM-SHA-256, SCRAM-SHA-512 and PLAIN, of 1 to 1,024 characters. Only its hashes are sent */
   readonly password?: string | undefined
@@ -51,14 +51,14 @@ export class ClusterUsers {
   }
 
   /**
-   * Sets a user's password or quotas. Its open connections stay.
+   * Sets a user's password or quotas. The user's open connections aren't closed.
    *
    * @throws {NotAllowedError} unless the caller is an admin of all streams, by name and without an end
    * @throws {InvalidArgumentError} if there is nothing to set, or the node has no secret for passwords
    */
   async set (name: string, options: UserOptions): Promise<void> {
     const user = NAME.check(name, 'users.set: name')
-    // an error about an option would quote it
+    // The password is checked here first, because the validator's error message would quote it.
     if (typeof options?.password === 'string' && (options.password.length > 1024 || !options.password.isWellFormed())) {
       throw new InvalidArgumentError('users.set: password must be text of 1 to 1,024 characters')
     }
@@ -75,9 +75,9 @@ export class ClusterUsers {
 
   /**
    * Removes a user's passwords and quotas. The nodes close the connections that have logged in with these passwords.
-   * Its permissions stay, since it may also have a certificate or a token.
+   * The user's permissions stay, because the user may also log in with a certificate or a token.
    *
-   * @throws {NotAllowedError} as for `set`; {@link InvalidArgumentError} if it has neither
+   * @throws {NotAllowedError} as for `set`; {@link InvalidArgumentError} if the user has neither a password nor a quota
    */
   async remove (name: string, options: CallOptions = {}): Promise<void> {
     const user = NAME.check(name, 'users.remove: name')

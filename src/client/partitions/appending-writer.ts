@@ -5,7 +5,11 @@ import type { AppendResult } from '../write/acked-frame.js'
 import type { CheckedAppend } from '../write/appender.js'
 import type { Writer } from '../write/writer.js'
 
-/** The writer behind `Stream.append`. Appends with a condition aren't routed again, so they have their own writers. */
+/**
+ * The writer behind `Stream.append`. An append with a condition is only valid for the partition that it was meant for,
+ * so it must not be routed again when partitions are added. Such appends therefore use a separate writer for each
+ * partition.
+ */
 export class AppendingWriter extends StreamWriter {
   readonly #conditional = new Map<Partition, Writer>()
 
@@ -20,7 +24,7 @@ export class AppendingWriter extends StreamWriter {
   }
 
   override async close (options?: CloseOptions): Promise<void> {
-    // the caller of each failed append has received its error
+    // The caller of each failed append has received its error.
     const conditional = Promise.allSettled([...this.#conditional.values()].map(async writer => writer.close(options)))
     try {
       await super.close(options)

@@ -1,9 +1,13 @@
 /**
  * Merges the reads of all partitions, and keeps the order of each key when partitions were added.
  *
- * Every segment has the count by which its records were routed, and a partition's first segment with a higher count is
- * its fence. The read of a partition ends at each fence, and continues only when all other partitions have delivered
- * their segments with lower counts.
+ * Adding partitions moves most keys to another partition. So a key's older records may be in one partition, and its
+ * newer records in another. To tell them apart, every segment states the number of partitions by which its records were
+ * routed, called its count. A partition's first segment with a higher count is called its fence.
+ *
+ * The read of a partition pauses at each fence. It continues only when all other partitions have delivered their
+ * segments with lower counts. So all records that were routed by the old count come before any record that was routed
+ * by the new count.
  */
 import { AnySignal } from '../../base/abort.js'
 import { ClosedError, PartitionsChangedError } from '../../base/errors.js'
@@ -25,7 +29,10 @@ import type { ReadBatch } from '../read/survivor-batch.js'
 import type { ExactPosition, Heights } from './position.js'
 import type { From } from '../validators.js'
 
-/** most partitions that a read which doesn't follow has open: with 8, a record takes a quarter more CPU time */
+/**
+ * The most partitions that are read concurrently, unless the read follows the stream. With 8, a record takes a quarter
+ * more CPU time.
+ */
 const OPEN_MAX = 4
 
 /** The blocks or batches of a read, with its position. */
@@ -49,14 +56,20 @@ interface Cursor {
   readonly stream: Partition
   /** the next height; undefined for the start */
   height: Height | undefined
-  /** the partition's horizon when the reader began, if it was compacted */
+  /** the height up to which the partition was compacted when the reader began, if it was compacted */
   horizon: Height | undefined
   readonly until: Height | undefined
-  /** the count of the segments that it reads, or waits to read */
+  /** the number of partitions that is stated in the segments which this cursor reads, or waits to read */
   count: number
-  /** `atEnd`: it has no more blocks now, but may get a fence. `over`: nothing more is read from it */
+  /**
+   * `atEnd` means that the partition has no more blocks now, but may still get a fence. `over` means that nothing more
+   * is read from it
+   */
   state: 'waiting' | 'reading' | 'atEnd' | 'over'
-  /** it waits for its fence, although the read doesn't follow */
+  /**
+   * true if the cursor waits at the tail until the partition's fence arrives, although the read doesn't follow the
+   * stream
+   */
   seeksFence: boolean
 }
 
@@ -73,7 +86,7 @@ export class StreamReader {
   readonly #call: 'frames' | 'batches'
   readonly #options: ReturnType<typeof OPTIONS.frames.of>
   readonly #cursors: Cursor[] = []
-  /** in the order of their arrival, so that the partitions take turns */
+  /** the results of the partitions' reads, in the order of their arrival, so that the partitions take turns */
   readonly #steps: Step[] = []
   #arrived = Promise.withResolvers<void>()
   #open = 0
@@ -94,7 +107,7 @@ export class StreamReader {
     this.#left = this.#options.limit === 0 ? Infinity : this.#options.limit
   }
 
-  /** Its batches are those of frames if the call is `frames`. */
+  /** Returns the read as batches. If the call is `frames`, all of them are `VerifiedBatch`es. */
   batches (): Read<ReadBatch> {
     return this.#withPosition(
       this.#partitions.context.calls.iterate(this.#options.signal, signal => this.#merge(signal, batch => batch))
@@ -115,7 +128,10 @@ export class StreamReader {
     )
   }
 
-  /** Returns the highest count whose segments may be read: the lowest that a partition is still reading. */
+  /**
+   * Returns the highest count whose segments may be read now. That is the lowest count that any partition hasn't
+   * finished.
+   */
   barrier (): number {
     return Math.min(...this.#cursors.map(({ state, count }) => state === 'over' ? Infinity : count))
   }
@@ -138,7 +154,10 @@ export class StreamReader {
     })
   }
 
-  /** Reads the only partition. Returns true if the stream has got more, with which the read continues. */
+  /**
+   * Reads a stream that has one partition. Returns true if partitions were added meanwhile, so that the caller has to
+   * continue with all of them.
+   */
   async *#readOne<T> (signal: AbortSignal, take: (batch: ReadBatch) => T): AsyncGenerator<T, boolean, undefined> {
     const { from, until, horizon, after, last, follow, limit, fresh, node, trust } = this.#options
     const partition = this.#partitions.single('a read')
@@ -176,7 +195,8 @@ export class StreamReader {
 
   #advance (cursor: Cursor, batch: ReadBatch): void {
     cursor.height = batch.to
-    // only the first batch tells it: a later compaction may drop deletes that the reader hasn't seen
+    // Only the first batch sets the horizon. A later compaction may drop deletes that the reader hasn't seen, and the
+    // old horizon lets the read detect that.
     cursor.horizon ??= batch instanceof SurvivorBatch ? batch.horizon : 0
   }
 
@@ -220,7 +240,8 @@ export class StreamReader {
     const hasBegun = this.#cursors.length > 0
     const starts = hasBegun ? this.#heights() : await this.#starts(signal)
     const ends = until == null ? undefined : await partitions.heightsOf(until, signal)
-    // a time or `last` is resolved to a height, from which a read would count as one that resumes
+    // A time or `last` is converted to heights here. A read from a height would be taken for a resumed read, which
+    // fails if it may have missed deletes. Passing the current horizons prevents that.
     const horizons = !hasBegun && (from instanceof Date || last != null) &&
         partitions.first.settings.content === 'records'
       ? await partitions.each(async stream => (await stream.compaction({ signal }))?.horizon)
@@ -243,7 +264,10 @@ export class StreamReader {
     return after == null ? heights : [heights[0]! + 1]
   }
 
-  /** Returns the heights from which the partitions have the `last` newest blocks among them, by their times. */
+  /**
+   * Returns the height at which each partition has to be read to get the newest `last` blocks of the whole stream, by
+   * their times.
+   */
   async #startsOfLast (last: number, signal: AbortSignal): Promise<Heights> {
     const { until = 'end', fresh, node, trust } = this.#options
     const ends = await this.#partitions.heightsOf(until, signal)
@@ -306,17 +330,18 @@ export class StreamReader {
     }
   }
 
-  /** Starts the reads that the barrier allows. */
+  /** Starts reading the waiting partitions whose count `barrier` allows. */
   #openPassable (signal: AbortSignal): void {
     const { follow, limit, fresh, node, trust } = this.#options
     const cursors = this.#cursors
     const highest = Math.max(...cursors.map(({ state, count }) => state === 'waiting' ? count : 0))
     for (const cursor of cursors.filter(({ state, count }) => state === 'atEnd' && count < highest)) {
-      // it may have got more records before its fence, which those after another partition's fence must follow
+      // Another partition has reached a fence. This partition may have received more records before its own fence, and
+      // those must be delivered first.
       Object.assign(cursor, { state: 'waiting', seeksFence: true })
     }
     const barrier = this.barrier()
-    // the open reads share the credit. A node still sends each of them at least one part ahead
+    // The open reads share one flow-control window. A node still sends each read at least one part ahead.
     const windowBytes = Math.ceil(WINDOW_BYTES / Math.min(cursors.length, follow ? Infinity : OPEN_MAX))
 
     for (const cursor of cursors) {

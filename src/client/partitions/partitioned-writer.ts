@@ -1,11 +1,15 @@
 /// <reference lib="esnext.disposable" preserve="true" />
 /**
- * Routes records to the writers of the partitions.
+ * Routes records to the writers of the partitions. Each such writer is called a lane, and the number of partitions by
+ * which records are routed is called the count.
  *
- * Records are numbered across all partitions, and each is written with its own sequence. When a partition rejects a
- * frame because partitions were added, the writer holds all new records back until every frame is answered and every
- * partition is sealed. Then it routes the rejected records and the new ones by the new count, in their order. They have
- * lower sequences than their new partitions may have seen, so each count has a producer of its own.
+ * Records get sequence numbers across all partitions, and each record is written with its own number. When a partition
+ * rejects a frame because partitions were added, the writer holds all new records back. It waits until every frame is
+ * answered, and every partition has a segment with the new count. Then it routes the rejected records and the new
+ * records by the new count, in their original order.
+ *
+ * A rejected record may then reach a partition that has already seen higher sequence numbers, and would take the record
+ * for a repeat. To prevent that, each count uses a producer name of its own.
  */
 import { AnySignal, onAbort, unlessAborted } from '../../base/abort.js'
 import {
@@ -49,33 +53,33 @@ export interface StreamAppendResult extends AppendResult {
 
 const ROUTE_OPTIONS = new Options('write', { partition: partitionNumber })
 
-/** a producer's name ends with the count */
+/** The longest name of a writer. It leaves room for the count, which is appended to the producer's name. */
 const NAME_LENGTH_MAX = PRODUCER_NAME_MAX - `/${PARTITIONS_MAX}`.length
-/** about the memory of a record that is held back, besides its data */
+/** the approximate memory of a record that is held back, in bytes, besides its data */
 const HELD_BYTES = 64
 
-/** What a caller has asked for one record. Most records have none. */
+/** The options and the result promise of one record. Most records have neither. */
 interface Wishes extends FrameOptions, RouteOptions {
   readonly result?: PromiseWithResolvers<StreamAppendResult>
 }
 
-/** The writer of one partition under one count. */
+/** The writer of one partition, for the records that are routed by one count. */
 interface Lane {
   readonly partition: number
   readonly writer: Writer
   /** its unacknowledged frames, in order */
   readonly frames: PendingAppend[]
-  /** its part of the pending bytes */
+  /** the lane's share of the writer's `pendingBytes` */
   bytes: number
 }
 
-/** The lanes of one count. */
+/** The lanes for the records that are routed by one count, by partition. */
 interface Routes {
   readonly count: number
   readonly lanes: Array<Lane | undefined>
 }
 
-/** The lanes of a former count. */
+/** The lanes for a count that the stream had before partitions were added. */
 interface FormerRoutes extends Routes {
   /** the last sequence that each partition has under this count, and the highest of them */
   readonly written: readonly Sequence[]
@@ -104,7 +108,10 @@ export class StreamWriter {
   #sequence: Sequence
   /** undefined while records are held back */
   #routes: Routes | undefined
-  /** former counts, under which an earlier writer of this name has written records that this one will send again */
+  /**
+   * The earlier counts of the stream. A previous writer with this name may have written records under them. If this
+   * writer gets those records again, it sends them to the same partitions, which recognize them as repeats.
+   */
   #former: readonly FormerRoutes[] = []
   readonly #lanes = new Set<Lane>()
   #held: Array<{ readonly sequence: Sequence, readonly data: Uint8Array }> = []
@@ -117,7 +124,7 @@ export class StreamWriter {
   #missing: AckTimeoutError | undefined
   #changed: PromiseWithResolvers<void> | undefined
   #closing: Promise<void> | undefined
-  /** a caller has received the failure */
+  /** true once a caller has received the error that ended the writer */
   #isReported = false
   /** the last error that a caller of `append` has received */
   #appendError: unknown
@@ -146,7 +153,9 @@ export class StreamWriter {
     }
   }
 
-  /** id of the producer, which the blocks contain: `Stream.prove` can leave out the data of others */
+  /**
+   * id of the producer, which the blocks contain: pass it to `Stream.prove` to leave out the data of other producers
+   */
   get producer (): Uint8Array {
     return producerIdOf(this.#partitions.context.connector.peerId, this.#producerOf(this.#partitions.count))
   }
@@ -207,7 +216,8 @@ export class StreamWriter {
   /** Like `append`, with options for the block's frame. It throws instead of rejecting a refused block. @internal */
   add (data: BlockData, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
     const result = Promise.withResolvers<StreamAppendResult>()
-    // spreading the options here, and the result in `#onAnswer`, would make many small appends a third slower
+    // The options are copied field by field. Spreading them here, and the result in `#onAnswer`, would make many small
+    // appends a third slower.
     const { ack, ackTimeoutMs, proof, partition } = options
     this.#take(data, { ack, ackTimeoutMs, proof, partition, result })
 
@@ -259,8 +269,8 @@ export class StreamWriter {
     const stop = onAbort(limit.signal, () => {
       const [lane] = this.#lanes
       if (this.#lanes.size === 1 && this.#held.length === 0) {
-        // it knows how many blocks it gives up, and whether they were sent
-        lane!.writer.close({ signal: limit.signal }).catch(() => {/* it reports that as its failure */})
+        // The only lane gives a better error: it knows how many blocks are given up, and whether they were sent.
+        lane!.writer.close({ signal: limit.signal }).catch(() => {/* `onFailure` gets the error */})
       } else if (this.ackedSequence < this.#sequence) {
         this.#stop(
           new ClosedError('closed before all blocks were acknowledged: they may have been written', {
@@ -314,7 +324,7 @@ export class StreamWriter {
     try {
       await this.flush()
     } finally {
-      // after a failure, the other partitions may still acknowledge what they have got
+      // After a failure, the other partitions may still acknowledge the frames that they have received.
       await this.#answered()
       const closed = new ClosedError('the writer is closed', { retryable: false })
       this.#ending.abort(closed)
@@ -342,7 +352,7 @@ export class StreamWriter {
     const data = this.#toBytes(given)
     this.#checkOpen()
     if (data.length > this.#blockBytesMax) {
-      this.#blockBytesMax = blockBytesMaxOf(this.#partitions.first.settings) // it may have been raised
+      this.#blockBytesMax = blockBytesMaxOf(this.#partitions.first.settings) // The stream's limit may have been raised.
     }
     if (data.length > this.#blockBytesMax) {
       throw new TooLargeError('A block', data.length, this.#blockBytesMax)
@@ -376,7 +386,7 @@ export class StreamWriter {
     for (const former of this.#former) {
       const { last, written, count } = former
       if (sequence <= last && sequence <= (written[this.#partitionOf(data, sequence, wishes, count)] ?? 0)) {
-        routes = former // the partition acknowledges it as a repeat
+        routes = former // The partition already has the record, and acknowledges it as a repeat.
         break
       }
     }
@@ -386,7 +396,8 @@ export class StreamWriter {
     try {
       lane.writer.writeNumbered(data, sequence, wishes)
     } catch (err) {
-      // the partition's frames are smaller than those of partition 0: the record has its sequence and can't be left out
+      // This partition allows smaller frames than partition 0, whose limit was checked. The record already has its
+      // sequence number and can't be left out, so the writer fails.
       this.#hold(data, sequence)
       this.#fail(this.#partitions.named(err as Error, partition))
     }
@@ -437,7 +448,9 @@ export class StreamWriter {
     return lane
   }
 
-  /** A stream's first partition continues the producer of a plain `Writer`. */
+  /**
+   * Returns the producer's name for a count. With a single partition, it is the same name that a plain `Writer` uses.
+   */
   #producerOf (count: number): string {
     return count === 1 ? this.name : `${this.name}/${count}`
   }
@@ -485,7 +498,7 @@ export class StreamWriter {
 
   #count (lane: Lane): void {
     const { pendingBytes, failure } = lane.writer
-    // rejected frames stay in memory until they are routed again
+    // Rejected frames stay in memory until they are routed again.
     if (failure == null) {
       this.#bytes += pendingBytes - lane.bytes
       lane.bytes = pendingBytes
@@ -516,7 +529,8 @@ export class StreamWriter {
   async #changeRoutes (): Promise<void> {
     const partitions = this.#partitions
     const { signal } = this.#ending
-    await Promise.resolve() // a lane that reports its failure is still rejecting its frames
+    // A lane reports its failure before it has rejected all its frames, so let it finish that first.
+    await Promise.resolve()
     await this.#answered()
     signal.throwIfAborted()
     this.#holdRejected()
@@ -525,7 +539,8 @@ export class StreamWriter {
     }
     const { count, counts } = partitions
     await partitions.sealed(count, this.#options.deadlineMs, signal)
-    // sealed partitions accept nothing new under former counts, so these answers are final
+    // Find out what a previous writer with this name has written under earlier counts. The partitions accept no more
+    // records under those counts, so the answers are final.
     const former: FormerRoutes[] = []
     if (this.#options.name != null) {
       for (const earlier of counts.filter(earlier => earlier < count)) {
@@ -567,7 +582,7 @@ export class StreamWriter {
     this.#held.sort((a, b) => a.sequence - b.sequence)
   }
 
-  /** Ends the writer. Frames that other partitions have got may still be acknowledged. */
+  /** Ends the writer. Frames that were already sent to other partitions may still be acknowledged. */
   #fail (err: Error): void {
     if (this.#failure != null || this.#ending.signal.aborted) {
       return

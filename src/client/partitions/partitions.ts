@@ -26,10 +26,13 @@ const CALLS_MAX = 16
 /** most failed partitions that an error lists */
 const LISTED_MAX = 8
 
-/** Opens the partitions after the `known` ones. It fails unless there are at least `least` in all. */
+/**
+ * Opens the partitions that a stream has beyond its first `known`. It fails unless the stream has a total of at least
+ * `least`.
+ */
 export type OpenAdded = (known: number, least: number, signal: AbortSignal) => Promise<readonly Partition[]>
 
-/** A `Stream`. */
+/** The part of a `Stream` that features need. */
 export interface StreamHandle {
   readonly id: StreamId
   readonly name: string
@@ -47,7 +50,10 @@ export function partsOf (handle: StreamHandle, what: string): Partitions {
   return parts
 }
 
-/** The partitions of a stream that a client knows, whose number only grows; or a fixed one of them. */
+/**
+ * The partitions behind a stream handle. For a whole stream, these are all partitions that the client knows, and their
+ * number only grows. For the handle of a single partition, it is that fixed partition.
+ */
 export class Partitions {
   readonly context: ClientContext
   #all: readonly Partition[]
@@ -79,15 +85,16 @@ export class Partitions {
     return this.#openAdded == null
   }
 
-  /** the number of the first partition in its stream */
+  /** the partition number of `first`: 0, unless this is the handle of a single later partition */
   get base (): number {
     return this.first.settings.partition ?? 0
   }
 
   /**
-   * Returns the partition for a call with heights. It fails with a `PartitionsChangedError` if more were added.
+   * Returns the only partition, for a call that takes or returns heights. Calls on the result fail with a
+   * `PartitionsChangedError` if partitions were added meanwhile.
    *
-   * @throws {InvalidArgumentError} that begins with `what`, if there are several
+   * @throws {InvalidArgumentError} if the stream has several partitions. The message begins with `what`
    */
   single (what: string): Partition {
     if (this.count > 1) {
@@ -97,7 +104,10 @@ export class Partitions {
     return this.isFixed ? this.first : this.first.fenced
   }
 
-  /** Adds the partition to the message of an error, in which nodes name it by its id. Returns the error. */
+  /**
+   * Adds the partition's number to the message of an error, because nodes only name a partition by its id. Returns the
+   * error.
+   */
   named<T> (err: T, partition: number): T {
     if (this.count > 1 && err instanceof CatenaryError && !(err instanceof ClosedError) && !namedErrors.has(err)) {
       namedErrors.add(err)
@@ -107,7 +117,7 @@ export class Partitions {
     return err
   }
 
-  /** Returns the position that has these heights. */
+  /** Converts the heights of all partitions to a position as users see it. */
   positionOf (heights: Heights): ExactPosition {
     const [height] = heights
 
@@ -116,7 +126,7 @@ export class Partitions {
       : formatHeights(heights, this.base)
   }
 
-  /** every count that the stream has had, in ascending order */
+  /** every number of partitions that the stream has had, in ascending order */
   get counts (): number[] {
     return this.isFixed ? [1] : [...new Set(this.#all.map(firstCountOf))]
   }
@@ -135,7 +145,11 @@ export class Partitions {
     return stream
   }
 
-  /** Returns the place in `all` of a partition that a user has named. @throws {InvalidArgumentError} as `at` does */
+  /**
+   * Converts a partition number that a user has given to an index in `all`.
+   *
+   * @throws {InvalidArgumentError} as `at` does
+   */
   indexOf (partition: number): number {
     if (this.isFixed && partition !== this.base) {
       throw new InvalidArgumentError(`This handle has no partition ${partition}: it is only partition ${this.base}`)
@@ -154,7 +168,10 @@ export class Partitions {
     }
   }
 
-  /** Returns true if records may be routed by this count, as far as that is known without a request. */
+  /**
+   * Returns true if all partitions are known to have a segment with this count, so that records may be routed by it. It
+   * sends no request.
+   */
   isSealed (count: number): boolean {
     if (count > this.#sealed && this.#all.every(stream => hasCount(stream, count))) {
       this.#sealed = count
@@ -165,7 +182,8 @@ export class Partitions {
 
   /**
    * Resolves once no partition accepts records that were routed by a lower count. Only then may records be routed by
-   * this one: otherwise a key's later record could still be written before the fence of its former partition.
+   * this count. Otherwise a key's old partition could still accept one of its records after the key's new partition
+   * has, and readers would get the two records in the wrong order.
    *
    * @throws {StreamUnavailableError} naming a partition that isn't sealed within `deadlineMs`
    */
@@ -196,9 +214,10 @@ export class Partitions {
   }
 
   /**
-   * Returns the height of a place in each partition; undefined for its start.
+   * Returns the height of a position in each partition. An undefined height stands for the partition's start.
    *
-   * @throws {InvalidArgumentError} for a partition that doesn't exist, or a single height from a time with several
+   * @throws {InvalidArgumentError} for a partition that doesn't exist, or for a single height that was written when the
+   * stream already had several partitions
    */
   async heightsOf (place: Place, signal: AbortSignal): Promise<Heights> {
     if (place === 'end' || place instanceof Date) {
@@ -228,7 +247,10 @@ export class Partitions {
     }
   }
 
-  /** Such a position was valid while the stream had one partition. The added ones have only later blocks. */
+  /**
+   * Returns the height in partition 0 for a single height or token. Such a position is only valid if it dates from when
+   * the stream had one partition. All blocks of the added partitions then come after it.
+   */
   async #heightOfOne (place: Height | string, signal: AbortSignal): Promise<Height> {
     const refusal = (): Error => needsPartition(typeof place === 'number' ? 'a height' : 'a token')
     this.checkPlace(place)
@@ -244,7 +266,7 @@ export class Partitions {
     return height
   }
 
-  /** Runs `work` as a call of the client, once the partitions are up to date. */
+  /** Runs `work` as a call of the client, after looking for added partitions. */
   async current<T> (signal: AbortSignal | undefined, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
     return await this.context.calls.run(signal, async signal => {
       await this.refresh(signal)
@@ -252,13 +274,14 @@ export class Partitions {
     })
   }
 
-  /** Like `each`, once the partitions are up to date. */
+  /** Like `each`, after looking for added partitions. */
   async eachCurrent<T> (
     signal: AbortSignal | undefined,
     work: (stream: Partition, signal: AbortSignal, partition: number) => Promise<T>
   ): Promise<T[]> {
     await this.current(signal, async () => {})
-    // each partition makes calls of its own, and the client waits for those that write when it is closed
+    // This doesn't use `calls.run`, which would abort the work as soon as the client begins to close. Each partition
+    // makes calls of its own, and the client waits for those that write.
     const joined = new AnySignal(signal)
     try {
       return await this.each(async (stream, partition) => await work(stream, joined.signal, partition))
@@ -285,7 +308,8 @@ export class Partitions {
     if (first == null) {
       return results.map(result => (result as PromiseFulfilledResult<T>).value)
     }
-    // one error for several partitions is the reason of a signal, which isn't ours to change
+    // If several partitions have failed with the same object, it is the reason of an abort signal. That belongs to the
+    // caller, and must not be modified.
     if (all.length > 1 && first.err instanceof CatenaryError && !others.some(({ err }) => err === first.err)) {
       this.named(first.err, first.partition)
       const listed = others.slice(0, LISTED_MAX).map(({ partition }) => partition).join(', ')
@@ -302,7 +326,10 @@ export function firstCountOf ({ genesis, settings }: Partition): number {
   return partitionCountOf(genesis == null ? settings : decodeGenesis(genesis).descriptor.settings)
 }
 
-/** Returns the height after a partition's blocks with a lower count; undefined while it may get more of them. */
+/**
+ * Returns the height at which a partition's blocks begin to be routed by at least `count` partitions. Returns undefined
+ * as long as the partition may get more blocks under a lower count.
+ */
 export async function fenceOf (stream: Partition, count: number, signal: AbortSignal): Promise<Height | undefined> {
   if (firstCountOf(stream) >= count) {
     return 0

@@ -9,21 +9,27 @@ import type { From } from '../validators.js'
 
 /**
  * A position in all partitions: `start`, `end`, a time as in `From`, or one height for each partition, as text such as
- * `0:120,1:77`. A partition that the text leaves out is at its start. A single height or a token is a position while
- * the stream has one partition, and stays one when partitions are added later.
+ * `0:120,1:77`. A partition that the text leaves out is at its start. A single height or a token is a valid position if
+ * the stream had one partition when that block was written, even if it has more by now.
  */
 export type Position = From
 
-/** A position as a stream reports it: a height if that says everything, and otherwise text such as `0:120,1:77`. */
+/**
+ * A position as a stream reports it. It is a height if the stream has one partition and no horizon has to be noted, and
+ * otherwise text such as `0:120,1:77`.
+ */
 export type ExactPosition = Height | string
 
-/** The heights of a position by partition. It lacks those that are at their start. */
+/** The heights of a position, by partition. The height is undefined for a partition that is at its start. */
 export type Heights = ReadonlyArray<Height | undefined> & {
-  /** for a reader below the horizon of a compacted partition: the horizon when it began */
+  /**
+   * For each partition in whose compacted part the reader is: the height up to which it was compacted when the reader
+   * began.
+   */
   readonly horizons?: ReadonlyArray<Height | undefined>
 }
 
-/** A checked position. */
+/** A position after validation, in which text such as `0:120,1:77` is parsed. */
 export type Place = From | Heights
 
 const PAIR = String.raw`\d{1,4}:\d{1,16}(@\d{1,16})?`
@@ -72,7 +78,7 @@ export function parseHeights (text: string): Heights | undefined {
 }
 
 /**
- * Writes heights as text. It leaves out those that are undefined, and is `start` if all are.
+ * Writes heights as text. Undefined heights are left out, and the result is `start` if all heights are undefined.
  *
  * @param base - the number of the first height's partition
  */

@@ -9,7 +9,7 @@ import type { Partition } from '../partition.js'
 /** An erasure, whose heights belong to one partition. */
 export type StreamErasure = Erasure & { readonly partition: number }
 
-/** The requests to destroy the data of a stream's blocks, and what became of them. */
+/** The requests to destroy the data of a stream's blocks, and their progress. */
 export class StreamErasures {
   readonly #partitions: Partitions
 
@@ -38,8 +38,8 @@ export class StreamErasures {
   }
 
   /**
-   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. Nodes that
-   * are away are waited for: `report` names them.
+   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. It also
+   * waits for nodes that are down, which `report` names.
    *
    * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
    */
@@ -49,7 +49,7 @@ export class StreamErasures {
 
   /**
    * Returns the statements of a report together with what a third party needs to verify them: see `encodeErasureFile`.
-   * It belongs to one partition.
+   * The evidence belongs to one partition, so call this on a stream or handle with a single partition.
    *
    * @throws {BusyError} if the report has no statement, or another erasure became due while it was made
    */

@@ -1,4 +1,4 @@
-/** Turns batches into their single items. */
+/** Converts an iterator of batches to an iterator of their single items. */
 
 /** A group of items. */
 interface Batch<T> {
@@ -27,7 +27,7 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
     this.#source = batches.state ?? ENDLESS
   }
 
-  // creates the promise by hand for each block, which is faster
+  // This method isn't `async`, because creating the promise by hand is faster, and it runs for each block.
   next (): Promise<IteratorResult<T, void>> {
     if (this.#last == null && this.#blocks != null && !this.#source.isAborted) {
       const next = this.#blocks.next()
@@ -87,7 +87,8 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
   }
 
   /**
-   * Ends the source. The source is notified before the pending call ends, because it may be what that call waits for.
+   * Ends the source. The source is notified immediately, without waiting for a pending `next()`, because that call may
+   * wait until the source ends.
    */
   async #end (): Promise<void> {
     const ending = this.#done ? undefined : this.#batches.return?.()
@@ -96,7 +97,7 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
       this.#blocks = undefined
       await ending
     }
-    ending?.catch(() => {/* thrown in its turn */})
+    ending?.catch(() => {/* `end` throws the error */})
     await this.#inTurn(end)
   }
 

@@ -35,11 +35,11 @@ export type BlockJson = Omit<PlainBlock, 'data'> & Readonly<Record<string, unkno
  */
 export class StreamBlock extends FrameBlock {
   readonly segment: SegmentId
-  /** true if the block's data was erased; only then is `data` of a block empty that wasn't written so */
+  /** true if the block's data was erased. `data` is then empty */
   readonly isErased: boolean
   readonly #descriptorBytes: Uint8Array | undefined
 
-  /** @param descriptorBytes - of the segment, which determine whether the stream contains records */
+  /** @param descriptorBytes - the segment's descriptor, which tells whether the stream contains records */
   constructor (segment: SegmentId, cursor: BlockPlace, descriptorBytes: Uint8Array | undefined) {
     super(cursor)
     this.segment = segment
@@ -47,7 +47,7 @@ export class StreamBlock extends FrameBlock {
     this.#descriptorBytes = descriptorBytes
   }
 
-  /** Wraps a data block that is outside its frame, such as a survivor. @internal */
+  /** Wraps a data block that is outside its frame, such as a record that has survived a compaction. @internal */
   static of (
     block: Block & { readonly segment: SegmentId },
     descriptorBytes: Uint8Array | undefined,
@@ -104,7 +104,8 @@ export class StreamBlock extends FrameBlock {
 
   /**
    * Parses the data as JSON, as written by `json`. In a stream of records, parses the value; null for a tombstone. The
-   * type is not checked, and integers beyond 2^53 are rounded, as by `JSON.parse`: parse `text()` if you have such.
+   * type is not checked, and integers beyond 2^53 are rounded, as by `JSON.parse`: parse `text()` yourself if the data
+   * has such integers.
    *
    * @throws {InvalidArgumentError} if it isn't JSON
    */
@@ -116,7 +117,8 @@ export class StreamBlock extends FrameBlock {
     try {
       return JSON.parse(text) as T
     } catch (err) {
-      // the parser's message quotes the data, which must not outlive its erasure in logs and dead letters
+      // The parser's message is left out, because it quotes the data. Copies of the data in logs and dead letters would
+      // outlive an erasure.
       const [, position] = /at position (\d+)(?: \(line \d+ column \d+\))?$/.exec((err as Error).message) ?? []
       throw new InvalidArgumentError(
         `The block at height ${this.height} is not JSON${position == null ? '' : `, at position ${position}`}`
@@ -158,7 +160,7 @@ export class StreamBlock extends FrameBlock {
   }
 }
 
-/** Stands in for the frame of a block that has none. */
+/** Provides the properties that a block normally reads from its frame, for a block that has no frame. */
 class SingleBlock {
   readonly #block: Block
 
@@ -187,7 +189,7 @@ class SingleBlock {
   }
 }
 
-/** the settings by segment descriptor, which all blocks of a batch share */
+/** caches the decoded settings of each descriptor, because all blocks of a batch share one descriptor */
 const decoded = new WeakMap<Uint8Array, Settings>()
 
 export function settingsOf (descriptorBytes: Uint8Array | undefined): Settings | undefined {
@@ -215,13 +217,15 @@ export class VerifiedBatch {
   /** the requested heights: `[from, to)` */
   readonly from: Height
   readonly to: Height
-  /** the commit end that the node reported */
+  /** the height below which the segment is committed, as the sending node has reported it */
   readonly commitEnd: Height
-  /** peer id of the node that sent it */
+  /** peer id of the node that sent the frames */
   readonly node: string
-  /** number of shards that vouch for the frames, at least a majority; 0 if they were taken on the node's word */
+  /**
+   * number of shards that vouch for the frames, at least a majority; 0 if the client has trusted the sending node alone
+   */
   readonly confirmedBy: number
-  /** whether blocks whose data was erased count @default false */
+  /** whether the batch counts and yields blocks whose data was erased @default false */
   readonly withErased?: boolean
 
   constructor (
@@ -296,7 +300,10 @@ export class VerifiedBatch {
   }
 }
 
-/** The data blocks of a batch. A generator takes twice as long, and so do `#private` fields. */
+/**
+ * Iterates over the data blocks of a batch. It is a class with ordinary fields for speed: a generator takes twice as
+ * long, and so do `#private` fields.
+ */
 export class BatchBlocks implements IterableIterator<StreamBlock, undefined> {
   private readonly batch: VerifiedBatch
   private nextFrame = 0
@@ -360,7 +367,10 @@ export function dataBlocksIn (frame: Frame, from: Height, to: Height, withErased
     : 0
 }
 
-/** Returns the height after the first `count` data blocks of a frame from a height on, which has at least as many. */
+/**
+ * Returns the height after `count` data blocks of a frame, counted from the height `from`. The frame must have that
+ * many blocks.
+ */
 export function endOfCount (frame: Frame, from: Height, count: number, withErased = false): Height {
   let to = Math.max(frame.height, from) + count
   if (withErased) {

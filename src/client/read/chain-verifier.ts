@@ -1,7 +1,9 @@
 /**
- * Verifies the data that nodes send, link by link: every frame's chain, its link to the previous frame, and at a seal
- * that the next segment is the one that the seal names. This detects damage. That the node hasn't recomputed the hashes
- * is for `Confirmation` to show.
+ * Verifies the hash chain of the data that nodes send. It checks the hashes within each frame, the link to the previous
+ * frame, and after a seal that the next segment is the one that the seal names.
+ *
+ * This detects damage, but not forgery, because a malicious node could recompute all hashes. `Confirmation` detects
+ * forgery.
  */
 import {
   BlockKind,
@@ -34,11 +36,17 @@ export interface ChainEnd {
   readonly timestamp: Timestamp
 }
 
-/** The known properties of the first block of a read without a position. */
+/**
+ * What the reader knows about the block at which a read begins. It has no earlier block to check that block's link
+ * against.
+ */
 export interface FirstBlock {
   readonly height: Height
   readonly hash?: Uint8Array
-  /** the block is older, so the node hasn't left out any block of this time */
+  /**
+   * For a read by time: the first block must be older than this time. That shows that the node hasn't left out any
+   * requested block.
+   */
   readonly time?: Timestamp
 }
 
@@ -100,7 +108,7 @@ export class ChainVerifier {
     return this.#end?.height
   }
 
-  /** what the next frame must follow on; undefined before the first block */
+  /** the end of the verified chain, which the next frame must continue; undefined before the first block */
   get last (): ChainEnd | undefined {
     return this.#end
   }
@@ -154,8 +162,10 @@ export class ChainVerifier {
   }
 
   /**
-   * Removes the blocks that are verified already from a node's first frames. There are some only if another node has
-   * ended within a frame. @throws {BrokenChainError} if the first frame can't be parsed
+   * Removes the blocks that are already verified from the first frames that a node sends. This happens if the previous
+   * node's answer ended in the middle of this node's frame.
+   *
+   * @throws {BrokenChainError} if the first frame can't be parsed
    */
   withoutVerified (event: FramesEvent): FramesEvent {
     const { end } = this
@@ -197,7 +207,7 @@ export class ChainVerifier {
     return { frames }
   }
 
-  /** Discards a node's unverified statements about the segment after it failed before sending a block. */
+  /** Forgets what a node has announced about the segment, if that node has failed before it sent a block. */
   forget (): void {
     if (this.#end == null) {
       this.#segment = undefined

@@ -14,23 +14,25 @@ import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { Failures } from '../routing/node-health.js'
 
 /**
- * number of rounds in which every answer is that a block is missing, while some node doesn't answer at all, before the
- * read gives up
+ * If some nodes report a block as missing and the other nodes don't answer, the read gives up after this many rounds.
  */
 const NOT_FOUND_ROUNDS = 3
 
 type Unavailable = (failures: Failures, cause: unknown) => StreamUnavailableError
 
 /**
- * Selects the node to read a segment from: the same one as long as it serves, then the next. A round ends when each has
- * failed once since the last progress.
+ * Selects the node to read a segment from. It stays with one node as long as that node serves, and then moves to the
+ * next. A round ends when every node has failed once since the last progress.
  */
 export class CopySelector {
   readonly #unavailable: Unavailable
   #holders: PeerAddresses[] = []
   #next = 0
   #failed = new Map<string, unknown>()
-  /** a node's answer in the previous round, which is used if the deadline interrupts the next one */
+  /**
+   * an `UnconfirmedError` or `NotKnownYetError` of the previous round. It is thrown if the deadline interrupts the
+   * current round
+   */
   #unknown: Error | undefined
   #rounds = 0
 
@@ -98,25 +100,27 @@ export class CopySelector {
   }
 
   /**
-   * Evaluates a complete round of failures. Returns undefined if another round may help, otherwise the error to throw.
-   * `isLate`: there is no time for another round.
+   * Evaluates a round in which every node has failed. Returns the error to throw, or undefined if another round may
+   * help. `isLate` means that there is no time for another round.
    */
   verdict (isLate: boolean): Error | undefined {
     this.#rounds++
     const errors = [...this.#failed.values()]
     const final = errors.filter((err): err is Error => err instanceof Error && !isRetryable(err))
-    // a node may lack or have damaged a trimmed segment, which it no longer needs
+    // A `TrimmedError` comes first, because it explains why other nodes lack the segment or have a damaged copy.
     const worst = final.find(err => err instanceof TrimmedError) ??
       final.find(err => err instanceof BrokenChainError) ?? final.find(err => err instanceof BlockNotFoundError) ??
       final[0]
-    // nodes that don't hold the segment don't count
+    // Nodes that don't hold the segment don't count.
     const isUnanimous = final.length === errors.filter(err => !(err instanceof UnknownSegmentError)).length
-    // a node that doesn't find the stream may have just started; one that doesn't find the block is certain
+    // A node that doesn't find the stream may have just started, so all nodes must agree on that. A node only reports a
+    // block as missing if it is certain.
     const isNowhere = worst instanceof StreamNotFoundError && errors.every(err => err instanceof StreamNotFoundError)
     const isMissing = (worst instanceof BlockNotFoundError || worst instanceof TrimmedError || isNowhere) &&
       this.#rounds >= NOT_FOUND_ROUNDS
     const isCertain = isUnanimous && !(worst instanceof StreamNotFoundError)
-    // one copy is damaged, and the others couldn't serve for another reason
+    // If the worst error concerns only one node's copy, the stream is reported as unavailable instead, because the
+    // other nodes may serve it later.
     const isOneCopys = (worst instanceof CorruptSegmentError && !isUnanimous) ||
       (worst instanceof StreamNotFoundError && !isNowhere)
 

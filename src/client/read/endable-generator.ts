@@ -2,9 +2,9 @@ import { onAbort, unlessAborted } from '../../base/abort.js'
 import type { AnySignal } from '../../base/abort.js'
 
 /**
- * An async generator that `return()` ends immediately, even while a caller waits for the next value. A native one would
- * first wait for that value, which may never arrive at the end of a followed stream. It starts with the first `next()`.
- * After it has ended, it has no listeners left on the signals that it uses.
+ * An async generator that `return()` ends immediately, even while a caller waits for the next value. A native generator
+ * would first wait for that value, which may never arrive at the end of a followed stream. It starts with the first
+ * `next()`. After it has ended, it has no listeners left on the signals that it uses.
  */
 export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
   readonly #begin: () => AnySignal
@@ -12,7 +12,10 @@ export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
   #limit: AnySignal | undefined
   #values: AsyncGenerator<T, void, undefined> | undefined
   #isDone = false
-  /** read for each block of a batch: the rest of a batch isn't yielded after a signal has aborted */
+  /**
+   * `BlockGenerator` checks this before each block, so that it doesn't yield the rest of a batch after the signal has
+   * aborted
+   */
   readonly state = { isAborted: false }
   /** set by `return()`: pending operations then end with this error, which isn't a failure */
   #left: Error | undefined
@@ -50,7 +53,7 @@ export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
     if (!this.#isDone) {
       this.#isDone = true
       this.#left = new DOMException('left', 'AbortError')
-      // ends pending operations
+      // Aborting the signal ends the operation that a pending `next()` waits for.
       this.#limit?.abort(this.#left)
       await this.#values?.return().catch((err: unknown) => {
         if (err !== this.#left) {
@@ -79,7 +82,7 @@ export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
     const values = this.#make(signal)
     onAbort(signal, () => {
       this.state.isAborted = true
-      // the next value may never be requested, so release resources now
+      // The next value may never be requested, so release resources now.
       values.return().catch(() => {/* `next` reports why it has ended */})
     })
 

@@ -10,7 +10,7 @@ import type { HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** number of heights in one request: the answers for a stretch of the stream serve all of its frames. */
+/** Nodes are asked for the erasures in at least this many heights, so that one answer serves many frames. */
 const ASKED_HEIGHTS = 1_000_000
 
 export class ErasureCheck {
@@ -25,9 +25,9 @@ export class ErasureCheck {
   }
 
   /**
-   * Returns how many bytes of the frames a reader may accept: all, unless they lack data whose erasure isn't confirmed
-   * by a majority of the stream's shards. Then the error says why, and the bytes end before it. With
-   * `trust: 'node'`, the sender's word is enough.
+   * Returns how many bytes of the frames a reader may accept. Usually that is all of them. If a frame lacks data whose
+   * erasure no majority of the stream's shards confirms, the accepted bytes end before that frame, and `error` has the
+   * reason. With `trust: 'node'`, nothing is checked.
    */
   async accept (
     frames: Uint8Array,
@@ -50,19 +50,23 @@ export class ErasureCheck {
     return { bytes: frames.length }
   }
 
-  /** Returns the error unless enough nodes confirm the erasures. */
+  /**
+   * Asks nodes whether these heights were erased. Returns undefined if enough nodes confirm that, and otherwise the
+   * error.
+   */
   async confirm (erased: readonly HeightRange[], signal: AbortSignal): Promise<CatenaryError | undefined> {
     const { from } = erased[0]!
     const heights = { from, to: Math.max(erased.at(-1)!.to, from + ASKED_HEIGHTS) }
     const confirms = (list: readonly Erasure[]): boolean => without(erased, dueHeightsIn(list)).length === 0
     const quick = await erasureVotes(this.#context, signal, { heights, confirms })
-    // a shard may be behind the node that sent the frames: for a complete list, it catches up first
+    // A shard's catalog may be behind that of the node that sent the frames. So if the quick request fails, ask for
+    // complete lists, for which each shard first catches up with the catalog.
     const { lists, needed, silent } = quick.lists.filter(confirms).length >= quick.needed
       ? quick
       : await erasureVotes(this.#context, signal, { confirms })
     const confirming = lists.filter(confirms).map(dueHeightsIn)
     if (confirming.length >= needed) {
-      // only the heights that all of them list: any one may add others
+      // Remember only the heights that all confirming nodes list, because any single node may have added false ones.
       this.#confirmed = confirming.reduce((common, due) => without(common, without(common, due)), [heights])
       return undefined
     }
@@ -85,7 +89,10 @@ function dueHeightsIn (erasures: readonly Erasure[]): HeightRange[] {
   return rangesOfErasures(erasures.filter(({ due }) => due != null))
 }
 
-/** Yields the length and the erased heights of each frame. Ends at a damaged one: verifying it reports the damage. */
+/**
+ * Yields the length and the erased heights of each frame. It ends silently at a damaged frame, because the later
+ * verification of that frame reports the damage.
+ */
 function* erasedByFrame (
   frames: Uint8Array,
   isCompanion: boolean

@@ -10,7 +10,7 @@ import type { ReaderContext } from './read-plan.js'
 
 /** time for all pages of one node's list, in ms */
 const LIST_TIMEOUT_MS = 30_000
-/** how long the shards of a stream's newest segment are asked before the client looks for a newer one, in ms */
+/** how long the client keeps asking the same shards before it checks whether the stream has a newer segment, in ms */
 const SHARDS_KEPT_MS = 60_000
 
 /** The erasures that several nodes list, one list for each node that has answered. */
@@ -23,9 +23,11 @@ export interface ErasureVotes {
 }
 
 interface ListOptions {
-  /** only erasures of blocks in this range are listed, by nodes that don't catch up with the catalog first */
+  /**
+   * limits the lists to erasures of blocks in this range. Nodes then answer without first catching up with the catalog
+   */
   readonly heights?: HeightRange | undefined
-  /** returns true once no further node is waited for */
+  /** returns true if the lists so far are enough, so that the remaining nodes aren't waited for */
   readonly isEnough?: (lists: ReadonlyArray<readonly Erasure[]>) => boolean
 }
 
@@ -83,11 +85,14 @@ export async function erasuresAt (
 }
 
 /**
- * Asks the shards of the stream's newest segment, which seals prove: a malicious node could name any other peers, or
- * only itself. If no majority of the shards answers, as when these have left the cluster, all known nodes are asked.
- * Then they must all agree, because some of them may not be members.
+ * Asks the shards of the stream's newest segment for their lists of erasures. That segment is proven by seals, because
+ * a malicious node could otherwise name any peers as its shards, or only itself.
  *
- * @param confirms - returns true for a list that has what the caller needs: a majority of these ends the wait
+ * If no majority of the shards answers, for example because they have left the cluster, all known nodes are asked. Then
+ * all answers must agree, because some of these nodes may not be members.
+ *
+ * @param confirms - returns true for a list that has what the caller needs: the wait ends once a majority has such
+ * lists
  * @throws {StreamUnavailableError} if no node has the stream's genesis
  */
 export async function erasureVotes (

@@ -15,16 +15,19 @@ import type { Master } from '../routing/metadata-cache.js'
 import type { ReadConsistency } from './read-consistency.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
-/** After the time limit, a round ends once this many nodes have failed: a node can make up any number of others. */
+/**
+ * After the time limit, a round ends once this many nodes have failed. A malicious node could otherwise prolong it by
+ * naming any number of holders.
+ */
 const LATE_FAILURES_MAX = 8
 
 /** The segment to read next, as far as it is known. */
 export interface WantedSegment {
   readonly segment: SegmentId | undefined
   readonly shards: readonly Shard[]
-  /** a token names the segment, and nothing of it was read yet */
+  /** true if the segment's id comes from the caller's token, and nothing of the segment was read yet */
   readonly isOfToken: boolean
-  /** only a node has said that the read's height or time is in this segment */
+  /** true if it is only one node's unverified claim that the read's height or time is in this segment */
   readonly isHint: boolean
   /** called with the nodes' errors after a round has failed. Returns true if the read has moved to another position */
   readonly moves: (errors: readonly unknown[]) => Promise<boolean>
@@ -35,7 +38,10 @@ export interface WantedSegment {
  * holders, or gives up.
  */
 export class Failover {
-  /** true in a round in which the nodes look for the segment themselves, because a hint may be false */
+  /**
+   * true during a round whose requests name no segment, so that the nodes look for it themselves. This follows a failed
+   * round, because the hint may have been false
+   */
   ignoresHint = false
   readonly #context: ReaderContext
   readonly #consistency: ReadConsistency
@@ -92,7 +98,9 @@ export class Failover {
     this.#copies.prefer(this.#context.metadata.peer(node))
   }
 
-  /** Looks up the holders before the next request: the read continues in another segment, or at the master. */
+  /**
+   * Makes the next request look up the holders again, because the read continues in another segment, or at the master.
+   */
   restart (): void {
     this.#copies.begin([])
   }
@@ -108,7 +116,8 @@ export class Failover {
     metadata.forgetTail(stream)
     reportBadCopy(this.#context, node, err, segment)
     if (err instanceof NotKnownYetError && clock.nowMs() < this.#waitUntil) {
-      // the node is reachable, and waits as well
+      // The node is reachable and is itself waiting for the commit position, so this doesn't count against the time
+      // limit.
       this.#giveUpAt = clock.nowMs() + deadlineMs
     }
     if (this.#master?.peer.peerId === node && !(err instanceof UnknownSegmentError)) {
@@ -127,8 +136,8 @@ export class Failover {
   }
 
   /**
-   * Returns the next node to ask; undefined if the read ends with the available blocks, and `moved` if it wants
-   * another segment now.
+   * Returns the next node to ask. It returns undefined if the read should end with the blocks that it has, and `moved`
+   * if the read has moved to another position.
    *
    * @throws the error that most of the nodes' answers prove, or at the deadline {@link StreamUnavailableError}
    */
@@ -141,7 +150,8 @@ export class Failover {
       }
       const { clock, failsFast = false } = this.#context.options
       const isUnconfirmed = [...this.#copies.troubles].some(err => err instanceof UnconfirmedError)
-      // a master that has sent blocks has shown that the read isn't at the end
+      // If no master has confirmed the tail in time, the read ends with the blocks that it has. But it must not end if
+      // a node has sent further blocks that are only unconfirmed.
       if (this.#consistency.isOverdue && !isUnconfirmed) {
         return undefined
       }

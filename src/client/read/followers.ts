@@ -2,7 +2,8 @@
  * Shares one read among all followers of a stream in this process that have reached the tail, so that each block is
  * sent and verified once, however many followers there are.
  *
- * A follower that can't keep up continues with its own read and rejoins later, so no follower slows down others.
+ * Here, a follower is a reader with the option `follow`, not a shard. A follower that can't keep up continues with its
+ * own read and rejoins later, so no follower slows down others.
  */
 import { AnySignal, onAbort } from '../../base/abort.js'
 import { BlockKind, bytesEqual } from '../../chain/index.js'
@@ -12,7 +13,7 @@ import type { ReaderContext, ReadPlan } from './read-plan.js'
 
 /** limit of buffered frames for one follower, in bytes, after which it continues with its own read */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024
-/** how long it then stays with its own read, in ms */
+/** how long a follower stays with its own read after it has left the shared read, in ms */
 const ALONE_MS = 10_000
 
 /** A plan without an end, limit or preferred node. */
@@ -45,9 +46,9 @@ export class Followers {
   }
 
   /**
-   * Yields the batches of the follower's own read until there is a shared one to join; returns the shared read's
-   * batches, unless the stream has ended. This is a separate generator, so that the follower's own read is released
-   * while it waits with the others.
+   * Yields the batches of the follower's own read, until the follower can join a shared read. Then it returns the
+   * batches of the shared read, or undefined if the stream has ended. This is a separate generator so that the
+   * follower's own read can be garbage collected afterwards.
    */
   async *#alone (
     plan: FollowPlan,
@@ -69,7 +70,8 @@ export class Followers {
         }
       }
     } finally {
-      // not awaited: the shared read continues meanwhile
+      // The follower's own read ends, unless it has become the shared read. After a join, that end isn't awaited,
+      // because the shared read continues meanwhile.
       const ended = common?.read === read ? undefined : read.end()
       if (common == null) {
         await ended
@@ -115,7 +117,7 @@ class Read {
     this.batches = new Reader(context, { ...plan, signal: this.#ending.signal }).batches()
   }
 
-  /** Hands the read over: from now on only `end` ends it. */
+  /** Detaches the read from its first follower's signal. From now on, only `end` ends it. */
   handOn (): void {
     this.#ending.release()
   }
@@ -163,16 +165,19 @@ class CommonRead {
       for (let batch = await queue.next(); batch != null; batch = await queue.next()) {
         if (batch.to > last.to) {
           if (!follows(batch, last)) {
-            return last // nodes have sent it a different chain: its own read finds out which one is valid
+            // The shared read has another chain than this follower. The follower's own read finds out which chain is
+            // valid.
+            return last
           }
           last = batch.after(last.to)
           yield last
         } else if (batch.to < batch.commitEnd) {
-          return last // this follower is ahead of a shared read that has to catch up
+          return last // This follower is ahead of a shared read that has to catch up.
         }
       }
       signal.throwIfAborted()
-      // a follower at another position has its own read, which may succeed
+      // Only a follower at the failed position gets the error. A follower at another position continues with its own
+      // read, which may succeed.
       if (this.#failure != null && bytesEqual(hashOf(last), hashOf(this.last))) {
         throw this.#failure
       }

@@ -1,4 +1,8 @@
-/** Reads the survivors of one generation from the stream's companion, and verifies them against its manifest. */
+/**
+ * Reads the compacted part of a stream. A compaction copies the records that remain, the survivors, to a second stream,
+ * the companion. The survivors of one compaction form a generation. They are stored in parts, and are verified against
+ * the generation's manifest, which has the hash of each part.
+ */
 import { BrokenChainError } from '../../base/errors.js'
 import {
   BlockCursor,
@@ -24,12 +28,15 @@ import type {
 import type { VerifiedBatch } from './block.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** The verified frames of a part, as the companion has them. */
+/** The verified frames of one part of a generation, as they are stored in the companion. */
 export interface GenerationPart extends Pick<VerifiedBatch, 'node' | 'confirmedBy'> {
   readonly frames: readonly Frame[]
 }
 
-/** Its methods throw a `TrimmedError` of the companion once a later generation has replaced this one. */
+/**
+ * Reads one generation. Once a later generation has replaced it, the methods throw a `TrimmedError` that names the
+ * companion.
+ */
 export class GenerationReader {
   readonly compacted: Compacted
   readonly horizon: FirstKept
@@ -188,7 +195,7 @@ export function survivorsIn (frames: readonly Frame[], from: Height, to: Height)
 
 function* bySegment (survivors: readonly Survivor[]): Generator<Survivor[], void, undefined> {
   for (let from = 0, to = 0; from < survivors.length; from = to) {
-    // the survivors of a segment follow each other, so a binary search finds their end
+    // The survivors of a segment follow each other, so a binary search finds their end.
     for (let after = survivors.length; to < after;) {
       const middle = (to + after) >>> 1
       if (survivors[middle]!.isBeside(survivors[from]!)) {

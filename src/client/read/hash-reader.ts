@@ -6,7 +6,10 @@ import type { Height, SegmentId } from '../../chain/index.js'
 import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** limit for a shard that has sent everything to confirm the end, in ms; otherwise its network stream isn't reused */
+/**
+ * How long to wait for a shard to end its answer after it has sent everything, in ms. If it takes longer, the network
+ * stream is aborted instead of reused.
+ */
 const END_WAIT_MS = 100
 const NO_LONGER_NEEDED = new ClosedError('the hashes are no longer needed')
 
@@ -33,7 +36,7 @@ export class HashReader {
     this.#signal = signal
   }
 
-  /** since when the shard has had frames that weren't asked for yet, in ms of the client's clock */
+  /** when hashes arrived that the reader hasn't needed yet, in ms of the client's clock; undefined if there are none */
   get aheadSinceMs (): number | undefined {
     return this.#read?.aheadSinceMs
   }
@@ -47,7 +50,8 @@ export class HashReader {
   }
 
   /**
-   * Returns the shard's frame that contains the block below `end`, once it is committed there. Ends must ascend.
+   * Returns the shard's frame that contains the block below `end`, once it is committed there. Each call must have a
+   * higher `end` than the call before.
    *
    * @param until - the height up to which later calls may ask
    * @throws the shard's error
@@ -103,7 +107,11 @@ class HashRead {
     this.#hashes = this.#prefetch()
   }
 
-  /** Returns undefined if this read doesn't include the frame. @throws {ProtocolError} */
+  /**
+   * Returns the frame that contains the block below `end`; undefined if this request doesn't cover that frame.
+   *
+   * @throws {ProtocolError}
+   */
   async frameBelow (end: Height): Promise<FrameHash | undefined> {
     for (let hashes = await this.#hashes; hashes != null && this.#from < end; hashes = await this.#hashes) {
       const view = new DataView(hashes.buffer, hashes.byteOffset, hashes.length)
@@ -125,7 +133,10 @@ class HashRead {
     return undefined
   }
 
-  /** Ends the read. If the shard is about to end it, this waits for that, so that the network stream is reused. */
+  /**
+   * Ends the read. If the shard is about to end its answer anyway, this waits briefly for that, so that the network
+   * stream can be reused.
+   */
   close (): void {
     const { waitMs, until = Infinity } = this.#request
     const abort = (): void => {

@@ -2,7 +2,7 @@ import { BrokenChainError, InvalidCertificateError } from '../../base/errors.js'
 import { warn } from '../../base/warn.js'
 import type { ResolvedClientOptions } from '../options.js'
 
-/** the nodes that each client has warned of */
+/** for each client, the nodes about which it has already emitted a warning */
 const warned = new WeakMap<ResolvedClientOptions, Set<string>>()
 
 /** Returns true for the errors that prove that a node has sent invalid data. */

@@ -18,10 +18,10 @@ export interface KeyedSource {
 }
 
 /**
- * Yields the records of a key: those that exist by the nodes' indexes, and with `follow` later ones by an ordinary
- * read.
+ * Yields the records of a key. The existing records are found through the nodes' key indexes. With `follow`, later
+ * records come from an ordinary read that is filtered by the key.
  *
- * @throws {TrimmedError} if the read begins below the stream's start, or the start overtakes it
+ * @throws {TrimmedError} if the read begins below the stream's start, or a trim removes its position meanwhile
  * @throws {MissedDeletesError} if it resumes, and a compaction has dropped tombstones after its position
  */
 export async function* readByKey (
@@ -34,7 +34,7 @@ export async function* readByKey (
   const find = async (query: Pick<KeyQuery, 'from' | 'to' | 'limit' | 'newestFirst'>): Promise<KeyPage> =>
     await new KeyFinder(context, { key, fresh, trust, node, ...query }).find(signal)
   const until = options.until == null ? Infinity : await source.heightOf(options.until, { signal })
-  /** undefined: wherever the stream starts */
+  /** the next height to search from; undefined for the start of the stream */
   let next: Height | undefined
   if (after != null) {
     next = await source.heightOf(after, { signal }) + 1
@@ -43,7 +43,8 @@ export async function* readByKey (
   }
   checkOrder(after == null ? next : undefined, until, 'until')
 
-  // a majority confirms the latest record, and so that nothing before this end is hidden
+  // The search for the latest record also returns an end that a majority has confirmed. No node can hide records below
+  // that end.
   const findLatest = async (): Promise<KeyPage> => await find({ from: 0, limit: 1, newestFirst: true })
   const latest = await findLatest()
   let to = Math.min(until, latest.end)
@@ -66,7 +67,8 @@ export async function* readByKey (
       await checkKept(context, next, began, signal)
     }
     if (to < Math.min(until, page.horizon)) {
-      // a record after the end may have replaced those before it
+      // A compaction has passed the end of this read. It may have removed records below that end in favour of a later
+      // record, so the end has to move too.
       const { end } = await findLatest()
       if (end > to) {
         to = Math.min(until, end)
@@ -93,7 +95,8 @@ export async function* readByKey (
 }
 
 /**
- * Checks a position below the horizon against the stream's seals.
+ * Checks by the stream's seals that a reader in the compacted part has missed nothing, neither through a trim nor
+ * through dropped tombstones.
  *
  * @param began - the horizon when the reader began
  * @throws {TrimmedError} {@link MissedDeletesError}

@@ -8,16 +8,17 @@ import type { ReaderContext } from './read-plan.js'
 
 export interface FailedRead {
   readonly verifier: ChainVerifier
-  /** where it should begin, and in which segment */
+  /** the position at which the read should begin. `segment` is the segment of that position, if known */
   readonly from: ReadFrom
   readonly segment: SegmentId | undefined
-  /** what the nodes have answered */
+  /** the errors that the nodes have returned */
   readonly errors: readonly unknown[]
 }
 
 /**
- * Returns the recovery after whose gap a read can continue, because it hasn't seen a lost record; undefined if no
- * recovery explains the errors.
+ * Returns the recovery that explains why a read has failed, if the read can simply continue after that recovery's gap.
+ * This requires that the read hasn't seen a record that the recovery has cut off. Returns undefined if no recovery
+ * explains the errors.
  *
  * @throws {LostBlocksError} if the read has seen lost records, or its token is lost
  */
@@ -33,7 +34,7 @@ export async function recoveryToSkip (
     return undefined
   }
   const unknown = (): undefined => {
-    signal.throwIfAborted() // otherwise the read reports the nodes' own errors
+    signal.throwIfAborted() // If the recoveries can't be found, the read reports the nodes' own errors.
     return undefined
   }
   const recoveries = await context.proven.recoveries(context, signal).catch(unknown) ?? []
@@ -56,7 +57,8 @@ export async function recoveryToSkip (
       : undefined
   }
 
-  // it has seen control blocks beyond a cut, which are either lost or the recovery's own
+  // The read has seen only control blocks beyond a cut. If they are the recovery's own blocks, the read is on the valid
+  // chain and needn't skip. Otherwise they were cut off.
   const recovery = recoveries.find(({ cut, resumeAt }) => cut < end && end < resumeAt)
   const mayBeOwn = verifier.segment === recovery?.segment && end <= (recovery?.end ?? 0) && !has(BrokenChainError)
 
@@ -80,7 +82,8 @@ async function recoveryOfToken (
     return isMissing ? recoveries.find(recovery => recovery.segment === segment) : undefined
   }
 
-  // only the seals can tell: during a restore, nodes don't have the older segments yet
+  // Only the seals show whether the segment is in the chain, because during a restore the nodes don't have the older
+  // segments yet.
   const { proven } = context
   const seals = await proven.listSeals(context, 0, (await proven.newest(context, signal)).descriptor.number, signal)
 

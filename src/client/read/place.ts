@@ -57,8 +57,8 @@ export async function resolveTime (
 }
 
 /**
- * Returns a hint for where to start. If no node can answer now, the read finds its position itself and retries as long
- * as reads do.
+ * Returns the segment in which a read should probably begin. If no node can answer now, it returns undefined. The read
+ * then looks for its position itself, with its own retries.
  */
 async function segmentBelow (
   metadata: MetadataCache,
@@ -77,7 +77,10 @@ async function segmentBelow (
   }
 }
 
-/** a number that is a time from 2001 to 2286 in milliseconds, but one of 1970 in microseconds */
+/**
+ * Numbers in this range are refused as times. In microseconds they lie in 1970, so the caller has probably passed
+ * milliseconds (2001 to 2286).
+ */
 const MILLISECONDS = { from: 1e12, to: 1e13 }
 
 /** Returns microseconds since 1970. @throws {InvalidArgumentError} for an earlier or invalid time */

@@ -35,7 +35,8 @@ export async function proofBlocksOf (
       for (const cursor = frame.cursor(); cursor.next();) {
         const { height, index } = cursor
         if (height === from && token != null && !bytesEqual(frame.hashOf(index), parseToken(token).block)) {
-          throw new BlockNotFoundError(token) // a node has acknowledged a block that it didn't write
+          // Another block is at this height than the one that a node has acknowledged.
+          throw new BlockNotFoundError(token)
         }
         if (height >= from && height < until) {
           prevHash ??= Uint8Array.from(frame.hashBefore(index))

@@ -5,8 +5,8 @@ import type { ReadRequest } from '../../protocols/read/service.js'
 import type { ReaderContext } from './read-plan.js'
 
 /**
- * Checks a node's claim that the position of a request was trimmed: only a proven descriptor decides that. Returns the
- * error to use instead, which is retryable if no descriptor confirms the claim.
+ * Checks a node's claim that the position of a request was trimmed, and returns the error to use instead. That is a
+ * `TrimmedError` if a proven descriptor confirms the claim, and otherwise a retryable `BusyError`.
  *
  * @throws {StreamUnavailableError} if no node proves the segments
  */
@@ -43,7 +43,8 @@ async function isBefore (
     case 'end':
       return false
     default:
-      // an id doesn't tell a segment's number. If the claim is false, a reader that goes to `kept` loses no block
+      // The request names its segment only by id, which doesn't show whether it comes before `kept`. Accepting a false
+      // claim does little harm: a reader that continues at `kept` loses no block.
       return segment !== kept.id && segment !== context.proven.lastKnown(context.stream)?.segment
   }
 }

@@ -36,25 +36,28 @@ type ProvedRange = Pick<
   'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
 >
 
-/** how long a search for the newest segment serves the first attempt of `receipt`, in ms */
+/** The first attempt of `receipt` reuses an earlier search for the newest segment up to this age, in ms. */
 const RECENT_MS = 1_000
 
 interface FoundSegment extends BoundedSegment {
-  /** set if a recovery has ended it */
+  /** the recovery that has ended the segment, if any */
   readonly recovered: ProvenRecovery | undefined
 }
 
 /**
  * Creates proofs of a stream's blocks: collects the chain from the stream's id to them, and verifies the proof before
- * returning it. If a node's part of it is invalid, another node is asked.
+ * returning it. If a node returns invalid evidence, another node is asked.
  */
 export class Prover {
   readonly #context: ReaderContext
   /** the seals of the last proof, most of which the next one needs too */
   #steps: readonly SealStep[] = []
-  /** the stream's gaps when these were collected: a later recovery may have cut them off */
+  /**
+   * how many heights recoveries had skipped when `#steps` was collected. If that has changed, a later recovery may have
+   * cut those seals off
+   */
   #gaps: number | undefined
-  /** for a later partition: that of partition 0 */
+  /** the prover of partition 0, if this prover belongs to a later partition */
   #whole: Prover | undefined
   #genesisBytes: Uint8Array | undefined
 
@@ -64,11 +67,13 @@ export class Prover {
   }
 
   /**
-   * Proves the blocks of the range that are in the segment of the first one. In a recovered segment, a proof ends
-   * with the shards' last receipt, so that it is valid without accepting the recovery.
+   * Proves a range of blocks. A proof covers one segment, so it ends early if the range continues in the next segment.
+   *
+   * In a recovered segment, a proof also ends at the shards' last receipt if it begins below that receipt. A verifier
+   * then needn't accept the recovery.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or that of
-   *   every node that has one
+   * every node that has one
    * @throws {BlockNotFoundError} if the first block doesn't exist, or has another token
    * @throws {NotAllowedError} without the permission to read
    * @throws {TooLargeError} if the blocks have too much data for one proof
@@ -83,7 +88,7 @@ export class Prover {
     const found = await this.#segmentAt(height, signal, isHashAlone ? given.end - 1 : height)
     const { segment, end, recovered } = found
     if (isHashAlone && segment.segment !== given.segment && end === Infinity) {
-      throw metadata.unavailable(stream) // the nodes that answered don't know its segment yet
+      throw metadata.unavailable(stream) // The nodes that have answered don't know the receipt's segment yet.
     }
     const to = isHashAlone ? height : Math.min(height + count, end, endOfShardsReceipt(found, height) ?? end)
     const last = Math.max(height, to - 1)
@@ -111,7 +116,8 @@ export class Prover {
 
   /** Returns a verified receipt that covers a block, without reading any. @throws as {@link prove} */
   async receipt (height: Height, signal: AbortSignal): Promise<Proof['receipt']> {
-    // a backup has just looked for the newest segment, and commits wait for it
+    // A backup calls this while transactions wait to commit, and has just looked for the newest segment. So the first
+    // attempt reuses that result.
     let maxAgeMs = RECENT_MS
 
     return await this.#context.router.repeat(signal, async signal => {
@@ -122,10 +128,13 @@ export class Prover {
   }
 
   /**
-   * Returns what ties a later partition to its stream's id. That is nothing for other streams, and if partition 0 is
-   * locked and its shards don't answer: they may be gone permanently.
+   * Returns the evidence that a later partition belongs to its stream, whose id is that of partition 0.
    *
-   * @param certificates - those that the verifier gets with it. Their signers may suffice
+   * Partition 0 itself needs no such evidence. None is returned either if partition 0 is locked and its shards don't
+   * answer, because they may be gone permanently.
+   *
+   * @param certificates - the certificates that the verifier gets too. If a majority of the first shards of partition 0
+   * has signed them, no further signatures are needed
    * @throws {StreamUnavailableError} if no majority of the shards of partition 0 confirms it
    */
   async link (certificates: readonly Certificate[], signal: AbortSignal): Promise<Pick<Proof, 'link'>> {
@@ -197,7 +206,7 @@ export class Prover {
   async certify (height: Height, signal: AbortSignal): Promise<DescribedSegment> {
     return await this.#context.router.repeat(signal, async signal => {
       const found = await this.#segmentAt(height, signal)
-      // a proven seal covers all blocks of its segment, even if the archive can't provide them
+      // A proven seal covers all blocks of its segment, even if the archive can't provide them.
       return found.end === Infinity
         ? await this.#certified(found, height, signal, async () => found.segment)
         : found.segment
@@ -285,7 +294,7 @@ export class Prover {
     }
 
     const errors = [...failures.values()]
-    // a later segment proves that the block exists
+    // A later segment proves that the block exists.
     const notFound = end === Infinity ? errors.find(err => err instanceof BlockNotFoundError) : undefined
     const refusals = errors.filter(err => err instanceof NotAllowedError)
     throw notFound ?? (refusals.length >= majority(shards.length) ? refusals[0] : undefined) ??
@@ -305,13 +314,14 @@ export class Prover {
     return master?.peer
   }
 
-  /** Returns few seals that lead from the genesis to a segment. */
+  /** Returns a short chain of seals from the genesis to a segment. The chain skips segments where that is possible. */
   async #sealsBefore ({ descriptor: { number } }: DescribedSegment, signal: AbortSignal): Promise<CertifiedSeal[]> {
     const { proven } = this.#context
     const gaps = proven.lastKnown(this.#context.stream)?.descriptor.lastRecovery?.gaps
     const steps = gaps === this.#gaps ? this.#steps.filter(({ next }) => next.descriptor.number <= number) : []
     if ((steps.at(-1)?.next.descriptor.number ?? 0) < number) {
-      // one skip can replace the last two steps, so that the seals don't grow from proof to proof
+      // The last two steps are collected again, because one longer step may replace them. Otherwise the chain would
+      // grow from proof to proof.
       steps.splice(-2)
       const known = steps.at(-1)?.next ?? await proven.first(this.#context, signal)
       for await (const step of proven.walk.toward(known, number, signal)) {

@@ -6,26 +6,29 @@ import type { Clock } from '../../base/clock.js'
  */
 export interface ReadConsistencyOptions {
   /**
-   * true: the read includes everything acknowledged before the call, or fails; false: any node's data is enough;
-   * undefined: like true while there is a master, otherwise the available blocks; 'decided': more blocks are known to
-   * exist, so a node without them is behind
+   * How current the read must be.
+   *
+   * - `true`: it includes everything that was acknowledged before the call, or fails.
+   * - `false`: any node's data is enough.
+   * - `undefined`: like `true` while there is a master. Without a master, the read returns the available blocks.
+   * - `'decided'`: the caller knows that more blocks are committed, so a node without them is behind.
    */
   readonly wanted: boolean | 'decided' | undefined
-  /** the read waits at the tail, so it will receive new blocks anyway */
+  /** true if the read waits at the tail, so that it will receive new blocks anyway */
   readonly isWaiting: boolean
-  /** the read begins at the end, which only the master knows */
+  /** true if the read begins at the stream's end, which only the master knows for certain */
   readonly isAtEnd: boolean
-  /** limit for finding a master, in ms, if it isn't required */
+  /** how long to look for a master if the read can also end without one, in ms */
   readonly tryMs: number
   readonly clock: Clock
 }
 
 export class ReadConsistency {
-  /** the request goes to the master, which confirms the tail */
+  /** true if the next request goes to the master, which confirms the tail */
   isAsked: boolean
   readonly #options: ReadConsistencyOptions
   #giveUpAt = Number.POSITIVE_INFINITY
-  /** nodes that haven't been asked yet, if there is no master */
+  /** for a locked stream, which has no master: the number of nodes that haven't been asked yet */
   #nodesLeft = 0
   #isLocked = false
   #invalidAfter: number | undefined
@@ -35,7 +38,10 @@ export class ReadConsistency {
     this.isAsked = options.wanted === true && (options.isWaiting || options.isAtEnd)
   }
 
-  /** true if no master has confirmed the tail in time and it isn't required: the read ends with the available blocks */
+  /**
+   * true if the read should end with the available blocks, because no master has confirmed the tail in time, and the
+   * read doesn't require that
+   */
   get isOverdue (): boolean {
     return this.#options.clock.nowMs() >= this.#giveUpAt
   }
@@ -71,8 +77,9 @@ export class ReadConsistency {
   }
 
   /**
-   * Records that a node has sent invalid data after a height. It may be the master, so other nodes are asked for their
-   * blocks first, unless they had none the last time.
+   * Records that a node has sent invalid data after a height. That node may be the master, so the read stops insisting
+   * on the master, and asks the other nodes. If the data is invalid at the same height again, the other nodes had
+   * nothing better, and the read stays with the master.
    */
   onInvalidData (end: number): void {
     this.isAsked &&= end === this.#invalidAfter

@@ -12,10 +12,11 @@ export interface NodeReadOptions {
 }
 
 /**
- * Reads from one node. If it falls silent at the tail, or keeps waiting there for longer than it was asked to, this
- * ends as if the node had reported no new blocks.
+ * Reads from one node. Once the node has reported the tail, its silence isn't an error: the read ends as if the node
+ * had reported that no new blocks have arrived. The same happens if the node waits at the tail for longer than the
+ * request allows.
  *
- * @throws {DeadlineError} if the node is silent earlier
+ * @throws {DeadlineError} if the node falls silent before it has reached the tail
  */
 export async function* readNode (
   { connector, metadata, options: { clock } }: ReaderContext,

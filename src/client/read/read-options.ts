@@ -12,7 +12,10 @@ import type { From, Trust } from '../validators.js'
 const BATCH_LIMIT = 1000
 
 interface TrustOption {
-  /** `node`: accept the word of one node, as the option of `connect` does @default the client's */
+  /**
+   * With `node`, the call believes a single node instead of a majority. See the option of the same name of `connect`.
+   * @default the client's
+   */
   readonly trust?: Trust | undefined
 }
 
@@ -20,13 +23,14 @@ export interface ReadOptions extends TrustOption {
   /** position of the first block @default 'start' */
   readonly from?: From | undefined
   /**
-   * instead of `from`: token of the last block that was read. The next blocks are proven to follow it; use it to resume
-   * a reader
+   * Use this instead of `from` to resume a reader: the token of the last block that was read. The read verifies that
+   * the next blocks follow that block.
    */
   readonly after?: string | undefined
   /**
-   * instead of `from`: number of blocks to go back from `until`, or from the current end; all blocks if there are
-   * fewer. With several partitions, these are the newest of all by their times, which reads that many from each
+   * Use this instead of `from` to read the last so many blocks before `until`, or before the current end. With several
+   * partitions, these are the newest blocks of the whole stream by their times. To find them, the client reads that
+   * many blocks from each partition.
    */
   readonly last?: number | undefined
   /** position to stop before @default the end */
@@ -41,8 +45,10 @@ export interface ReadOptions extends TrustOption {
    */
   readonly fresh?: boolean | undefined
   /**
-   * for a read that resumes in a compacted stream: the horizon at the time when the reader began from the start. It
-   * can't have missed the deletes below that @default 0, or the current one for a read that doesn't resume
+   * For a read that resumes in a compacted stream: the horizon that the stream had when the reader first began at its
+   * start. The read fails with a `MissedDeletesError` only if tombstones above this height were dropped, because the
+   * reader has never seen the records that earlier tombstones deleted.
+   * @default 0, or the current one for a read that doesn't resume
    */
   readonly horizon?: Height | undefined
   /** peer id of the node to try first @default a random shard of the segment */
@@ -116,7 +122,7 @@ export interface PollOptions extends TrustOption {
   readonly limit?: number | undefined
   /** include everything acknowledged before the call, by asking the master @default false */
   readonly fresh?: boolean | undefined
-  /** as for `stream` */
+  /** the same as the option `horizon` of `stream` */
   readonly horizon?: Height | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -220,7 +226,7 @@ export const VERIFY_OPTIONS = new Options(
   } satisfies OptionTable<VerifyOptions>
 )
 
-/** Fields of an append's result. */
+/** The fields of an append's result, all optional, so that such a result can be passed to `prove`. */
 type OfAppended = { readonly [K in keyof AppendResult]?: AppendResult[K] | undefined }
 
 /** The blocks to prove: the result of an append with `proof: true`, or a position. */
@@ -228,13 +234,17 @@ export interface ProveOptions extends OfAppended {
   /** height of the first block */
   readonly height: Height
   /**
-   * number of blocks of all kinds. A proof contains at most those in one segment: the next one begins at its `to`
+   * Number of blocks of all kinds. A proof ends at the end of a segment at the latest. To prove the remaining blocks,
+   * request another proof from the height `to` of this one.
    * @default 1
    */
   readonly count?: number | undefined
   /** only contain the data of blocks with this producer id @default all */
   readonly producer?: Uint8Array | undefined
-  /** with a count of 0 and the receipt's end as height: prove only the hash there */
+  /**
+   * To prove only the stream's hash at the end of a receipt, pass the receipt here, its end as `height`, and a `count`
+   * of 0.
+   */
   readonly receipt?: Receipt | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -246,7 +256,8 @@ export const PROVE_OPTIONS = new Options(
     count: whole(0).or(1),
     producer: objectWith<Uint8Array>('16 bytes', 'byteLength'),
     token,
-    // part of an append's result; not checked, because the token covers them
+    // These two are accepted because an append's result has them. They aren't compared with the block, because the
+    // token already identifies it.
     timestamp: whole(0),
     provisional: flag,
     receipt: objectWith<Receipt>('a receipt', 'segment', 'epoch', 'end', 'hash', 'signatures'),

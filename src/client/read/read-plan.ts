@@ -7,13 +7,16 @@ import type { VerifiedBatch } from './block.js'
 export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly stream: StreamId
   readonly genesisBytes: Uint8Array | undefined
-  /** first height that is kept, if this client has trimmed the stream itself: nodes may learn of it later */
+  /**
+   * the first height that is kept, if this client has trimmed the stream itself. Some nodes may not know of the trim
+   * yet
+   */
   readonly kept?: { height: Height }
-  /** whose word its reads accept @default the client's */
+  /** who must confirm the blocks that are read @default the client's */
   readonly trust?: Trust | undefined
   /** reads fail with a `PartitionsChangedError` at the first segment with more partitions @default no limit */
   readonly partitions?: number | undefined
-  /** for a companion: the stream whose erasures apply to it */
+  /** when reading the companion of a compacted stream: that stream, whose erasures apply to the companion too */
   readonly companionOf?: ReaderContext | undefined
   /** most bytes that a node sends ahead @default the protocol's window */
   readonly windowBytes?: number | undefined
@@ -44,12 +47,9 @@ export interface ReadPlan {
   readonly withErased?: boolean
   /** how long to wait at the tail for more blocks, in ms; 0: not at all; Infinity: without limit */
   readonly waitMs: number
-  /**
-   * include everything acknowledged before the call; undefined: only if there is a master; 'decided': all blocks up to
-   * `until` are committed
-   */
+  /** how current the read must be: see `wanted` in `ReadConsistencyOptions` */
   readonly fresh: boolean | 'decided' | undefined
-  /** limit without progress, in ms @default the client's */
+  /** how long the read may make no progress before it fails, in ms @default the client's */
   readonly giveUpMs?: number
   /** peer id of the node to ask first */
   readonly node?: string

@@ -1,4 +1,8 @@
-/** Reads of a stream of records, which may be compacted: below the horizon, they return the survivors. */
+/**
+ * Reads of a stream of records, which may be compacted. The height up to which it is compacted is called the horizon.
+ * Below the horizon, the stream's own segments are deleted, and the reads return the records that have survived, from
+ * the current generation (see `generation-reader.ts`).
+ */
 import { BlockNotFoundError, BusyError, CompactedError, MissedDeletesError, TrimmedError } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { bytesEqual, firstKeptBy, namedBySeal, parseToken } from '../../chain/index.js'
@@ -45,10 +49,12 @@ export class RecordReads extends StreamReads {
     let isAfter = after != null
     /** true as long as the read may move to a later start of the stream */
     let isAtStart = after == null && last == null && from === 'start'
-    // a reader that doesn't resume has no state that a missed delete could leave behind
+    // `began` is the horizon when the reader began. A reader that doesn't resume has seen no earlier record, so it
+    // can't have missed a delete. It gets the horizon of its first batch.
     let began = plan.horizon ?? (isAtStart || last != null || from === 0 || from instanceof Date ? undefined : 0)
     let left = limit === 0 ? Infinity : limit
-    // the last generation is tried first. Once it is replaced, its companion says so
+    // The last known generation is tried without asking whether it is current. If it was replaced, reading it fails
+    // with a `TrimmedError`, which is handled below.
     let known = !isAtStart && typeof at === 'number' && at >= (this.#context.kept?.height ?? 0) &&
         at < (this.#generation?.horizon.height ?? 0)
       ? this.#generation
@@ -247,8 +253,9 @@ export class RecordReads extends StreamReads {
   }
 
   /**
-   * Proves the descriptor that explains why blocks are missing in the stream or its companion. Returns its generation,
-   * and the error for positions before the stream's start.
+   * Handles an error about missing blocks, in the stream or in its companion, by proving the stream's newest
+   * descriptor. Returns the current generation, and as `start` the error to throw for positions before the start of the
+   * stream.
    */
   async #after (
     err: Error,
@@ -284,7 +291,10 @@ export class RecordReads extends StreamReads {
     return this.#generation
   }
 
-  /** Works on the last known generation, and again on each one that replaces it meanwhile. */
+  /**
+   * Runs `work` with the last known generation. If a compaction replaces that generation meanwhile, it runs `work`
+   * again with the new generation.
+   */
   async #inGeneration<T> (
     work: (generation: GenerationReader | undefined) => Promise<T>,
     signal: AbortSignal
@@ -301,7 +311,11 @@ export class RecordReads extends StreamReads {
     }
   }
 
-  /** Returns the height of a token or a time. @param missing - is thrown if it isn't in the generation's range */
+  /**
+   * Returns the height of a token or a time.
+   *
+   * @param missing - the error to throw if the position isn't in the compacted part
+   */
   async #heightInGeneration (position: string | Date, missing: Error, signal: AbortSignal): Promise<Height> {
     return typeof position === 'string'
       ? (await this.#survivorOf(position, missing, signal)).height
@@ -331,11 +345,14 @@ export class RecordReads extends StreamReads {
     }, signal)
   }
 
-  /** Returns the heights of a segment below the horizon. Only seals know them, so it searches these backwards. */
+  /**
+   * Returns the range of heights of a segment that was compacted. The segment is deleted, so this searches the seals
+   * for it, the newest first.
+   */
   async #rangeOf (segment: SegmentId, { horizon }: GenerationReader, signal: AbortSignal): Promise<Run | undefined> {
     const { proven, router, stream } = this.#context
     for (let to = horizon.number; to > 0 && !this.#ranges.has(segment); to -= SEALS_AT_ONCE) {
-      // with the seal before the first one, which has the first one's base height
+      // One more seal is read, because a segment's first height is in the seal of the segment before it.
       const first = Math.max(0, to - SEALS_AT_ONCE - 1)
       const seals = await router.repeat(
         signal,

@@ -20,7 +20,7 @@ export function reportBadCopy (
   const peer = metadata.peers.find(({ peerId }) => peerId === node)
   if (segment != null && peer != null) {
     connector.scrub(peer, { start: true, segment }, options.clock.timeout(options.requestTimeoutMs))
-      .catch(() => {/* only a hint: the node's own scrub finds it later */})
+      .catch(() => {/* the node's regular scrub finds the damage later */})
   }
 }
 

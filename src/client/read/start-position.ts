@@ -9,8 +9,8 @@ import type { ReadFrom } from '../../protocols/read/service.js'
 import type { FirstBlock, SegmentEvent } from './chain-verifier.js'
 
 /**
- * requests to a node that doesn't find a height: first its end, then the position again, because the node may have
- * received more blocks meanwhile
+ * The requests that one node gets in a read by height. If it doesn't find the height, it is asked for its end. If that
+ * end is above the height, the node has received more blocks meanwhile, and is asked for the height again.
  */
 const WAYS = ['place', 'end', 'place'] as const
 /** how often one node may report that a segment ends before the position; a malicious one could do so forever */
@@ -20,7 +20,7 @@ export class StartPosition {
   #wanted: ReadFrom
   readonly #isAfter: boolean
   #asked: ReadFrom
-  /** index of the current kind of request */
+  /** the index of the current request in `WAYS` */
   #way = 0
   #passes = 0
   /** minimum height to yield */
@@ -80,7 +80,7 @@ export class StartPosition {
       throw new BrokenChainError(`the read begins at ${height}, not at the end, which is ${commitEnd}`, height)
     }
     if (asked.type === 'time' && number > 0 && baseTimestamp >= asked.time) {
-      // earlier segments may contain the time too, and a node without them can't know
+      // Earlier segments may contain the time too, and a node without them can't know.
       throw new UnknownSegmentError(`before ${segment}, at time ${asked.time}`)
     }
     if (asked.type === 'end' && this.#wanted.type === 'height' && height > this.#wanted.height) {
@@ -96,7 +96,10 @@ export class StartPosition {
     return Math.max(this.#least, this.#isAfter ? height + 1 : height)
   }
 
-  /** Fixes the position of a read that waits at the end, because the next node may already have more blocks. */
+  /**
+   * Converts the start `end` of a waiting read to a height. Otherwise a change to a node with a later end would skip
+   * blocks.
+   */
   settle (height: Height): void {
     if (this.#wanted.type === 'end') {
       this.#wanted = { type: 'height', height }
@@ -117,9 +120,9 @@ export class StartPosition {
   }
 
   /**
-   * Handles a sealed segment without matching blocks: the read continues after it.
+   * Handles a sealed segment that had no block for the read, by preparing a request that leads to the next segment.
    *
-   * @throws {BrokenChainError} if it should have contained some
+   * @throws {BrokenChainError} if the segment should have had such a block
    * @throws {BusyError} if the node's answers go in circles
    */
   pass ({ height, commitEnd }: SegmentEvent, { baseHeight }: Descriptor): void {
@@ -133,11 +136,12 @@ export class StartPosition {
     }
 
     if (height > commitEnd) {
-      // the segment was open and has ended before the position
+      // The requested height was beyond the open segment's end, and the segment was sealed before it reached that
+      // height.
       this.#way = 1
       this.#asked = { type: 'end' }
     } else {
-      // the seal names the next segment
+      // Read the seal next, because it names the next segment.
       this.#least = Math.max(this.#least, commitEnd)
       this.#asked = { type: 'height', height: commitEnd - 1 }
     }

@@ -16,7 +16,7 @@ import type { ReadPosition } from './place.js'
 import type { FRAMES_OPTIONS, LONG_POLL_OPTIONS } from './read-options.js'
 import type { NodePlace, ReaderContext, ReadPlan } from './read-plan.js'
 
-/** about the number of consecutive control blocks at the end of a segment */
+/** the approximate number of control blocks, such as the seal, at the end of a segment */
 const CONTROL_BLOCKS = 8
 
 export interface Tail {
@@ -36,7 +36,7 @@ export type FramesPlan =
 
 export type PollPlan = Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal' | 'trust'>
 
-/** the option `horizon` of a reader that keeps no state, and so can't miss deletes */
+/** the value of the option `horizon` for a reader that keeps no state, and so needn't fail if it has missed deletes */
 export const ANY_HORIZON = Number.MAX_SAFE_INTEGER
 
 export class StreamReads {
@@ -50,7 +50,8 @@ export class StreamReads {
 
   async tail (fresh: boolean, signal: AbortSignal): Promise<Tail> {
     const { end, node, recoveries } = await this.#end({ fresh, giveUpMs: this.#context.options.giveUpMs }, signal)
-    // a new holder of the previous segment may still be copying it, but the master has it
+    // The same node is asked for the last block. That block may be in the previous segment, which a new holder may
+    // still be copying.
     const last = await this.#lastBelow(end, recoveries, signal, node)
 
     return last == null ? { end } : { end, token: last.token, height: last.height, timestamp: last.timestamp }
@@ -92,7 +93,7 @@ export class StreamReads {
     signal: AbortSignal,
     node?: string
   ): Promise<StreamBlock | undefined> {
-    // the last blocks may be control blocks: look back in growing steps for data
+    // The last blocks may be control blocks: look back in growing steps for data.
     for (let count = 1, below = end, kept = 0; below > kept; count *= 8) {
       const { from, to } = rangeBelow(recoveries, below, count)
       const found = await this.#between(
@@ -119,7 +120,7 @@ export class StreamReads {
     }
     const last = await this.#context.proven.recoveries(this.#context, signal)
       .then(async recoveries => await this.#lastBelow(err.cut, recoveries, signal))
-      .catch(() => undefined) // the heights alone are enough to continue
+      .catch(() => undefined) // The heights alone are enough to continue.
 
     return new LostBlocksError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
   }
@@ -194,7 +195,8 @@ export class StreamReads {
     const blocks = await this.collect({ ...place, isAfter: after != null, limit, fresh, waitMs, giveUpMs, signal })
     const leftMs = untilMs - clock.nowMs()
     if (blocks.length === 0 && leftMs > 0) {
-      // the stream has ended: a caller that polls repeatedly must not do so without pauses
+      // The stream is locked, so the read has returned immediately. Wait anyway, or a caller that polls in a loop would
+      // spin.
       await pause(clock, leftMs, signal)
     }
 
@@ -242,7 +244,10 @@ export class StreamReads {
     }
   }
 
-  /** Returns true if the trimmed blocks in `[from, to)` only ended segments: a reader at `from` has lost no data. */
+  /**
+   * Returns true if the trimmed heights `[from, to)` had only control blocks, such as seals. A reader at `from` has
+   * then lost no data.
+   */
   protected async hadAll (from: Height, to: Height, signal: AbortSignal): Promise<boolean> {
     const { proven, router, metadata, stream } = this.#context
     for (let at = from; at < to;) {
@@ -265,9 +270,9 @@ export class StreamReads {
   }
 
   /**
-   * Yields frames that are known to be committed; a node that doesn't know about them yet soon will.
+   * Yields frames that the caller knows to be committed. If a node doesn't have them yet, the read waits for them.
    *
-   * @param last - the batch that was read before: another position in its segment needs no search
+   * @param last - the batch that was read before. If `from` is in the same segment, no lookup is needed
    */
   async *decided (
     from: Height,
@@ -290,8 +295,8 @@ export class StreamReads {
   }
 
   /**
-   * Collects what `pick` selects from the remaining blocks between two heights, and the first height that is kept, if
-   * the read met trimmed blocks.
+   * Reads the blocks between two heights, and collects what `pick` selects from them. Trimmed blocks are skipped. In
+   * that case, `kept` is the first height that isn't trimmed.
    */
   async #between<T> (
     from: Height,
@@ -329,7 +334,7 @@ export class StreamReads {
     }
   }
 
-  /** Like `#heightOfLast`, but also counts the blocks before the first segment that is kept. */
+  /** Like `#heightOfLast`, but also counts the surviving records in the compacted part of the stream. */
   protected async heightOfLast (
     count: number,
     before: Height | undefined,
@@ -343,14 +348,17 @@ export class StreamReads {
       : await this.heightOfEarlier(missing, Math.min(from, before ?? from), signal)
   }
 
-  /** Returns the height of the block `count` blocks before a height below which no segment is kept. */
+  /**
+   * Returns the height of the record that is `count` records before `below`, in the part of the stream whose segments
+   * are deleted. Only a compacted stream has such records.
+   */
   protected async heightOfEarlier (_count: number, below: Height, _signal: AbortSignal): Promise<Height> {
     return below
   }
 
   /**
-   * Returns the height of the data block `count` data blocks before `before` or the end. Skips control blocks, of which
-   * a segment has few. `missing` is the number of blocks that the segments lack for that.
+   * Returns the height from which a read gets the last `count` data blocks before `before`, or before the end. If the
+   * kept segments have fewer data blocks, `missing` is the difference.
    */
   async #heightOfLast (
     count: number,
@@ -364,7 +372,7 @@ export class StreamReads {
     for (let back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
       const range = rangeBelow(recoveries, from, back)
       from = Math.max(kept, range.from)
-      // stored as ranges: the number of blocks may exceed the memory
+      // The heights are collected as ranges, because there may be too many blocks to keep in memory.
       const found = await this.#between(from, range.to, dataRuns, signal)
       for (const run of found.all.reverse()) {
         if (run.to - run.from >= missing) {
@@ -401,7 +409,10 @@ export class StreamReads {
     }
   }
 
-  /** Returns data blocks until the plan is complete, or until the tail if there are any. */
+  /**
+   * Collects the data blocks of a plan. A plan that waits for blocks returns as soon as it has some and has reached the
+   * tail.
+   */
   async collect (plan: ReadPlan): Promise<StreamBlock[]> {
     const blocks: StreamBlock[] = []
     try {

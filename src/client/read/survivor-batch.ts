@@ -5,18 +5,21 @@ import type { VerifiedBatch } from './block.js'
 /** A batch of a stream that may be compacted. */
 export type ReadBatch = VerifiedBatch | SurvivorBatch
 
-/** The origin of survivors. */
+/** Where a batch of compacted records was read from. */
 export interface SurvivorOrigin extends Pick<VerifiedBatch, 'descriptorBytes' | 'node' | 'confirmedBy'> {
   /** the height below which the stream is compacted */
   readonly horizon: Height
 }
 
-/** The verified survivors of one segment in a range of heights, which has no other records. There may be none. */
+/**
+ * The verified records that have survived a compaction, from one original segment and in one range of heights. The
+ * range has no other records, and the batch may be empty.
+ */
 export class SurvivorBatch {
   readonly #origin: SurvivorOrigin
   #frames: readonly Frame[] | undefined
 
-  /** @param from - the heights are `[from, to)` */
+  /** @param from - the batch covers the heights `[from, to)` */
   constructor (
     origin: SurvivorOrigin,
     readonly segment: SegmentId,
@@ -42,7 +45,7 @@ export class SurvivorBatch {
     return this.#origin.descriptorBytes
   }
 
-  /** peer id of the node that sent it */
+  /** peer id of the node that sent the records */
   get node (): string {
     return this.#origin.node
   }

@@ -1,4 +1,7 @@
-/** Proves a record below the horizon: by its block in the companion, and the seals that name the generation. */
+/**
+ * Proves a record in the compacted part of a stream. The proof has the record's copy in the companion stream, and the
+ * stream's own seals, which name that copy's generation.
+ */
 import { BusyError, CompactedError, TrimmedError } from '../../base/errors.js'
 import { BlockCursor, namedBySeal } from '../../chain/index.js'
 import { GenerationReader } from './generation-reader.js'

@@ -18,7 +18,10 @@ export interface VerifyResult {
    * verified
    */
   readonly trimmed?: { readonly segments: number, readonly to: Height }
-  /** the survivors of a compacted stream, if the check began at the start: they replace the trimmed part */
+  /**
+   * the verified records in the compacted part of the stream, if the check began at the start. They take the place of
+   * the trimmed segments
+   */
   readonly survivors?: VerifiedSurvivors
   /** true if the check included the genesis, whose hash is the stream's id */
   readonly genesis: boolean
@@ -37,11 +40,14 @@ export interface VerifyResult {
   readonly erased: number
   /** number of verified seals, each vouched for by a majority of its segment's shards; 0 with `trust: 'node'` */
   readonly certificates: number
-  /** the recoveries in the range and before it, the oldest first. A recovery key vouches for their seals instead */
+  /**
+   * the recoveries in the range and before it, the oldest first. Their seals are signed by a recovery key instead of
+   * the shards
+   */
   readonly recoveries: readonly Recovery[]
 }
 
-/** Adds up the counts of several partitions. Everything else is that of the first. */
+/** Adds up the counts of several partitions. All other fields are those of the first partition. */
 export function sumOfResults (all: readonly VerifyResult[]): VerifyResult {
   const sums = <K extends string>(
     counted: ReadonlyArray<Readonly<Record<K, number>>>,
@@ -63,7 +69,7 @@ export function sumOfResults (all: readonly VerifyResult[]): VerifyResult {
 }
 
 export interface VerifiedSurvivors {
-  /** their number, including those whose data was erased */
+  /** the number of surviving records, including those whose data was erased */
   readonly records: number
   readonly erased: number
   /** size of their frames */
@@ -128,7 +134,8 @@ export async function verifyStream (
   let isReached = last == null
 
   for await (const batch of reader.batches()) {
-    start = segments.size === 0 ? batch.from : start // a read by time is placed before its first block
+    // A read by time first reports the height before its first block, so the first batch corrects the start.
+    start = segments.size === 0 ? batch.from : start
     segments.add(batch.number)
     for (const frame of batch.frames) {
       countFrame(counts, frame, batch.from, batch.to)
@@ -207,8 +214,8 @@ async function heightOf (context: ReaderContext, token: string, signal: AbortSig
 }
 
 /**
- * Returns the error for a read that ended before a block. The block doesn't exist if the read ended at the stream's
- * end.
+ * Returns the error for a read that ended before a block. If the read has reached the confirmed end of the stream, the
+ * block doesn't exist. Otherwise that isn't known yet.
  */
 export function notReached (reader: Reader, what: string): Error {
   return reader.isEndConfirmed

@@ -5,8 +5,9 @@ import type { ReadRequest } from '../../protocols/read/service.js'
 import type { ReaderContext } from './read-plan.js'
 
 /**
- * Returns the highest end that a majority of the newest segment's shards reports; that segment's start if too few
- * answer. A read accepts an end by the same rule, but doesn't look for a higher one.
+ * Returns the highest height that a majority of the newest segment's shards has committed. If too few shards answer, it
+ * returns the start of that segment. An ordinary read accepts an end by the same rule, but doesn't look for a higher
+ * end than its node reports.
  */
 export async function witnessedEnd (context: ReaderContext, signal: AbortSignal): Promise<Height> {
   const { connector, metadata, options, proven, stream } = context

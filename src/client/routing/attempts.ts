@@ -5,13 +5,14 @@ import type { ResolvedClientOptions } from '../options.js'
 /** maximum pause that a node can request */
 const RETRY_AFTER_MS_MAX = 5_000
 /**
- * number of redirects to follow without a pause; after that, two nodes that redirect to each other get time to agree
+ * How many redirects are followed without a pause. Later redirects wait, so that two nodes that name each other as
+ * master get time to agree.
  */
 const REDIRECTS_AT_ONCE = 3
 
 /**
- * Returns true if the same call may succeed on another node or soon. This is always so for transport failures, and
- * never for quotas that don't refill over time.
+ * Returns true if the same call may succeed on another node, or a little later. Transport failures always count as
+ * retryable. An exceeded quota doesn't, unless it refills over time.
  */
 export function isRetryable (err: unknown): boolean {
   return err instanceof CatenaryError ? err.retryable && !(err instanceof QuotaError && err.retryAfterMs === 0) : true
@@ -35,7 +36,7 @@ export function retryAfterOf (errors: Iterable<unknown>): number {
   return each.length === 0 ? 0 : Math.min(RETRY_AFTER_MS_MAX, ...each)
 }
 
-/** The attempts of one call: pauses between them, and remembers what was tried. */
+/** Runs the attempts of one call. It pauses between them, and remembers each node's error. */
 export class Attempts {
   /** the last error of each node since the last success, by peer id */
   readonly failures = new Map<string, unknown>()
@@ -57,7 +58,7 @@ export class Attempts {
    * Repeats `attempt` until it succeeds.
    *
    * @param signal - aborts pauses and further attempts
-   * @param check - throws the error to end with, unless another attempt may succeed
+   * @param check - gets each error, and throws if no further attempt should be made
    */
   async run<T> (signal: AbortSignal, attempt: () => Promise<T>, check: (err: unknown) => void): Promise<T> {
     while (true) {
@@ -83,7 +84,8 @@ export class Attempts {
   }
 
   /**
-   * Records that a node has named the one to ask: the next attempt follows immediately, unless that happens too often.
+   * Records that a node has redirected the request to another node. The next attempt follows without a pause, unless
+   * there were too many redirects.
    */
   redirected (): void {
     this.#isRedirected = ++this.#redirects <= REDIRECTS_AT_ONCE
@@ -98,7 +100,9 @@ export class Attempts {
     this.#backoff.reset()
   }
 
-  /** the pause that all nodes request that were asked since the last one, in ms; 0 unless all of them are busy */
+  /**
+   * the shortest pause that the nodes have requested since the last pause, in ms; 0 unless all of these nodes are busy
+   */
   get retryAfterMs (): number {
     return retryAfterOf(this.#recent)
   }

@@ -41,12 +41,16 @@ export async function voteInCatalog<T> (
   if (newest.segment === known.segment) {
     return result
   }
-  await metadata.holders(cluster, newest.segment, newest.descriptor.shards, signal) // it has moved to other nodes
+  // The catalog may have moved to other nodes, so look up their addresses first.
+  await metadata.holders(cluster, newest.segment, newest.descriptor.shards, signal)
 
   return await among(newest)
 }
 
-/** Returns a segment of the catalog: the newest that one node knows. A majority of any has an honest shard. */
+/**
+ * Returns a proven segment of the catalog whose shards can vote: the newest segment that one node knows. It needn't be
+ * the newest of all, because a majority of any segment's shards includes an honest node.
+ */
 async function someSegment (context: VotingContext, cluster: StreamId, signal: AbortSignal): Promise<DescribedSegment> {
   const { metadata, proven, options: { catalog } } = context
   const { genesisBytes, tail } = await metadata.lookup({ key: { stream: cluster }, limit: 1 }, signal)
@@ -60,6 +64,6 @@ async function someSegment (context: VotingContext, cluster: StreamId, signal: A
 
   return await proven.at(of, Math.max(tail.number, catalog?.number ?? 0), signal).catch(() => {
     signal.throwIfAborted()
-    return trusted ?? first // the node may have made up the number
+    return trusted ?? first // The node may have made up the number.
   })
 }

@@ -1,5 +1,6 @@
 /**
- * Confirms which stream a name means. Otherwise one node could answer with any stream, even one that it has made up.
+ * Confirms which stream has a name. Otherwise a malicious node could answer a lookup with any stream, even with a
+ * stream that it has made up.
  */
 import { StreamNotFoundError, UnconfirmedError } from '../../base/errors.js'
 import { dissentersOf } from './majority-votes.js'

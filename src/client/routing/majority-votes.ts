@@ -1,4 +1,7 @@
-/** Asks a segment's shards a question until a majority gives the same answer, which then includes an honest shard. */
+/**
+ * Asks a segment's shards a question until a majority gives the same answer, so that at least one honest shard stands
+ * behind that answer.
+ */
 import { onAbort } from '../../base/abort.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { majority } from '../../chain/index.js'
@@ -16,9 +19,9 @@ const NODES_MAX = 1024
 
 export interface Question<T> {
   readonly shards: ReadonlyArray<Pick<Shard, 'peerId'>>
-  /** the answer that a node has given already, which counts if it is one of the shards */
+  /** an answer that the caller already has. It counts if its node is one of the shards */
   readonly given?: { readonly peerId: string, readonly answer: T }
-  /** Returns one shard's answer. The vote doesn't end this call: its caller does. */
+  /** Returns one shard's answer. A pending call isn't aborted when the vote is over, so the caller has to abort it. */
   readonly ask: (peerId: string) => Promise<T>
   /** peer ids of the shards to ask first */
   readonly preferred?: readonly string[]
@@ -39,8 +42,9 @@ export class MajorityVotes {
   readonly #health: NodeHealth
   readonly #options: ResolvedClientOptions
   /**
-   * Nodes with a lower rank are asked first. A rank is negative and random at first, so that clients spread over the
-   * shards, and each reuses its connections. It is the time of the last vote in which the node was slow or outvoted.
+   * Nodes with a lower rank are asked first. At first, each node gets a random negative rank. So different clients
+   * prefer different shards, while each client keeps using the same connections. If a node is slow or outvoted, the
+   * current time becomes its rank, which moves it to the end.
    */
   readonly #ranks = lruCache<string, number>(NODES_MAX)
 
@@ -58,7 +62,8 @@ export class MajorityVotes {
   }
 
   /**
-   * Asks as few shards as a majority takes, and all others if one of these fails, disagrees or is silent.
+   * Runs a vote. It first asks only as many shards as a majority needs. It asks all other shards if one of the first
+   * fails, disagrees or is silent.
    *
    * @throws the signal's reason
    */
@@ -128,7 +133,10 @@ export class MajorityVotes {
   }
 }
 
-/** Returns the shards that haven't given an answer, and the reason of each, as `UnconfirmedError` takes them. */
+/**
+ * Returns the shards that haven't given this answer, and the reason for each shard, as the arguments for an
+ * `UnconfirmedError`.
+ */
 export function dissentersOf<T> (
   shards: readonly Shard[],
   { answers, failures }: VoteResult<T>,

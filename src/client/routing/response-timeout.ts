@@ -2,13 +2,19 @@ import type { Clock } from '../../base/clock.js'
 
 /** how long to wait for an answer, in ms, before asking other nodes for a new master */
 const FIRST_PROBE_MS = 500
-/** interval of further questions, in ms: an election takes about as long as the first wait, or slightly longer */
+/**
+ * interval between further checks for a new master, in ms. It is short because an election ends at about the time of
+ * the first check
+ */
 const PROBE_EVERY_MS = 250
 
 export interface SilenceHandlers {
   /** returns true if other nodes know a new master */
   isReplaced(): Promise<boolean>
-  /** time of the session's last answer to any request: blocks of other writers may be ahead in the queue */
+  /**
+   * returns when the session last answered any request. Such an answer extends the wait, because blocks of other
+   * writers may be ahead in the queue
+   */
   heardMs(): number
   /** called at most once for each `start` */
   onSilent(why: string): void
@@ -27,10 +33,10 @@ interface Patience {
 export class ResponseTimeout {
   readonly #clock: Clock
   #disarm: (() => void) | undefined
-  /** distinguishes one wait from the next */
+  /** incremented for each wait, so that the late result of an earlier wait's check is ignored */
   #count = 0
   #isProbing = false
-  /** the question that became due while another one was unanswered */
+  /** the check for a new master that became due while the previous check was still running */
   #nextProbe: (() => void) | undefined
 
   constructor (clock: Clock) {
@@ -63,7 +69,10 @@ export class ResponseTimeout {
     })
   }
 
-  /** Asks now, or after the unanswered question: one that a stalled node gets too takes longer than the interval. */
+  /**
+   * Asks other nodes whether the master was replaced. If the previous check is still running, this check follows it. A
+   * check can take longer than the interval, because the stalled node is asked too.
+   */
   #probe (count: number, handlers: SilenceHandlers): void {
     if (count !== this.#count) {
       return
@@ -79,7 +88,7 @@ export class ResponseTimeout {
         handlers.onSilent("doesn't answer, and was replaced")
       }
     }, () => {
-      // no node knows a new master: wait until the limit
+      // No node knows a new master: wait until the limit.
     }).finally(() => {
       this.#isProbing = false
       this.#nextProbe?.()

@@ -7,9 +7,11 @@ import type { MetadataCache } from './metadata-cache.js'
 export const SEGMENTS_PER_LOOKUP = 512
 
 /**
- * Lists a stream's segments in order, from the first one that is kept, or of the `last` ones, to the newest one in
- * `answer`. Combines the answers of several nodes, since those without a shard of the newest segment may know less. If
- * the key is a segment, only asks nodes that know it.
+ * Lists a stream's segments in order, up to the newest segment in `answer`. The list begins with the first segment that
+ * is kept, or has only the `last` newest segments.
+ *
+ * It combines the answers of several nodes, because a node without a shard of the newest segment may know only some
+ * segments. If the key is a segment, only nodes that know that segment answer.
  */
 export async function listSegments (
   metadata: MetadataCache,
@@ -32,7 +34,7 @@ export async function listSegments (
     }
   }
 
-  // the nodes that answer may know the newest segment only from an announcement
+  // The nodes that answer may know the newest segment only from an announcement.
   return list.length === 0 && last !== Infinity ? [answer.tail] : list
 }
 
@@ -46,11 +48,11 @@ async function listedBy (
 ): Promise<SegmentInfo[]> {
   try {
     const { segments } = await metadata.ask(peer, { key, fromNumber, limit: SEGMENTS_PER_LOOKUP }, signal)
-    // the size of one node's files is no fact about the segment
+    // `storedBytes` is left out, because it describes one node's files, and not the segment.
     return segments.filter(({ number }, index) => number === fromNumber + index)
       .map(({ storedBytes: _, ...segment }) => segment)
   } catch {
-    // try the next node
+    // Try the next node.
     signal?.throwIfAborted()
     return []
   }

@@ -89,7 +89,7 @@ export class SegmentWalk {
     const failures = new Map<string, unknown>()
     let isOpen = false
 
-    // if its shards no longer have it, other nodes may
+    // If the segment's own shards no longer have it, the second round asks for other holders.
     for (const hasFailed of [false, true]) {
       const holders = await this.#finder.holders(stream, at.segment, at.shards, signal, hasFailed)
       for (const holder of holders.filter(({ peerId }) => !failures.has(peerId))) {
@@ -107,7 +107,7 @@ export class SegmentWalk {
         }
       }
       if (isOpen) {
-        return { type: 'open' } // no reachable node knows of a seal
+        return { type: 'open' } // No reachable node knows of a seal.
       }
     }
 

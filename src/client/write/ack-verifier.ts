@@ -19,7 +19,10 @@ export class AckVerifier {
     this.#context = context
   }
 
-  /** Returns true if an acknowledgement without a receipt needs no further check, as all but a segment's first. */
+  /**
+   * Returns true if an acknowledgement without a receipt needs no further check. Only a node's first acknowledgement
+   * for each segment has to be checked with `verifySender`.
+   */
   isPlausible (ack: AppendAck, node: string): boolean {
     const { connector, options } = this.#context
 
@@ -35,12 +38,12 @@ export class AckVerifier {
   async verifySender (ack: AppendAck, node: string, signal: AbortSignal): Promise<DescribedSegment> {
     const { proven, stream } = this.#context
     const { segmentNumber = 0 } = ack
-    // repeated blocks may be in an earlier segment
+    // Repeated blocks may be in an earlier segment.
     const isMastered = ({ segment, descriptor: { shards } }: DescribedSegment): boolean =>
       (segment === ack.segment || ack.isRepeat === true) && shards.some(({ peerId }) => peerId === node)
     let segment = await proven.at(this.#context, segmentNumber, signal)
     if (!isMastered(segment)) {
-      await proven.newest(this.#context, signal) // a recovery may have used the number again
+      await proven.newest(this.#context, signal) // A recovery may have used the number again.
       segment = await proven.at(this.#context, segmentNumber, signal)
     }
     if (!isMastered(segment)) {
@@ -57,7 +60,7 @@ export class AckVerifier {
    * Verifies the sender, the receipt's signatures, and that the first `count` acknowledged blocks lead to the receipt.
    * Returns the peer ids of the shards that haven't signed. The caller checks that `lastHash` is that of its blocks.
    *
-   * @throws as {@link verifySender}; {@link BrokenChainError} if it calls blocks erased that aren't
+   * @throws as {@link verifySender}; {@link BrokenChainError} if the node reports blocks as erased that aren't
    */
   async verifyReceipt (ack: AppendAck, count: number, node: string, signal: AbortSignal): Promise<string[]> {
     const { proven, stream } = this.#context
@@ -81,7 +84,8 @@ export class AckVerifier {
     } catch (err) {
       throw err instanceof InvalidProofError ? invalid(`with a receipt of other blocks: ${err.reason}`) : err
     }
-    // an erased block is compared by a hash that the node supplies, which could be that of any other data
+    // For a repeated block that was erased, the node supplies the hash of the data, which could be that of any other
+    // data. So other nodes must confirm the erasure.
     const erased = ack.stored == null ? [] : erasedRangesIn(ack.stored, height, count)
     const unconfirmed = erased.length === 0 ? undefined : await new ErasureCheck(this.#context).confirm(erased, signal)
     if (unconfirmed != null) {

@@ -10,8 +10,8 @@ export interface AppendResult {
   /** microseconds since 1970, by the master's clock */
   readonly timestamp: Timestamp
   /**
-   * acknowledged by the master alone: the block can't be read until it is committed, and is lost if the master fails
-   * before that
+   * true if only the master has acknowledged the block. The block can't be read until it is committed, and is lost if
+   * the master fails before that
    */
   readonly provisional: boolean
   /** with `proof`: the shards' signatures, verified for this block. `Stream.prove` creates a proof from the result */

@@ -7,10 +7,13 @@
  * sent to another, unless the session is abandoned. Outcomes are reported in the same order. The queue modifies a
  * frame's memory only after its acknowledgement, and never memory that an abandoned session may still send.
  *
- * A master remembers a limited number of producers. When it has forgotten this one, the queue introduces it again with
- * its next block, under the same name and sequence, if that block can't have been written before. It first
- * checks that no recovery has cut off its acknowledged blocks, which would look the same. For a block that may have
- * been written before, the master searches the stream instead.
+ * A master remembers a limited number of producers, and rejects the frames of a producer that it has forgotten. The
+ * queue then introduces the producer again, by sending its next block alone, under the same name and sequence. That is
+ * only safe if the block can't have been written before. For any other block, the master searches the stream for the
+ * producer instead.
+ *
+ * A recovery that has cut off the producer's acknowledged blocks causes the same rejection. So the queue checks for
+ * such a recovery before it introduces the producer, and fails if there is one.
  */
 import { BlockCursor, Frame, FrameBuilder, packFrames, recoveryThatLost, splitFrame } from '../../chain/index.js'
 import {
@@ -67,16 +70,21 @@ export interface AppendQueueOptions {
    */
   readonly resumes?: 'always' | 'afterNewBlock'
   /**
-   * With `afterNewBlock`: the caller knows of no acknowledged block under this name. So the name counts as new if only
-   * a trimmed part of the stream can have its blocks @default false
+   * Set this with `afterNewBlock` if the caller knows of no acknowledged block under this name. If the master finds no
+   * block of the producer, and can't search the trimmed part of the stream, the name then counts as new.
+   * @default false
    */
   readonly mayBeNew?: boolean
   /**
-   * The first frame follows whichever block of the producer the master has last: a writer of several partitions doesn't
-   * know which of its earlier sequences each one has @default false
+   * Lets the first frame follow the producer's last block in this partition, whatever its sequence is. A writer of
+   * several partitions needs this, because it doesn't know which of its earlier sequences each partition has.
+   * @default false
    */
   readonly continues?: boolean
-  /** the count of partitions by which the frames are routed @default they aren't routed, and pass every fence */
+  /**
+   * the number of partitions by which the frames were routed. A master with more partitions rejects them
+   * @default they are accepted with any number of partitions
+   */
   readonly partitions?: number | undefined
 }
 
@@ -92,7 +100,7 @@ export interface AppendContext extends ReaderContext {
 export interface QueuedAppend {
   /** a frame whose height, time and previous hash aren't set yet; the queue takes ownership */
   readonly frame: Frame
-  /** how to pack it @default it isn't compressed */
+  /** how to compress the frame @default it isn't compressed */
   readonly packing?: Required<Pick<PackOptions, 'content' | 'codec'>>
   readonly follows: Sequence
   readonly ack: Ack
@@ -105,13 +113,16 @@ export interface QueuedAppend {
 
 /** A frame in the queue. */
 export interface PendingAppend {
-  /** its unacknowledged part */
+  /** the part of the frame that isn't acknowledged yet */
   readonly frame: Frame
-  /** its acknowledged parts */
+  /** the parts of the frame that are acknowledged */
   readonly parts: readonly AckedFrame[]
-  /** number of times that it was sent */
+  /** how often the frame was sent */
   attempts: number
-  /** the frame with its position, in several parts if earlier writes of the same blocks used different frames */
+  /**
+   * resolves with the frame's position. There are several parts if the blocks were repeats, and were first written in
+   * different frames
+   */
   readonly acked: Promise<readonly AckedFrame[]>
 }
 
@@ -121,11 +132,14 @@ interface Entry extends QueuedAppend, PendingAppend {
   readonly parts: AckedFrame[]
   /** returns the time until its deadline, in ms. Slow transfers don't count */
   readonly leftMs: () => number
-  /** an earlier request without an answer may have written it */
+  /** true if an earlier request may have written the frame, because it wasn't clearly refused */
   mayBeWritten: boolean
-  /** where the segment began to which the first such request went */
+  /**
+   * the first height of the segment to which the first such request went. The master searches for the producer from
+   * there
+   */
   mayBeFrom?: Height
-  /** its first block is sent alone, to introduce the producer to a master that has forgotten it */
+  /** true if the frame's first block is sent alone, to introduce the producer to a master that has forgotten it */
   introduces: boolean
   /** with `ack: 'all'` and a proof: the shards whose signatures a receipt lacks */
   missing?: readonly string[]
@@ -148,11 +162,17 @@ interface Link {
   inFlight: number
   /** the error that failed this session: no further frames are sent to it */
   trouble?: unknown
-  /** resend all unacknowledged frames once nothing is in flight, because an earlier frame was only partly written */
+  /**
+   * true if all unacknowledged frames must be sent again once nothing is in flight, because an earlier frame was only
+   * partly written
+   */
   isResending: boolean
-  /** ignore further answers */
+  /** true if the queue has stopped waiting for this session, and ignores its further answers */
   isAbandoned: boolean
-  /** resolves when the answers that wait for a verification are handled; later ones wait for it */
+  /**
+   * resolves when the answers that wait for a verification are handled; later answers wait for this promise, which
+   * keeps them in order
+   */
   verifying?: Promise<void> | undefined
 }
 
@@ -182,10 +202,13 @@ export class AppendQueue {
   #entries: Entry[] = []
   #link: Link | undefined
   #connecting = false
-  /** a block was acknowledged that no earlier run had written, so later blocks are new as well */
+  /** true once a block was acknowledged that no earlier run had written. All later blocks are then new as well */
   #hasNewBlock = false
   #last: Written | undefined
-  /** the first height since a master last got to know the producer, and the block before it */
+  /**
+   * the height of the first block since the producer was last introduced to a master, and the producer's block before
+   * it
+   */
   #introduced: { readonly height: Height, readonly before: Written } | undefined
   #failure: Error | undefined
 
@@ -302,7 +325,7 @@ export class AppendQueue {
     this.#onSettled()
   }
 
-  /** @param isRetry - after a pause, because a session has failed */
+  /** @param isRetry - true if a session has failed, so that a pause comes first */
   #connect (isRetry = false): void {
     if (this.#connecting || this.#failure != null || (this.#entries.length === 0 && !isRetry)) {
       return
@@ -361,7 +384,8 @@ export class AppendQueue {
     }
 
     const { stream, metadata } = this.#context
-    // reports the quota: nothing of the rejected frames was written
+    // These errors are thrown as they are, instead of a `DeadlineError`, because they prove that the frames weren't
+    // written.
     if (cause instanceof QuotaError || (cause instanceof StreamNotFoundError && oldest.attempts === 0)) {
       throw cause
     }
@@ -395,7 +419,8 @@ export class AppendQueue {
     const { connector, stream } = this.#context
     const { introduces, packing, ack, ackTimeoutMs, expectTail, expectKey, proof, traceparent } = entry
     const { frame, follows } = introduces ? introduction(entry.frame) : entry
-    // a node in this process writes the position into the memory that it receives: ours stays unchanged for a retry
+    // A node in this process writes the position into the memory that it receives. It gets a copy, so that the original
+    // stays unchanged for a retry.
     const own = connector.isLocal(link.master.peer.peerId) ? new Frame(new Uint8Array(frame.bytes)) : frame
     if (packing != null) {
       own.codec = packing.codec
@@ -441,7 +466,10 @@ export class AppendQueue {
     )
   }
 
-  /** Handles an answer after the earlier ones. If it can't be verified, the frames are sent again, to any master. */
+  /**
+   * Handles an answer once all earlier answers are handled. If an acknowledgement can't be verified, the session is
+   * abandoned, and the frames are sent again to whichever node is master then.
+   */
   #inTurn (link: Link, handle: () => void | Promise<void>): void {
     const turn = Promise.resolve(link.verifying).then(async () => {
       if (!link.isAbandoned && this.#failure == null) {
@@ -508,7 +536,7 @@ export class AppendQueue {
             if (entry.missing == null) {
               entry.resolve(entry.parts)
             } else {
-              entry.parts.length = 0 // the blocks are written, but don't count as acknowledged
+              entry.parts.length = 0 // The blocks are written, but don't count as acknowledged.
               entry.reject(new AckTimeoutError(entry.missing))
             }
           })
@@ -524,7 +552,8 @@ export class AppendQueue {
 
   /** Removes the acknowledged blocks from the entry's frame. Returns false if some remain. */
   #place (entry: Entry, { segment, receipt: given, more = [], ...first }: AppendAck, node: string): boolean {
-    const receipt = entry.proof === true ? given : undefined // only those are verified
+    // A receipt that wasn't requested isn't verified, so it is dropped.
+    const receipt = entry.proof === true ? given : undefined
     const provisional = entry.ack === 'none' || entry.ack === 'master'
     for (const place of [first, ...more]) {
       const { frame } = entry
@@ -556,7 +585,8 @@ export class AppendQueue {
     if (entry.mayBeWritten && !(err instanceof BusyError)) {
       entry.mayBeFrom ??= link.master.baseHeight
     }
-    // the master rejects frames after one that has to be sent again; they are resent after it
+    // Once a frame has to be sent again, the master rejects the frames after it as out of order. These errors are
+    // ignored, because those frames are sent again too.
     if (
       !entry.settled && link.trouble == null &&
       !(link.isResending && OUT_OF_ORDER.some(refusal => err instanceof refusal))
@@ -565,7 +595,7 @@ export class AppendQueue {
         err instanceof AckTimeoutError || (err instanceof TailMismatchError && entry.expectTail != null) ||
         (err instanceof KeyConflictError && entry.expectKey != null)
       ) {
-        // these errors leave no gap in the sequence, so only this frame fails and the queue continues
+        // These errors leave no gap in the sequence, so only this frame fails and the queue continues.
         this.#settle(entry, () => {
           entry.reject(err)
         })
@@ -584,7 +614,10 @@ export class AppendQueue {
     this.#afterAnswer(link)
   }
 
-  /** Handles a master that doesn't know the producer's previous block. Nothing is sent until that is decided. */
+  /**
+   * Handles a master that doesn't know the producer's previous block. It either introduces the producer again, or fails
+   * the queue. Nothing is sent until that is decided.
+   */
   async #onOutOfSequence (link: Link, entry: Entry, err: ProducerForgottenError | SequenceGapError): Promise<void> {
     const { recoveries } = this.#context
     const last = this.#last
@@ -611,7 +644,10 @@ export class AppendQueue {
     }
   }
 
-  /** Returns the last sequence below a cut, if exactly the blocks since the last introduction are beyond it. */
+  /**
+   * Returns the producer's last sequence that has survived a recovery's cut. The queue only knows that sequence if the
+   * cut removed exactly the blocks since the last introduction.
+   */
   #sequenceBelow (cut: Height): Sequence | undefined {
     const { height, before } = this.#introduced!
 
@@ -619,8 +655,8 @@ export class AppendQueue {
   }
 
   /**
-   * Handles a master that has forgotten the producer. Returns true if the frame's first block can't have been written
-   * before.
+   * Returns true if the frame's first block may introduce the producer to a master that has forgotten it. That is only
+   * safe if the block can't have been written before.
    */
   #mayIntroduce ({ mayBeWritten, mayBeFrom, introduces }: Entry): boolean {
     const { resumes, mayBeNew } = this.#options
@@ -674,7 +710,8 @@ export class AppendQueue {
   }
 
   /**
-   * Restarts the answer timeout: with the first request in flight and with each answer, but not with further requests.
+   * Restarts the timeout for the session's next answer. Call this for the first request in flight and for each answer.
+   * Further requests must not restart it, or a steady writer would never notice a silent master.
    */
   #armWatch (link: Link): void {
     if (this.#link !== link && this.#link != null) {
@@ -685,7 +722,8 @@ export class AppendQueue {
       return
     }
 
-    // answers arrive in the order of the requests, for all streams of a session
+    // The oldest frame is answered first, so its `ack` determines the limit. Any answer on the session extends the
+    // wait, because the frame may be queued behind those of other streams.
     const [next] = this.#entries
     this.#watch.start(this.#options.answerTimeoutMs + (next?.ack === 'all' ? next.ackTimeoutMs : 0), {
       heardMs: () => next != null && next.leftMs() > 0 ? this.#progressMs(link) : -Infinity,
@@ -694,7 +732,8 @@ export class AppendQueue {
       onSilent: why => {
         const { peerId } = link.master.peer
         if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && next != null && next.leftMs() <= 0) {
-          // the session stays open for other writers. Later ones look for the master: the report may be false
+          // The session stays open for other writers. But later writers look for the master again, because the node may
+          // only pretend to be overloaded.
           this.#context.metadata.suspect(this.#context.stream, link.master)
           this.fail(this.#timedOut(new OverloadedError()))
         } else {
@@ -708,13 +747,16 @@ export class AppendQueue {
   #progressMs ({ master: { peer: { peerId } }, session }: Link): number {
     const { connector, sessions } = this.#context
     const transfers = SlowTransfers.of(this.#options.clock)
-    // a master in this process waits for its followers
+    // A master in this process waits for its followers, so a slow transfer with any node counts.
     const movedMs = connector.isLocal(peerId) ? transfers.movedMs() : transfers.movedMs(peerId)
 
     return Math.max(sessions.heardMs(session), movedMs)
   }
 
-  /** Stops waiting for the session's answers. Leaves its memory unchanged, because it may still be sent. */
+  /**
+   * Stops waiting for the session's answers. The session may still send the frames that it has, so the queue continues
+   * with copies of them.
+   */
   #abandon (link: Link, trouble: Error): void {
     if (this.#link !== link || link.isAbandoned) {
       return

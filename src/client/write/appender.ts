@@ -48,7 +48,8 @@ export function partitionSender (
       } else if (err instanceof TailMismatchError) {
         writer.takeBack()
         if (expectTail === 'empty' && await isEmpty().catch(() => false)) {
-          // everything was trimmed, and nothing was written after the last trimmed block
+          // All blocks were trimmed, so the stream counts as empty. The master still knows the last trimmed block as
+          // its tail, so the append is repeated with that condition.
           return await sendIf(writer, data, { ...options, expectTail: err.tail })
         }
       }
@@ -80,11 +81,11 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   /** limit for one append, in ms */
   readonly #deadlineMs: number
   #writer: W | undefined
-  /** settles after the last conditional append, which must be alone in flight */
+  /** settles after the last queued append with a condition. Such an append must be the only one in flight */
   #alone: Promise<unknown> | undefined
   /** when the last conditional append was written or rejected */
   #answeredMs = -Infinity
-  /** incremented by each `close`, which gives up earlier appends only */
+  /** incremented by each `close`, so that a `close` gives up only the appends that began before it */
   #generation = 0
   /** appends of this and earlier generations are given up */
   #givenUp = -1
@@ -120,15 +121,15 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     const generation = this.#generation++
     const stop = onAbort(signal, () => {
       this.#givenUp = Math.max(this.#givenUp, generation)
-      this.#writer?.close({ signal }).catch(() => {/* as below */})
+      this.#writer?.close({ signal }).catch(() => {/* each failed append reports its own error */})
     })
 
-    // other clients may append to the same stream meanwhile
+    // `close` takes its turn like an append, because other callers may keep appending to the same stream meanwhile.
     const closed = (this.#alone ?? Promise.resolve()).then(async () => {
       await this.#writer?.close({ signal }).catch(() => {
-        // the caller of each failed append has received its error
+        // The caller of each failed append has received its error.
       })
-      this.#writer = undefined // with its last frame
+      this.#writer = undefined // This releases the writer's last frame.
     })
     this.#alone = closed
 
@@ -151,7 +152,8 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     }
     if (this.#alone != null) {
       const copy = Uint8Array.from(data)
-      // the next append may start once the writer has this one, without waiting for its answer
+      // The next append may start as soon as the writer has accepted this block. The promise is wrapped in an object,
+      // so that the turn doesn't wait for the acknowledgement.
       const { written } = await this.#takeTurn(signal, async () => {
         const written = this.#appendShared(copy, options, generation)
         written.catch(() => {/* thrown below */})
@@ -173,20 +175,22 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
 
     return await this.#takeTurn(signal, async () => {
       await this.#current(generation).flush().catch(() => {
-        // the caller of each failed append has received its error; a failed writer is replaced below
+        // The caller of each failed append has received its error; a failed writer is replaced below.
       })
       return await send(this.#current(generation))
     })
   }
 
   /**
-   * Waits for the earlier appends. @throws {DeadlineError} if none of them finishes within the limit of one append; the
-   * signal's reason if it aborts before
+   * Calls `append` once all earlier queued appends have finished.
+   *
+   * @throws {DeadlineError} if none of them finishes within the limit of one append; the signal's reason if it aborts
+   * before
    */
   async #takeTurn<T> (signal: AbortSignal | undefined, append: () => Promise<T>): Promise<T> {
     const calledMs = this.#clock.nowMs()
     const turn = (this.#alone ?? Promise.resolve()).then(async () => {
-      signal?.throwIfAborted() // no caller waits for it any longer, and it was never sent
+      signal?.throwIfAborted() // No caller waits for it any longer, and it was never sent.
       if (this.#clock.nowMs() - Math.max(calledMs, this.#answeredMs) >= this.#deadlineMs) {
         throw new DeadlineError(`not sent: the previous append timed out after ${this.#deadlineMs} ms`)
       }

@@ -14,11 +14,11 @@ type Bytes = string | ArrayBufferView | ArrayBufferLike
 
 /** A record for a stream with `content: 'records'`. Text is written as UTF-8. */
 export interface RecordData {
-  /** no key isn't the same as an empty key */
+  /** the record's key. A record without a key differs from a record with an empty key */
   readonly key?: Bytes | undefined
   /**
-   * At most 64, in order. In a list of pairs, a `Map` or the headers of a record that was read, names may repeat. A
-   * null header has no value
+   * The record's headers, at most 64, which keep their order. In a list of pairs, names may repeat. A header whose
+   * value is null has no value.
    */
   readonly headers?: Readonly<Record<string, Bytes | null>> | Iterable<HeaderData> | undefined
   /** null or omitted: a tombstone, which deletes the key's previous value */
@@ -88,7 +88,8 @@ function otherBytes (data: unknown): Uint8Array {
     throw new InvalidArgumentError(`data is ${shown(data)}, not bytes (any view of them, or an ArrayBuffer) or text`)
   }
   try {
-    // only this constructor throws for a transferred buffer, which has no bytes left
+    // A new view is created even for a `Uint8Array`, because only the constructor detects a buffer that was transferred
+    // to another thread.
     return view == null ? new Uint8Array(buffer) : new Uint8Array(buffer, view.byteOffset, view.byteLength)
   } catch (err) {
     throw new InvalidArgumentError('data is detached: its buffer was transferred', { cause: err })
@@ -175,7 +176,9 @@ function pairsOf (headers: unknown): ReadonlyArray<readonly [name: string, value
     })
 }
 
-/** Also accepts a buffer of another realm, such as a frame's or a test sandbox's. */
+/**
+ * Like `instanceof`, but also accepts a buffer from another JavaScript realm, such as an iframe or a test's sandbox.
+ */
 function isArrayBuffer (value: unknown): value is ArrayBuffer {
   return ['[object ArrayBuffer]', '[object SharedArrayBuffer]'].includes(Object.prototype.toString.call(value))
 }

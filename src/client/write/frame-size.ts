@@ -15,7 +15,8 @@ export const PROMPT_FRAME_BYTES = 256 * 1024
  */
 export const BACKLOG_BYTES = WINDOW_BYTES
 /**
- * maximum overhead of a block that fills a frame: length, sequence (a pipeline copies each block with its own) and salt
+ * the most bytes that a block takes in a frame besides its data: its length, its salt and its sequence. A pipeline's
+ * copy of the block has a sequence, and must fit too
  */
 const BLOCK_OVERHEAD_BYTES = 28
 

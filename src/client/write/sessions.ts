@@ -15,7 +15,7 @@ export class Sessions {
   readonly #sessions = new Map<string, Promise<AppendSession>>()
   /** time of each session's last answer, for any stream */
   readonly #heardMs = new WeakMap<AppendSession, number>()
-  /** the sessions with requests that wait for their turn, by the last report of an overloaded node */
+  /** the sessions whose requests are queued at their node, according to that node's last report of overload */
   readonly #queued = new WeakSet<AppendSession>()
   /** aborts when no more sessions may be opened */
   readonly #closing = new AbortController()

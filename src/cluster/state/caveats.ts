@@ -1,4 +1,7 @@
-/** Finds what lets one malicious node do more than docs/operations/security.md promises. */
+/**
+ * Finds the conditions in a cluster under which one malicious node can do more harm than docs/operations/security.md
+ * promises.
+ */
 import { NODES } from '../../access/rules.js'
 import { access } from './access.js'
 import { partOf } from './catalog-state.js'
@@ -6,10 +9,13 @@ import { JOIN_SECRET, members } from './members.js'
 import type { Timestamp } from '../../chain/index.js'
 import type { CatalogState } from './catalog-state.js'
 
-/** With fewer nodes, one of them is a majority of some shards, or is needed for every majority. */
+/**
+ * With fewer nodes than this, a single node either is a majority of a segment's shards, or is needed for every
+ * majority.
+ */
 const NODES_MIN = 3
 
-/** Returns a sentence with the remedy for each such condition in the catalog. They name no stream. */
+/** Returns a sentence with the remedy for each such condition in the catalog. The sentences name no stream. */
 export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
   const { members: all, tickets } = partOf(state, members)
   const { rules, groups } = partOf(state, access)

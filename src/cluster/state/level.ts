@@ -1,4 +1,6 @@
-/** The cluster's level. Only an operator raises it, once all members support the new one. It never decreases. */
+/**
+ * The cluster's level. Only an operator raises it, and only once all members support the new level. It never decreases.
+ */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { checkSupported, LEVEL_MAX, whyNotRaised } from '../../base/level.js'
 import { LevelRaised as PbLevelRaised } from '../../chain/pb/catalog.pb.js'
@@ -36,8 +38,8 @@ export const clusterLevel: CatalogModule<{ level: number }> = {
 }
 
 /**
- * Returns a level whose commands this build can apply. That includes those below `LEVEL_MIN`, because a catalog is
- * replayed from its genesis.
+ * Checks that this build can apply the commands of a level, and returns the level. Levels below `LEVEL_MIN` pass,
+ * because a node replays the catalog from its genesis.
  *
  * @throws {UpgradeNeededError}
  */

@@ -8,15 +8,15 @@ import { sorted } from './catalog-module.js'
 import type { UserPassword, UserQuota } from '../../chain/pb/catalog.pb.js'
 import type { CatalogModule } from './catalog-module.js'
 
-/** maximum number of users with a password, and of users with a quota: their state is on every node */
+/** maximum number of users with a password, and of users with a quota: every node keeps all of them in memory */
 export const USERS_MAX = 8192
-/** enough for the longest salt, two keys, and what the encryption adds */
+/** the most bytes of an encrypted password: enough for the longest salt, two keys, and what the encryption adds */
 const ENCRYPTED_BYTES_MAX = 1280
 
 export interface Users {
   /** by {@link passwordKey} */
   readonly passwords: Map<string, UserPassword>
-  /** by the user's peer id; the default is that of {@link USERS} */
+  /** the quotas by the user's peer id. The default quota for all users has the key {@link USERS} */
   readonly quotas: Map<string, UserQuota>
 }
 
@@ -45,7 +45,7 @@ export const users: CatalogModule<Users> = {
         for (const password of passwords) {
           const key = passwordKey(password)
           const since = part.passwords.get(key)?.since ?? standing.height
-          // the bytes may be a view of a large buffer
+          // The bytes are copied, because they may be a view that keeps a large buffer in memory.
           const encrypted = Uint8Array.from(password.encrypted)
           setOrDelete(part.passwords, key, { ...password, encrypted, since }, encrypted.length > 0)
         }

@@ -12,13 +12,14 @@ import type { StreamChange, StreamRules } from './stream-rules.js'
 
 /** What a feature adds to one node. */
 export interface NodeFeature {
-  /** They are started after the core, in order, and stopped in reverse. */
+  /** the feature's services. They are started in order after the core, and stopped in reverse order */
   readonly services: readonly Service[]
   readonly protocols: readonly Served[]
   readonly rules?: StreamRules
   /**
-   * Names the feature's copies of records whose erasure is due, each after the id of the record's stream and a slash.
-   * An erasure waits for those of its stream. This is required, so that each author decides whether there are any.
+   * Tells the core whether the feature keeps its own copies of records. If it does, `left` lists the copies of records
+   * whose erasure is due, each as the stream's id, a slash and a description. A stream's erasure isn't complete while
+   * any such copy is listed. The field is required, so that the author of each feature has to think about it.
    */
   readonly copies: 'none' | { left(): Promise<readonly string[]> }
   /** returns a sentence with the remedy for each condition under which one malicious node can do more harm */
@@ -63,7 +64,10 @@ export class FeatureList {
     return encrypt(password)
   }
 
-  /** Applies a change through the rules of all features, the first of which is the outermost. */
+  /**
+   * Applies a change to a stream. Each feature's rule wraps the rules of the later features, and the last rule calls
+   * `apply`.
+   */
   async change<T> (owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T> {
     return await this.#features.reduceRight(
       (inner, { rules }) => {

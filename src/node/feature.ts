@@ -9,8 +9,12 @@ export type Core = NodeRuntime
 
 export interface Feature<T extends NodeFeature = NodeFeature> {
   readonly name: string
-  /** each `HOST:PORT` at which it serves clients that don't speak libp2p; the other nodes learn them @default none */
+  /**
+   * each `HOST:PORT` at which the feature serves clients that don't speak libp2p. The other nodes are told these
+   * addresses
+   * @default none
+   */
   readonly listeners?: readonly string[]
-  /** Creates its components. `use` returns a feature that comes earlier in the list. */
+  /** Creates the feature's components. `use` returns a feature that comes earlier in the list. */
   create(core: Core, use: <U extends NodeFeature>(feature: Feature<U>) => U): T
 }

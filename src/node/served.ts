@@ -10,13 +10,19 @@ export interface Served {
   readonly protocol: string
   /** Serves other nodes and clients. */
   serve(gate: Gate, guard: Guard): Promise<void>
-  /** Returns the calls that stay in this process. Only protocols of unary calls have it. */
+  /**
+   * Returns an object that calls the service in this process, without the network. Only protocols of unary calls have
+   * this method.
+   */
   dialer?(self: string, guard: Guard): object
   /** the service of a bidirectional stream */
   readonly answers?: Answers<never, unknown, never>
 }
 
-/** Yields the events for a request, and passes the caller's messages to the listener that it adds. */
+/**
+ * The service of a bidirectional stream. It yields the events for a request, and calls `listen` to receive the caller's
+ * further messages.
+ */
 export type Answers<Request, Event, Message> = (
   request: Request,
   caller: string,

@@ -1,6 +1,7 @@
 /**
- * Tells which nodes may append as a coordinator of transactions: the shards of its stream. Such appends need no
- * permission, and their sequences decide which of the coordinator's records count as written.
+ * Decides which nodes may append in the name of a coordinator of transactions. Only the shards of that coordinator's
+ * stream may. This must be checked, because such appends need no permission, and their sequences determine which of the
+ * coordinator's records count as written.
  */
 import { NotAllowedError } from '../../base/errors.js'
 import { coordinatorNumberOf, TRANSACTION_STREAM_PREFIX } from '../../chain/index.js'
@@ -11,7 +12,10 @@ import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogStream } from '../components/catalog-stream.js'
 
-/** how long a node that has left a coordinator's shards can still be taken for one, in ms */
+/**
+ * How long a looked-up list of a coordinator's shards is used, in ms. A node that is no longer one of them is accepted
+ * for at most this long.
+ */
 const KNOWN_MS = 60_000
 const TIMEOUT_MS = 5_000
 
@@ -25,7 +29,7 @@ export interface CoordinatorShardsOptions {
 
 export class CoordinatorShards {
   readonly #options: CoordinatorShardsOptions
-  /** by the coordinator's number, as seals have proven them */
+  /** the shards of each coordinator by its number, as certified seals have proven them */
   readonly #known = new Map<number, { readonly shards: readonly Shard[], readonly untilMs: number }>()
 
   constructor (options: CoordinatorShardsOptions) {

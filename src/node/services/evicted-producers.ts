@@ -1,10 +1,13 @@
 /**
- * Finds the last block of a producer that the master's table has evicted. Without that, a master couldn't tell the
- * repeat of such a producer's frame from the first frame of a new producer.
+ * Finds the last block of a producer that the master's table of producers has evicted. Without that block, a master
+ * couldn't tell whether a frame is a repeat from an evicted producer, or the first frame of a new producer.
  *
- * A table evicts its producers in the order of their last blocks. So it has every producer that has written since its
- * oldest entry, and the earlier producers form a chain of ranges of heights. A node notes a range whenever one of its
- * shards is sealed. After a restart, it reads the ranges from the stream, in which each segment ends with its table.
+ * The table evicts the producer whose last block is oldest. So it has every producer that has written since the height
+ * of its oldest entry. The evicted producers are kept here, grouped into consecutive ranges by the height of their last
+ * block. A search walks through these ranges, from the newest to the oldest.
+ *
+ * A node adds a range whenever one of its shards is sealed. After a restart, it reads the ranges from the stream again,
+ * which is possible because each segment ends with its table.
  */
 import { LRUCache } from 'lru-cache'
 import PQueue from 'p-queue'
@@ -32,7 +35,10 @@ import type { LocalReaders } from './local-frames.js'
 
 /** A search ends once it has passed this many evicted producers. */
 export const RECALLED_MAX = 262_144
-/** bytes of the ranges that a node keeps, for two million producers. It reads other ranges again when it needs them */
+/**
+ * The memory for cached ranges, in bytes, which is enough for two million producers. A range that was dropped is read
+ * again when it is needed.
+ */
 const CACHE_BYTES_MAX = 64 * 1024 * 1024
 /** what a range takes in the cache besides its producers */
 const RANGE_BYTES = 512
@@ -51,25 +57,28 @@ export interface EvictedProducersOptions extends LocalReaders {
 /** The part of a stream in which a producer may have written. */
 export type Reach = { readonly from: Height } | { readonly since: Timestamp }
 
-/** With neither field, the producer has no block within the reach. */
+/** The result of a search. If neither field is set, the producer has no block within the reach. */
 export interface Recalled {
   readonly last?: LastBlock
   /** The producer may have written before this time. That part of the stream is trimmed, or beyond `RECALLED_MAX`. */
   readonly unknownUntil?: Timestamp
 }
 
-/** The producers whose last block is at `from` or above, and below the height that is the range's key. */
+/**
+ * The evicted producers whose last block is in one range of heights. The range begins at `from`, and its end is part of
+ * its key in the cache.
+ */
 interface ProducerRange {
   readonly from: Height
-  /** the ids, one after the other */
+  /** the producers' ids, concatenated */
   readonly ids: Buffer
-  /** the sequence and the height of each */
+  /** two numbers for each producer: the sequence and the height of its last block */
   readonly numbers: Float64Array
-  /** set if the range is trimmed: none of its blocks is later than this */
+  /** set if the range was trimmed, so that its producers are unknown. None of its blocks is later than this time */
   readonly unknownUntil?: Timestamp
 }
 
-/** A node has to read its stream before it can answer a producer. */
+/** Tells a producer to repeat its append, because the node first has to read earlier parts of the stream. */
 export class SearchingError extends BusyError {
   /** @param ended - resolves when asking again is worthwhile */
   constructor (stream: StreamId, readonly ended: Promise<void>) {
@@ -125,7 +134,10 @@ export class EvictedProducers {
     throw new SearchingError(stream, search)
   }
 
-  /** Looks through the ranges below a height, the newest first. Returns the key of the first one that isn't here. */
+  /**
+   * Searches the cached ranges below a height, the newest first. If a needed range isn't cached, it returns the height
+   * at which that range ends.
+   */
   #walk (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Recalled | Height {
     let count = 0
     let to = start
@@ -163,7 +175,10 @@ export class EvictedProducers {
     return next?.baseTimestamp ?? Infinity
   }
 
-  /** Returns the height from which on a table has all producers; 0 if the table is too small to have evicted any. */
+  /**
+   * Returns the height from which on a table lists every producer that has written. That is 0 if the table is too small
+   * to have evicted any producer.
+   */
   #completeFrom (stream: StreamId, table: readonly ProducerEntry[]): Height {
     const limitMin = producersLimit(this.#options.segments.capacityMin(stream), PRODUCERS_PER_BLOCK)
 
@@ -178,7 +193,10 @@ export class EvictedProducers {
     }
   }
 
-  /** Reads the ranges that a walk lacks. It ends early if the cache has dropped a range that was read for it. */
+  /**
+   * Reads the ranges that `#walk` finds missing. It ends early if the cache drops one of these ranges again, because it
+   * would otherwise never finish.
+   */
   async #search (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Promise<void> {
     const { log } = this.#options
     try {
@@ -198,7 +216,10 @@ export class EvictedProducers {
     }
   }
 
-  /** Reads the range that ends at a height: the table at the end of that segment, and the frames that it lacks. */
+  /**
+   * Reads the range that ends at a height. Its producers come from the table at the end of that height's segment. If
+   * that table had already evicted some of the segment's producers, they come from the segment's frames.
+   */
   async #read (stream: StreamId, to: Height): Promise<ProducerRange> {
     const { segments, sealHistory } = this.#options
     if (to <= (segments.firstKept(stream)?.height ?? 0)) {
@@ -223,7 +244,7 @@ export class EvictedProducers {
     return rangeOf(Math.min(tableFrom, baseHeight), [...entries, ...table.filter(({ height }) => height < to)])
   }
 
-  /** Returns the producers that a segment has handed over with this seal. */
+  /** Returns the table of producers that precedes a seal. */
   async #tableBefore (stream: StreamId, baseHeight: Height, seal: Frame): Promise<ProducerEntry[]> {
     const table: ProducerEntry[] = []
     if (decodeSealFrame(seal).producersHash == null) {
@@ -250,7 +271,7 @@ export class EvictedProducers {
   }
 }
 
-/** @param entries - of two entries of one producer, the later one counts */
+/** @param entries - if a producer has several entries, the last one counts */
 function rangeOf (from: Height, entries: readonly ProducerEntry[]): ProducerRange {
   const latest = [...new Map(entries.map(entry => [entry.id, entry])).values()]
   const ids = Buffer.alloc(latest.length * PRODUCER_BYTES)

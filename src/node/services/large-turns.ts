@@ -1,13 +1,19 @@
 /**
- * Hashes the large frames of a node's streams one after the other. Each keeps three nodes busy for tens of ms, so on an
- * overloaded node the next one also waits until it is acknowledged, and then leaves other streams as much time again.
+ * Lets a node's large frames take turns, across all its streams, and hashes each in another thread.
+ *
+ * A large frame keeps three nodes busy for tens of milliseconds. So on an overloaded node, the next large frame waits
+ * until the previous frame is acknowledged, and then for as long again. That leaves at least half of the time to other
+ * appends.
  */
 import { hashAhead } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
 import type { Pressure } from '../../base/pressure.js'
 import type { Frame, StreamId } from '../../chain/index.js'
 
-/** An append that takes longer than this, in ms, may wait for something else than CPU time, so its turn ends. */
+/**
+ * The longest turn, in ms. An append that takes longer probably waits for something other than CPU time, so the next
+ * frame needn't wait for it.
+ */
 const TURN_MS_MAX = 500
 
 export class LargeTurns {
@@ -15,7 +21,7 @@ export class LargeTurns {
   readonly #pressure: Pick<Pressure, 'isOverloaded'>
   /** resolves when the next turn may begin */
   #free = Promise.resolve()
-  /** by stream: resolves when its last large frame begins */
+  /** for each stream with waiting large frames: resolves when the last of them is hashed, and may be appended */
   readonly #waiting = new Map<StreamId, Promise<void>>()
 
   constructor (clock: Clock, pressure: Pick<Pressure, 'isOverloaded'>) {
@@ -28,16 +34,20 @@ export class LargeTurns {
     return this.#waiting.get(stream)
   }
 
-  /** Queues a large frame, which is hashed in another thread before `ahead` resolves. Returns what ends its turn. */
+  /**
+   * Queues a large frame, which is hashed in another thread before `ahead` resolves. Returns the function that ends the
+   * frame's turn.
+   */
   add (stream: StreamId, frame: Frame): () => void {
     const { promise: ended, resolve: end } = Promise.withResolvers<void>()
     let beganMs = 0
     const begun = this.#free.then(async () => {
       beganMs = this.#clock.nowMs()
-      await hashAhead(frame).catch(() => {/* the shard hashes it */})
+      await hashAhead(frame).catch(() => {/* the shard then hashes the frame itself */})
     })
     this.#waiting.set(stream, begun)
-    // one step later than the waiting appends continue, so that no new one overtakes them
+    // The entry is deleted one microtask after the waiting appends have continued. Otherwise a new append could find no
+    // entry, and overtake them.
     void begun.then().then(() => this.#waiting.get(stream) === begun && this.#waiting.delete(stream))
     this.#free = begun.then(async () => {
       if (!this.#pressure.isOverloaded) {

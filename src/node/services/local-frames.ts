@@ -1,4 +1,7 @@
-/** Reads a stream for a part of this node: from its own disk where it can, and otherwise like a client. */
+/**
+ * Reads a stream for a component of this node, such as the Kafka gateway. It uses the node's own disk where possible,
+ * and otherwise reads from other nodes like a client.
+ */
 import { NotAllowedError, ProtocolError, QuotaError } from '../../base/errors.js'
 import { BlockKind, decodeSealFrame, follows, Frame, headersOf, lastFrameOf } from '../../chain/index.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
@@ -24,11 +27,14 @@ export interface LocalFramesOptions {
   readonly until?: Height
   /** the peer whose permissions and read quota apply @default the node reads for itself */
   readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count' | 'over'> }
-  /** yield what this node has as `stored`, without an object for each frame @default false */
+  /** whether local data is yielded in the field `stored`, which avoids an object for each frame @default false */
   readonly asStored?: boolean
   /** as for `NodeReadService.read` */
   readonly archiveWaitMs?: number | undefined
-  /** returns true for an error of this node that other nodes can't make up for @default only the reader's refusals */
+  /**
+   * returns true for a local error that should be thrown, instead of trying other nodes
+   * @default only if the reader lacks the permission or exceeds its quota
+   */
   readonly isFinal?: (err: unknown) => boolean
   readonly signal: AbortSignal
 }
@@ -41,7 +47,7 @@ export interface FramesPart {
   readonly commitEnd: Height
   /** the descriptor of the segment */
   readonly descriptorBytes?: Uint8Array | undefined
-  /** set below the horizon, where there are no frames */
+  /** set in the compacted part of a stream, which has no frames: the records that have survived */
   readonly survivors?: SurvivorBatch
 }
 
@@ -91,7 +97,7 @@ export async function* localFrames (
     if (at > before || isAtTail) {
       continue
     }
-    // the other nodes only see this node, so they can't apply the reader's quota
+    // The other nodes see this node as the reader, so the real reader's quota has to be applied here.
     const over = reader?.rates.over(reader.peer, 'read', stream)
     if (over != null) {
       throw over
@@ -110,11 +116,11 @@ export async function* localFrames (
       at = last == null ? Math.max(at, batch.to) : heightAfter(last)
       yield { ...part, descriptorBytes: batch.descriptorBytes }
       if (last?.kind === BlockKind.seal) {
-        break // the next segment may be here
+        break // This node may have the next segment, so try its own disk again.
       }
     }
     if (at === before) {
-      return // the stream has ended
+      return // The stream has ended.
     }
   }
 }

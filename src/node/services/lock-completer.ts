@@ -1,4 +1,7 @@
-/** Locks the partitions that an admin's client has left open, because it has died or couldn't reach them. */
+/**
+ * Finishes locking a stream after an admin has ordered it. The admin's client may have died, or may not have reached
+ * all partitions.
+ */
 import { KeyedJob } from '../../actors/runtime/keyed-job.js'
 import { lock } from './stream-changes.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
@@ -8,7 +11,7 @@ import type { StreamId } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { FeatureList } from '../feature-list.js'
 
-/** A client that works is usually faster than the first look. */
+/** The first check comes after a few seconds, so a working client has usually locked all partitions itself by then. */
 const SCHEDULE = { everyMs: 5_000, concurrency: 8, retry: { firstMs: 5_000, maxMs: 30_000 } }
 
 export interface LockCompleterOptions extends JobOptions {
@@ -38,7 +41,7 @@ export class LockCompleter extends KeyedJob<StreamId> {
     const { shards, features } = this.#options
     const owner = shards.tail(stream)
     if (owner?.role === 'master' && !shards.isLocked(stream)) {
-      // without a request, because each shard finds the admin's order in its own catalog
+      // The seal needs no signed request, because each shard finds the admin's order in its own catalog.
       await features.change(owner, { type: 'lock' }, async () => await lock(owner, undefined))
     }
 

@@ -19,7 +19,7 @@ export interface MasteredOwnerOptions {
 /**
  * Returns the owner of the stream's open segment, if this node is its master.
  *
- * @param what - what the caller wants the stream to be, such as `locked`
+ * @param what - a word for the error message "The catalog can't be …", such as `locked`
  * @throws {NotMasterError} {@link StreamLockedError} {@link StreamNotFoundError}
  * @throws {InvalidArgumentError} for the catalog
  */

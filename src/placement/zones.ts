@@ -1,6 +1,6 @@
 /**
- * Spreads the shards of a segment over zones, so that the failure of a zone takes as few of them as possible. Nodes
- * without a zone share one. Pure.
+ * Spreads the shards of a segment over zones, so that the failure of a zone takes as few of them as possible. All nodes
+ * without a zone count as one zone. This file does no I/O.
  */
 
 /** A node or a shard. */
@@ -18,7 +18,7 @@ export function countByZone (nodes: Iterable<Zoned>): Map<string, number> {
   return counts
 }
 
-/** Returns the candidates of the zones that have the fewest of the chosen nodes, in their order. */
+/** Returns the candidates whose zones have the fewest chosen nodes so far. The candidates keep their order. */
 export function inEmptiestZones<N extends Zoned> (candidates: readonly N[], chosen: Iterable<Zoned>): N[] {
   const counts = countByZone(chosen)
   const countOf = ({ zone }: Zoned): number => counts.get(zone) ?? 0
@@ -54,7 +54,10 @@ export function pairsInOneZone (nodes: Iterable<Zoned>): number {
   return pairs
 }
 
-/** Returns true if as many of the candidates as there are shards could be spread better than the shards are. */
+/**
+ * Returns true if the same number of shards could be spread over the zones more evenly, by choosing them among the
+ * candidates.
+ */
 export function canSpreadBetter (shards: readonly Zoned[], candidates: readonly Zoned[]): boolean {
   const best = zonesApart(candidates).slice(0, shards.length)
 

@@ -1,4 +1,6 @@
-/** An admin signs each request that changes a stream, so that the shards needn't take their master's word for it. */
+/**
+ * An admin signs each request that changes a stream, so that the shards can verify it, and needn't trust their master.
+ */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { concat, fromText, idToHash, isPeerId } from '../../chain/index.js'
 import { SignedRequest, StreamRequest } from './admin.pb.js'
@@ -9,7 +11,10 @@ const DOMAIN = fromText('catenary/request/1')
 /** most bytes of a signed request: a segment keeps only so much space for its seal */
 const SIGNED_BYTES_MAX = 512
 
-/** Signs a request, which counts once, in this segment's seal or a later one. */
+/**
+ * Signs a request to change a stream. The request can be used only once, in the seal of this segment or of a later
+ * segment.
+ */
 export async function signRequest (
   { stream, descriptor: { number, lastRecovery } }: Pick<DescribedSegment, 'stream' | 'descriptor'>,
   asked: Pick<StreamRequest, 'lock' | 'trimBefore' | 'change'>,

@@ -11,9 +11,12 @@ import type { InboundMessage } from '../../replication/types.js'
 import type { Channel, Pieces } from '../wire/channel.js'
 
 export const MESSAGE_PART_BYTES = 256 * 1024
-/** most bytes of parts in flight, and so ahead of any other message */
+/** most bytes of parts in flight. This limits how long any other message on the link has to wait behind them */
 export const PARTS_WINDOW_BYTES = 1024 * 1024
-/** most bytes that wait: further messages are dropped, which the core treats like a loss */
+/**
+ * most bytes that wait to be sent. Further messages are dropped, which the replication core treats like a loss on the
+ * network
+ */
 const QUEUE_BYTES_MAX = 128 * 1024 * 1024
 const PART_FIELD = 18
 
@@ -21,16 +24,16 @@ const PART_FIELD = 18
 export class LargeMessages {
   readonly #channel: Channel
   readonly #peerId: string
-  /** when the last part was granted, or the first one was queued after a pause */
+  /** when the other side last granted credit, or when a message was queued while none was in flight */
   #progressMs = 0
   readonly #window = new SendWindow(PARTS_WINDOW_BYTES)
   readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
   readonly #queue: Uint8Array[] = []
   #queuedBytes = 0
-  /** bytes that were queued, and that were granted again, since the start */
+  /** all bytes that were ever queued. `#grantedBytes` is how many of them the other side has handled */
   #totalBytes = 0
   #grantedBytes = 0
-  /** where the last message of each segment ends, until the other side has handled it */
+  /** for each segment with a message in flight: the value of `#totalBytes` after its last message */
   readonly #ends = new Map<SegmentId, number>()
   #receiving = Promise.resolve()
   #receivedBytes = 0
@@ -40,7 +43,10 @@ export class LargeMessages {
     this.#peerId = peerId
   }
 
-  /** Returns true if a message has to take this way: it is large, or would overtake one of its segment. */
+  /**
+   * Returns true if a message must be sent through this class. That applies to a large message, and to any message that
+   * would otherwise overtake a large message of the same segment.
+   */
   takes (segment: SegmentId, bytes: number): boolean {
     return bytes > REPLICATE_BYTES_MAX || this.#ends.has(segment)
   }
@@ -64,7 +70,11 @@ export class LargeMessages {
     return true
   }
 
-  /** Sends parts as far as the credit goes. @throws {ProtocolError} if it exceeds what was sent */
+  /**
+   * Adds the credit that the other side has granted, and sends parts as far as the credit allows.
+   *
+   * @throws {ProtocolError} if the credit exceeds what was sent
+   */
   grant (bytes: number): void {
     this.#window.grant(bytes)
     this.#grantedBytes += bytes
@@ -91,7 +101,10 @@ export class LargeMessages {
     }
   }
 
-  /** Excuses the time of a part that has left slowly, so that the appends which wait for it aren't given up. */
+  /**
+   * Records that a part was delivered. If that was slow, the time is reported to `SlowTransfers`, so that the appends
+   * which wait for the part don't time out.
+   */
   #noteProgress (bytes: number): void {
     const { clock } = this.#channel
     const ms = clock.nowMs() - this.#progressMs

@@ -1,16 +1,20 @@
 /**
- * Decides how long another node counts as alive without a message. After a late message, whichever node was slow, the
- * next one may be later still. So the nodes of an overloaded cluster wait for each other, and those of a calm one
- * don't (docs/decisions/0069-slow-is-not-dead.md).
+ * Decides how long another node counts as alive without a message. After a late message, the next message may be later
+ * still, no matter which of the two nodes was slow. So each late message increases the time that this node waits. The
+ * nodes of an overloaded cluster therefore wait long for each other, while a calm cluster detects a failure quickly
+ * (docs/decisions/0069-slow-is-not-dead.md).
  */
 
 /** longest gap between two messages that isn't late, in ms: a quarter of the shortest election timeout */
 const USUAL_GAP_MS = 150
-/** longest gap that counts, in ms: no node gets more patience, however late it is */
+/** the upper limit of the expected gap between two messages, in ms, however late a node is */
 const GAP_MS_MAX = 2_500
 /** A node may be silent for this many times its longest recent gap. */
 const GAPS_TOLERATED = 4
-/** One late message multiplies that gap by this at most: a single outage says little, and overload repeats itself. */
+/**
+ * One late message increases the expected gap by at most this factor. A single outage says little about the future,
+ * whereas overload causes many late messages.
+ */
 const GROWTH_MAX = 3
 /** The gap shrinks by this factor with each heartbeat, which halves it in seven seconds. */
 const DECAY = 0.99
@@ -21,7 +25,10 @@ const DECAY = 0.99
 const FEW_SHARDS = 1_000
 /** by how much each shard beyond `FEW_SHARDS` lengthens the expected gap, in ms */
 const GAP_MS_PER_SHARD = 0.5
-/** least gap that an overloaded node expects, in ms: the others likely have the same load, and stall as suddenly */
+/**
+ * The least gap that an overloaded node expects, in ms. The other nodes probably have the same load, and may stall
+ * without warning.
+ */
 const OVERLOADED_GAP_MS = 1_000
 
 export class Patience {

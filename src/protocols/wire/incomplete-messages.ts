@@ -8,15 +8,19 @@ interface Sender {
 }
 
 /**
- * Limits the memory of messages that are still arriving. No permission can be checked for them yet, and keys are free.
- * The oldest ones make room, because an honest client completes its message at the speed of its network.
+ * Limits the memory of messages that are still arriving. A permission can only be checked for a complete message, and
+ * anyone can create any number of peer ids, so the limit applies to all clients together. At the limit, the oldest
+ * messages are aborted, because an honest client completes its message quickly.
  */
 export class IncompleteMessages {
-  /** the oldest message first */
+  /** the bytes that have arrived of each sender's current message, the oldest message first */
   readonly #arrived = new Map<Sender, number>()
   #bytes = 0
 
-  /** Records how much of a stream's current message has arrived: 0 once that is complete, or the stream has ended. */
+  /**
+   * Records how many bytes of a sender's current message have arrived. Pass 0 once the message is complete, or the
+   * sender's network stream has ended.
+   */
   set (sender: Sender, bytes: number): void {
     this.#bytes += bytes - (this.#arrived.get(sender) ?? 0)
     if (bytes === 0) {

@@ -1,7 +1,8 @@
 /**
  * The file of a packed segment (`docs/reference/formats.md`): the header of a data file, the parts, and an ending that
  * replaces the index. A part is a pack, or a frame that doesn't get smaller. The ending has the token table, the upper
- * rows of the hash tree, and a directory of all of these. It follows from the parts, so it can be rebuilt.
+ * rows of the hash tree, and a directory of all of these. The ending is computed from the parts alone, so it can be
+ * rebuilt if it is damaged.
  */
 import { crc32c } from '../../base/crc32c.js'
 import {
@@ -45,12 +46,18 @@ export const MERGED_BYTES = 256 * 1024
 const MAGIC = 0x4b4e5443
 /** the number of parts, the checksum of the directory, and the magic */
 const TRAILER_BYTES = 12
-/** Each row of the directory has a length and a checksum. That of a part also describes its frames. */
+/**
+ * Each row of the directory has a length and a checksum. The row of a part is longer, because it also describes the
+ * part's frames.
+ */
 const ROW_BYTES = 8
 const PART_ROW_BYTES = 24
-/** The first bytes of a pack or a frame, which end with its length. */
+/** the offset after the length field, which is the same in a pack and in a frame */
 const LENGTH_END = 12
-/** At most this many rows of the tree are left out. The stored ones then take a quarter of a byte per block. */
+/**
+ * At most this many of the hash tree's lowest rows aren't stored. The stored rows then take a quarter of a byte per
+ * block.
+ */
 const OMITTED_ROWS_MAX = 4
 
 /** Bytes of the file that are read and checked together. */
@@ -62,10 +69,10 @@ export interface Extent {
 }
 
 export interface Part extends Extent {
-  /** its blocks have the heights `[height, end)` */
+  /** the part's blocks have the heights `[height, end)` */
   readonly height: Height
   readonly end: Height
-  /** the place of its frames in a data file */
+  /** the offset that the part's frames would have in an unpacked data file */
   readonly framesOffset: number
   readonly framesBytes: number
   /** the time of its last frame */
@@ -77,7 +84,7 @@ export interface PackedDirectory {
   /** the pages of the token table */
   readonly pages: readonly Extent[]
   readonly tree: Extent
-  /** tells the file from another one with the same blocks */
+  /** the checksum of the directory. It changes when an erasure replaces the file */
   readonly checksum: number
 }
 
@@ -85,12 +92,14 @@ export interface PackedDirectory {
 export interface ReadPart {
   readonly part: Part
   readonly stored: Pack | Frame
-  /** its frames, side by side and parsed */
+  /** the part's frames: `bytes` has them concatenated, and `frames` parsed */
   readonly bytes: Uint8Array
   readonly frames: readonly Frame[]
 }
 
-/** Returns the part after another one, or else the first one of a segment. */
+/**
+ * Returns the description of the part that follows `before`, or of the segment's first part if `before` is undefined.
+ */
 export function partAfter (
   before: Part | undefined,
   header: SegmentHeader,
@@ -109,14 +118,15 @@ export function endOf ({ offset, length }: Extent): number {
   return offset + length
 }
 
-/** Returns the frames of a part, side by side. @throws {InvalidFrameError} */
+/** Returns the unpacked frames of a part, concatenated. @throws {InvalidFrameError} */
 export function framesIn (stored: Pack | Frame): Uint8Array {
   return stored instanceof Pack ? unpackFrames(stored) : stored.bytes
 }
 
 /**
- * Returns consecutive frames as parts. Frames that fit a Kafka batch don't share a pack with others, and those that
- * don't get smaller stay as they are. So does a seal: Fetch reads from it where the next segment begins.
+ * Merges consecutive frames into packs. Frames that fit a Kafka batch never share a pack with frames that don't. Frames
+ * stay unpacked if a pack wouldn't be smaller. A seal always stays unpacked, because Kafka's Fetch reads from it where
+ * the next segment begins.
  */
 export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, codec: Codec): Array<Pack | Frame> {
   const formOf = (frame: Frame) => frame.kind === BlockKind.seal ? 'seal' : fitsBatch(frame)
@@ -141,8 +151,9 @@ export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, cod
 }
 
 /**
- * Returns the bytes that replace a part after an erasure; its own if it has no data at these heights, ascending. A new
- * pack lacks the seed of each frame with an erased block.
+ * Returns the bytes of a part without the data at the heights in `ranges`, which must be ascending. If the part has no
+ * such data, these are its own bytes. A new pack doesn't store the seed of a frame with an erased block, because the
+ * seed would reveal that block's salt.
  */
 export function partWithoutData (part: Pack | Frame, settings: Settings, ranges: readonly HeightRange[]): Uint8Array {
   const isCompanion = kindOf(settings.name).holds === 'survivors'
@@ -155,7 +166,7 @@ export function partWithoutData (part: Pack | Frame, settings: Settings, ranges:
   return part instanceof Pack ? bytesOfParts(toParts(erased, settings, part.codec)) : erased
 }
 
-/** Returns packs and frames side by side. */
+/** Concatenates packs and frames. */
 export function bytesOfParts (parts: ReadonlyArray<Pack | Frame>): Uint8Array {
   return concat(parts.map(({ bytes }) => bytes))
 }
@@ -172,7 +183,7 @@ export async function* walkParts (file: ReadableFile, header: SegmentHeader): As
   await file.read(head, offset)
   for (let part: Part | undefined, last: Frame | undefined; last?.kind !== BlockKind.seal; offset = endOf(part)) {
     const length = head.readUInt32LE(LENGTH_END - 4)
-    // with the beginning of the next part
+    // The read includes the length field of the next part, which saves a second read.
     const memory = Buffer.alloc(Math.min(length, LARGE_FRAME_BYTES_MAX) + LENGTH_END)
     const read = await file.read(memory, offset)
     head = memory.subarray(-LENGTH_END)
@@ -218,12 +229,18 @@ export function checkSeal (path: string, found: Pick<SealPlace, 'lastHash'>, { l
   }
 }
 
-/** Returns how many consecutive parts share a number in the token table. */
+/**
+ * Returns how many consecutive parts form one chunk of the token table, which can only tell `TOKEN_CHUNKS_MAX` chunks
+ * apart.
+ */
 export function partsPerChunk (parts: readonly Part[]): number {
   return Math.ceil(parts.length / TOKEN_CHUNKS_MAX)
 }
 
-/** Returns the lowest stored row of the tree. A reader computes the lower ones, from about one pack of frames. */
+/**
+ * Returns the lowest row of the hash tree that is stored. A reader computes the rows below it, for which it has to read
+ * about one pack of frames.
+ */
 export function lowestRowOf (parts: readonly Part[]): number {
   const last = parts.at(-1)!
   const leafBytes = LEAF_EVERY * (last.framesOffset + last.framesBytes) / (last.end - parts[0]!.height)
@@ -231,7 +248,10 @@ export function lowestRowOf (parts: readonly Part[]): number {
   return Math.max(0, Math.min(OMITTED_ROWS_MAX, 31 - Math.clz32(MERGED_BYTES / leafBytes)))
 }
 
-/** Writes the ending after the parts with an index's frames, and syncs the file. Returns its size in bytes. */
+/**
+ * Writes the ending after the parts, and syncs the file. `index` must describe the frames in these parts. Returns the
+ * file's size in bytes.
+ */
 export async function writeEnding (
   file: DiskFile,
   parts: readonly Part[],

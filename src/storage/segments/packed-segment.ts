@@ -1,10 +1,10 @@
 /**
  * Reads the file of a packed segment. It has no maps: parts are read with positioned reads, checked against the
- * directory, and unpacked into a cache that all segments share. Offsets and lengths are those of the data file that it
- * has replaced.
+ * directory, and unpacked into a cache that all segments share. The offsets and lengths that it reports are those of
+ * the unpacked data file, which the packed file has replaced.
  *
- * An erasure replaces the file at any time, by one with other offsets. So a read that fails reads the directory again,
- * and is repeated if that has changed.
+ * An erasure may replace the file at any time, by a file with other offsets. So after a failed read, the directory is
+ * loaded again. If the directory has changed, the read is repeated.
  */
 import { crc32c } from '../../base/crc32c.js'
 import {
@@ -47,7 +47,10 @@ import type { SegmentContent } from './segment-recovery.js'
 
 /** One load unpacks at most this many bytes of frames, which delays other work by a millisecond or two. */
 const LOAD_BYTES_MAX = 2 * 1024 * 1024
-/** This much of a file's end is read ahead when it is opened. It has the directory of a segment of the default size. */
+/**
+ * This much of a file's end is read ahead when it is opened. That is enough for the directory of a segment of the
+ * default size.
+ */
 const DIRECTORY_GUESS_BYTES = 64 * 1024
 
 export class PackedSegment {
@@ -87,7 +90,7 @@ export class PackedSegment {
     }
     const place = known ?? await rebuild(context, path, header)
     const packed = new PackedSegment(context, files, header, place)
-    // an erasure may replace the file during the first attempt
+    // An erasure may replace the file during the first attempt.
     if (!packed.reload() && !packed.reload()) {
       await packed.#rebuild()
     }
@@ -99,7 +102,11 @@ export class PackedSegment {
     return { header, log: { offset, end, lastHash, timestamp: seal.timestamp, sealed: true }, packed }
   }
 
-  /** Reads the directory. Returns true if it is intact, and another one than before. @throws {StorageError} */
+  /**
+   * Reads the directory. Returns true if it is intact, and differs from the directory that was loaded before.
+   *
+   * @throws {StorageError}
+   */
   reload (): boolean {
     const size = this.#context.disk.sizeOf(this.#path)
     const directory = size < 0 ? undefined : readDirectory(this.#readNow.bind(this), size, this.#header, this.place)
@@ -116,7 +123,7 @@ export class PackedSegment {
     const parts = this.#parts
     const first = indexAt(parts, from)
     const { height: start, framesOffset: offset, framesBytes } = parts[first]!
-    // the frame at `from` may be the last one of its part
+    // The frame at `from` may be the last frame of its part, so `maxBytes` is counted from the end of that part.
     const limit = offset + (start < from && maxBytes > 1 ? framesBytes : 0) + Math.min(maxBytes, LOAD_BYTES_MAX)
     const next = firstIndexIn(parts, part => part.height >= to || part.framesOffset >= limit)
 
@@ -145,7 +152,7 @@ export class PackedSegment {
     }
   }
 
-  /** Returns one piece for each part. */
+  /** Like `SegmentStore.read`. It returns one piece for each part. */
   read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
     const pieces: Uint8Array[] = []
     for (let next = from, total = 0; next < this.place.end;) {
@@ -200,7 +207,8 @@ export class PackedSegment {
     const count = leavesBelow(receipt.end, baseHeight)
     const row = lowestRowOf(this.#parts)
     const tree = new PartialTree()
-    // the path only needs the omitted rows around its leaf, and at the end of the receipt's tree
+    // The lowest rows of the tree aren't stored. The path only needs them in two places: around its own leaf, and at
+    // the end of the receipt's tree.
     for (const from of new Set(row === 0 ? [] : [index, count].map(leaf => leaf - leaf % 2 ** row))) {
       tree.addLeaves(from, await this.#leaves(from, Math.min(count, from + 2 ** row)))
     }
@@ -251,7 +259,7 @@ export class PackedSegment {
     return this.#directory.parts
   }
 
-  /** Returns the leaves `[from, to)` of the tree, side by side. */
+  /** Returns the leaves `[from, to)` of the hash tree, concatenated. */
   async #leaves (from: number, to: number): Promise<Uint8Array> {
     const { baseHeight } = this.place
     const leavesBefore = Math.floor(baseHeight / LEAF_EVERY)
@@ -296,7 +304,7 @@ export class PackedSegment {
     return this.#directory.pages[tokenPageWith(hash, this.place.end - this.place.baseHeight)]!
   }
 
-  /** Returns the parts that the token table names for a block. */
+  /** Returns the parts that may contain the block with this hash, according to the token table. */
   #partsWith (hash: Uint8Array): Part[] {
     const size = partsPerChunk(this.#parts)
 
@@ -304,7 +312,7 @@ export class PackedSegment {
       .flatMap(chunk => this.#parts.slice(chunk * size, (chunk + 1) * size))
   }
 
-  /** Returns the part with a height, and its frames. */
+  /** Returns the part that contains a height, and its unpacked frames. */
   #at (height: Height): { readonly part: Part, readonly bytes: Uint8Array } {
     return this.#repeating(() => {
       const part = this.#parts[indexAt(this.#parts, height)]!
@@ -323,7 +331,10 @@ export class PackedSegment {
     }
   }
 
-  /** Returns an extent, or the frames of a part. Waits for the disk unless it was loaded. */
+  /**
+   * Returns the bytes of an extent, unpacked if it is a part. Unless the extent is in the cache, this blocks on a
+   * synchronous read.
+   */
   #bytesOf (extent: Extent): Uint8Array {
     return this.#context.unpacked.get(this.#keyOf(extent)) ??
       this.#keep(extent, checked(this.#path, extent, this.#readNow(extent.offset, endOf(extent))))
@@ -342,7 +353,10 @@ export class PackedSegment {
     }, (err: unknown) => void this.#unlessReplaced(directory, err))
   }
 
-  /** Throws the error of a read, unless the file no longer has the directory that it used. */
+  /**
+   * Rethrows the error of a read. If an erasure has replaced the file since the read began, it returns an empty list
+   * instead, so that the caller reads again.
+   */
   #unlessReplaced (directory: PackedDirectory, err: unknown): [] {
     if (directory === this.#directory && !this.reload()) {
       throw err
@@ -425,7 +439,7 @@ async function rebuild ({ disk, clock }: SegmentContext, path: string, header: S
   return await usingFile(disk, path, 'write', async file => await rebuildEnding(file, header, clock))
 }
 
-/** Returns the index of the part with a height. */
+/** Returns the index of the part that contains a height. */
 function indexAt (parts: readonly Part[], height: Height): number {
   return firstIndexIn(parts, ({ end }) => end > height)
 }

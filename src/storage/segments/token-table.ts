@@ -1,7 +1,10 @@
 /**
- * The token table of a packed segment or an archive's object (`docs/reference/formats.md`), in about 3 bytes per block.
- * The first bits of a block's hash select a page, and a bucket in it. The block's entry has the next 12 bits, and the
- * number of its chunk. A reader loads one page to find the chunk of a token.
+ * The token table finds a block by its hash, in a packed segment or in an object of the archive
+ * (`docs/reference/formats.md`). It takes about 3 bytes per block.
+ *
+ * The file is divided into chunks, and the table only tells which chunks may have a block. The first bits of a block's
+ * hash select a page, and a bucket in that page. The block's entry in the bucket has the next 12 bits of the hash, and
+ * the number of its chunk. So a reader loads one page, and then searches the chunks that it names.
  */
 import { nextTurn } from '../../base/clock.js'
 import { allocate, bytesEqual, PREFIX_WORDS } from '../../chain/index.js'
@@ -12,7 +15,10 @@ const ENTRY_BYTES = 3
 /** An entry has this many bits of the hash, and as many for its chunk. */
 const FIELD_BITS = 12
 export const TOKEN_CHUNKS_MAX = 2 ** FIELD_BITS
-/** A page has at most this many entries on average, in 64 buckets. So one lookup in 64 names a chunk in vain. */
+/**
+ * A page has at most this many entries on average, in 64 buckets. So one lookup in 64 finds an entry of another block,
+ * and reads a chunk in vain.
+ */
 const PAGE_ENTRIES = 4096
 const BUCKET_BITS = 6
 const BUCKETS = 2 ** BUCKET_BITS
@@ -31,7 +37,10 @@ export class TokenTableBuilder {
   #entries = newEntries(1024)
   #count = 0
 
-  /** Adds consecutive blocks, given their `prefixes`, to a chunk. The chunks must ascend. */
+  /**
+   * Adds consecutive blocks to a chunk. `prefixes` has the first words of their hashes. Chunks must be added in
+   * ascending order.
+   */
   add (prefixes: Uint32Array, chunk: number): void {
     const count = prefixes.length / PREFIX_WORDS
     const at = this.#count
@@ -61,7 +70,7 @@ export class TokenTableBuilder {
       }
     }
     const shift = bucketShiftOf(count)
-    /** for each bucket: first the number of its entries, and then the offset of its next one */
+    /** for each bucket: at first the number of its entries, and later the offset at which its next entry is written */
     const places = new Uint32Array(tokenPagesOf(count) * BUCKETS)
     await inSlices((from, to) => this.#entries.words.subarray(from, to).forEach(word => places[word >>> shift]!++))
 
@@ -135,7 +144,10 @@ export function tokenPageWith (hash: Uint8Array, blocks: number): number {
   return wordOf(hash) >>> bucketShiftOf(blocks) >>> BUCKET_BITS
 }
 
-/** Returns the chunks that may have the block with a hash, according to its page, which may be invalid. */
+/**
+ * Returns the chunks that may have the block with a hash, according to that hash's page. It doesn't throw for a damaged
+ * page.
+ */
 export function chunksIn (page: Uint8Array, hash: Uint8Array, blocks: number): number[] {
   const view = new DataView(page.buffer, page.byteOffset, page.length)
   const word = wordOf(hash)

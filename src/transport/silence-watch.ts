@@ -1,17 +1,21 @@
 /**
- * Gives up connections on which nothing arrives. libp2p instead limits how long a handshake or a ping takes, which
- * closes the connections of peers that are only slow, and all connections of a process that is slow itself.
+ * Detects connections on which nothing arrives. It replaces libp2p's limits for the duration of a handshake or a ping.
+ * Those limits also close the connections of peers that are only slow, and all connections of a process that is slow
+ * itself.
  */
 import { DeadlineError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 
-/** interval between checks, in ms. Silence is counted in checks, so a stall of this process counts as one */
+/**
+ * Interval between checks, in ms. Silence is measured by counting checks, so a long stall of this process counts as
+ * only one interval.
+ */
 const CHECK_EVERY_MS = 500
 
 export interface Watched {
   /** Returns the number of bytes that have arrived so far. */
   bytesRead(): number
-  /** Returns how long it may be silent at present, in ms. */
+  /** Returns how long the connection may currently be silent, in ms. */
   limitMs(): number
   onSilence(err: Error): void
 }

@@ -2,13 +2,18 @@ import { systemClock } from '../../base/clock.js'
 import type { Clock } from '../../base/clock.js'
 import type { Peer, PeerStore } from '@libp2p/interface'
 
-/** how long a written protocol isn't written again, in ms. Writing it at times keeps its peer from expiring */
+/**
+ * How long the same protocol of a peer isn't written again, in ms. An occasional write keeps the peer's record from
+ * expiring.
+ */
 const REWRITE_MS = 60_000
 
 /**
- * Keeps libp2p from writing a peer's record for each stream (findings/libp2p-writes-for-each-stream.sh). Both ends wait
- * for that write under one lock per peer, so an overloaded node opened one stream for each turn of its event loop,
- * while the requests that timed out meanwhile needed further ones. No option prevents the write.
+ * Keeps libp2p from writing a peer's record to its database for each new stream
+ * (findings/libp2p-writes-for-each-stream.sh). No option of libp2p prevents that write.
+ *
+ * Both ends of a stream wait for the write, under one lock per peer. So an overloaded node would open only one stream
+ * in each turn of its event loop, while requests that time out meanwhile need even more streams.
  */
 export function writeProtocolsRarely (peerStore: PeerStore, clock: Pick<Clock, 'nowMs'> = systemClock): void {
   const merge = peerStore.merge.bind(peerStore)
@@ -23,7 +28,7 @@ export function writeProtocolsRarely (peerStore: PeerStore, clock: Pick<Clock, '
       }
       const key = `${peer.toString()} ${data.protocols.join()}`
       if (written.has(key)) {
-        return undefined as unknown as Peer // a connection ignores the result
+        return undefined as unknown as Peer // The caller, libp2p's connection, ignores the result.
       }
       written.add(key)
     }

@@ -16,6 +16,41 @@ const race = {
   message:
     'Each race adds an entry to a pending promise, which keeps the result in memory. End a wait with an AbortSignal: use unlessAborted (src/base/abort.ts) or clock.delay.'
 }
+/** Statements that do several things at once. Lines are free, so write one thing in each statement. */
+const denseForms = [
+  {
+    selector: 'ForOfStatement > ConditionalExpression.right',
+    message: 'Put an `if` around the loop, or give the list a name, instead of choosing the list in the loop header.'
+  },
+  {
+    selector:
+      'AwaitExpression > ConditionalExpression:matches([consequent.type="Identifier"][consequent.name="undefined"], [alternate.type="Identifier"][alternate.name="undefined"])',
+    message: 'Write `if (condition) { await call() }` instead of awaiting a call or undefined.'
+  },
+  {
+    selector: [
+      'VariableDeclarator[id.type="ArrayPattern"]:matches([init.type="ArrayExpression"], [init.expression.type="ArrayExpression"][init.type="TSAsExpression"])',
+      'AssignmentExpression[left.type="ArrayPattern"]:matches([right.type="ArrayExpression"], [right.expression.type="ArrayExpression"][right.type="TSAsExpression"])'
+    ].join(', '),
+    message: 'Declare or assign each variable in a statement of its own, instead of `[a, b] = [x, y]`.'
+  },
+  {
+    selector: 'ConditionalExpression > ConditionalExpression',
+    message: 'Replace the nested `? :` by `if`, `switch` or a table, in a function of its own if it yields a value.'
+  },
+  {
+    selector: `AssignmentExpression:not(${
+      [
+        'ExpressionStatement > *',
+        'ForStatement > .init',
+        'ForStatement > .update',
+        'ReturnStatement > [operator="??="][left.object.type="ThisExpression"][left.property.type="PrivateIdentifier"]'
+      ].join(', ')
+    })`,
+    message:
+      'Move the assignment into a statement of its own. Only `return this.#x ??= …` may assign inside an expression.'
+  }
+]
 const skippedTest = {
   selector:
     'MemberExpression:matches([object.name=/^(it|describe|context)$/], [object.type="ThisExpression"])[property.name="skip"]',
@@ -63,9 +98,10 @@ export default defineConfig({
       files: ['src/**/*.ts'],
       rules: {
         'no-console': 'error',
-        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener]
+        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener, ...denseForms]
       }
     },
+    { files: ['src/**/*.tsx'], rules: { 'eslint-js/no-restricted-syntax': ['error', ...denseForms] } },
     // time and chance come from the clock, so that a run can be simulated
     {
       files: [
@@ -116,7 +152,7 @@ export default defineConfig({
             }
           ]
         }],
-        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener, {
+        'eslint-js/no-restricted-syntax': ['error', anySignal, race, abortListener, ...denseForms, {
           selector: 'NewExpression[callee.name="Date"][arguments.length=0]',
           message: clockMessage
         }]
@@ -125,7 +161,7 @@ export default defineConfig({
     // creates keys and cluster files for a user, outside of any simulation
     { files: ['src/base/files/fresh-file.ts'], rules: { 'no-restricted-imports': 'off' } },
     // where they are
-    { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal] } },
+    { files: ['src/base/abort.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', anySignal, ...denseForms] } },
     // the command line prints its output
     { files: ['src/cli/**/*.ts'], rules: { 'no-console': 'off' } },
     { files: ['test/**/*.ts'], rules: { 'eslint-js/no-restricted-syntax': ['error', skippedTest] } }

@@ -259,7 +259,11 @@ describe('expired data', () => {
     const first: SegmentId = world.segment(stream, 0)
     await world.fill(stream, 1, nodes.slice(0, 2))
     await trim(2)
-    await eventually('the trim is known', () => nodes.slice(0, 2).every(node => newest(node) === 3))
+    // while the former master still has the segment open, it completes the shard, which then waits like any other
+    await eventually(
+      'the trim is known, and the trimmed segment is closed',
+      () => nodes.slice(0, 2).every(node => newest(node) === 3 && node.state(first) === 'sealed')
+    )
     await away.start()
     await eventually('the shard has ended', () => away.state(first) !== 'opened' && newest(away) === 3)
     await eventually('it is deleted', () => {

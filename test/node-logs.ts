@@ -12,6 +12,20 @@ let lines: string[] = []
 /** the log files of nodes that run in processes of their own, with the nodes' names */
 const files = new Map<string, string>()
 
+/** the waits in progress. Mocha's own limit may end a test before a wait has reached its limit */
+const waits = new Set<{ readonly what: string }>()
+
+/** Returns the result of a wait. If the test fails meanwhile, the output names what it was waiting for. */
+export async function namedWait<T> (what: string, waiting: Promise<T>): Promise<T> {
+  const wait = { what }
+  waits.add(wait)
+  try {
+    return await waiting
+  } finally {
+    waits.delete(wait)
+  }
+}
+
 /** Keeps a line of a node in this process, unless it is for debugging. */
 export function keepLogLine (node: string, { level, part, message, stack }: LogLine): void {
   if (level !== 'debug') {
@@ -68,11 +82,15 @@ export function timeoutError (message: string): Error {
 export const mochaHooks = {
   afterEach (this: Mocha.Context) {
     if (this.currentTest?.isFailed() === true) {
+      for (const { what } of waits) {
+        console.error(`\n"${this.currentTest.fullTitle()}" has failed while it was waiting for this: ${what}`)
+      }
       const logs = takeLines()
       if (logs !== '') {
         console.error(`\n"${this.currentTest.fullTitle()}" has failed. The nodes have logged:\n${logs}`)
       }
     }
     lines = []
+    waits.clear()
   }
 }

@@ -1,5 +1,5 @@
 import { systemClock } from '../../src/base/clock.js'
-import { timeoutError } from '../node-logs.js'
+import { namedWait, timeoutError } from '../node-logs.js'
 import { patienceMs } from '../patience.js'
 import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
 
@@ -23,7 +23,7 @@ export async function eventually<T> (
   const polling = poll(what, look, timeoutMs)
   const time = VirtualTime.current
   if (time == null) {
-    return await polling
+    return await namedWait(what, polling)
   }
 
   // a look may hang as well

@@ -246,6 +246,8 @@ export class ShardWorld {
     const world = new ShardWorld(count, options)
     for (const node of world.nodes) {
       node.storage = await MemoryStorage.make({ roomBytes: ROOM_BYTES, ...options })
+    }
+    for (const node of world.nodes) {
       await node.start()
     }
 

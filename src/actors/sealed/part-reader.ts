@@ -2,7 +2,7 @@ import type { Frame, Height, Pack } from '../../chain/index.js'
 
 /** How a `PartReader` reads one segment. `State` is what the caller has to fetch again after each `await`. */
 export interface PartSource<State> {
-  /** Like `SegmentStore.readPacks`. Returns undefined if no packs are stored from this height on, or none are wanted. */
+  /** Like `SegmentStore.readPacks`. Returns undefined if no packs are wanted, or stored from this height on. */
   packs(state: State, from: Height): Promise<Array<Pack | Frame>> | undefined
   /** Returns frames from a height on, up to the frame that reaches `until`; a promise if they must be loaded first. */
   frames(state: State, from: Height, until: Height): readonly Uint8Array[] | Promise<void>

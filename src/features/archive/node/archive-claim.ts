@@ -21,7 +21,7 @@ const LISTED_FOR_MS = 10_000
  * hours
  */
 const RULES_FOR_MS = 10 * 60_000
-/** the maximum number of claims that are listed. A cluster leaves one or two, so any more are someone else's files */
+/** the maximum number of claims that are listed. A cluster leaves one or two, so further files aren't claims */
 const LISTED_MAX = 256
 /** `status` waits for the store at most this long, in ms */
 const VERSIONS_TIMEOUT_MS = 1_000

@@ -41,7 +41,7 @@ export interface KeyIndexerOptions {
 export class KeyIndexer extends Job {
   readonly open: OpenKeys
   readonly #options: KeyIndexerOptions
-  /** builds the indexes that searches wait for, one at a time. The background job builds one more beside them */
+  /** builds the indexes that searches wait for, one at a time. The background job builds one more concurrently */
   readonly #queue = new PQueue({ concurrency: 1 })
   readonly #building = new Map<SegmentId, Promise<void>>()
   /** when each stream was last searched */

@@ -76,6 +76,8 @@ describe('the commands, for a stream with partitions', () => {
     expect(JSON.parse(await catenary('stream info visits --json'))).to.include({ locked: true })
     await catenary('stream remove visits')
     await catenary('stream undelete visits')
+    expect((await run('stream undelete visits')).stderr.split('\n').slice(1))
+      .to.deep.equal(['to list the streams that can be undeleted: catenary stream list --removed', ''])
   })
 
   it('fail an erasure by key that reaches only some partitions, and report each of the others', async () => {

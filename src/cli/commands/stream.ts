@@ -1,4 +1,4 @@
-import { StreamUnavailableError } from '../../base/errors.js'
+import { StreamNotFoundError, StreamUnavailableError } from '../../base/errors.js'
 import { compareNames, kindOf } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
 import { parseHeights } from '../../client/partitions/position.js'
@@ -14,6 +14,7 @@ import { listRemoved, listStreams } from '../output/stream-list.js'
 import { formatRetention } from '../options/retention.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
+import { UnfinishedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
@@ -135,6 +136,10 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
       options: withStream,
       run: ({ stream: name }) => async ({ client, terminal, output }) => {
         const stream = await client.undeleteStream(name, { signal: terminal.interrupt }).catch((err: unknown) => {
+          if (err instanceof StreamNotFoundError) {
+            const advice = 'to list the streams that can be undeleted: catenary stream list --removed'
+            throw new UnfinishedError(err, [advice], {})
+          }
           if (err instanceof StreamUnavailableError) {
             output.note(
               `If the cluster was restored after ${name} was removed, continue with: catenary restore DIRECTORY --stream ${name}`

@@ -122,10 +122,10 @@ export class Output {
   error (err: unknown): void {
     const { lines, facts, cause } = err instanceof UnfinishedError ? err : { lines: [], facts: {}, cause: err }
     const { name, code, retryable, message } = describeError(cause)
+    const advice = lines.length > 0 ? lines : adviceOn(cause)
     this.say({ error: name, code, retryable, message, ...facts }, [
       `catenary: ${name}: ${withoutName(message, name)}`,
-      ...lines,
-      ...adviceOn(cause)
+      ...advice
     ], 'error')
   }
 }
@@ -152,9 +152,6 @@ async function roomIn (stream: Writable): Promise<void> {
 function adviceOn (err: unknown): string[] {
   if (!(err instanceof StreamNotFoundError)) {
     return []
-  }
-  if (err.stream.endsWith(', removed,')) {
-    return ['to list the streams that can be undeleted: catenary stream list --removed']
   }
   const [, owner, kind] = /^(.+)\/(group|pipeline)s\/[^/]+$/.exec(err.stream) ?? []
 

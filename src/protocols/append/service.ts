@@ -106,10 +106,10 @@ export interface AppendAck extends AppendPlace {
   readonly isRepeat?: boolean
 }
 
-/** Implements `append/1`, on the node. */
 /** What is known of a request before its pack is unpacked. */
 export type AppendHead = Omit<AppendRequest, 'frame'>
 
+/** Implements `append/1`, on the node. */
 export interface AppendService {
   /**
    * Makes the checks of `append` that need no frame, so that a refused pack is never unpacked. Returns undefined if the

@@ -57,7 +57,7 @@ export interface GatewayRuntime {
   readonly catalogStream: {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>,
-    /** Like `catchUp`, but rate-limited, for clients that lack a permission. */
+    /** Works like `catchUp`, but is rate-limited. It is used for clients that lack a permission. */
     recheck(): Promise<void>,
     /** Signs a command with this node's key, and resolves once this node has applied it. */
     submit: CatalogWriter['submit']
@@ -89,8 +89,8 @@ export interface GatewayRuntime {
     },
     readonly append: {
       /**
-       * Appends a frame on behalf of `peer`, like `append`. If its blocks were written before, this returns the frame
-       * that contains them. The frame reaches the segment's owner before anything is awaited, so calls keep their
+       * Appends a frame on behalf of `peer`, like `append`. If its blocks were written before, this returns the stored
+       * frame that contains them. The frame reaches the segment's owner before anything is awaited, so calls keep their
        * order.
        */
       place(request: AppendRequest, peer: string): Promise<StoredFrame>

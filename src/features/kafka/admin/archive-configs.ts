@@ -12,7 +12,7 @@ const LOCAL_MS = 'local.retention.ms'
 const UNLIMITED = -1
 /** the value of `local.retention.ms` for the default */
 const DEFAULT = -2
-/** the time that stands for keeping local copies forever, in ms: 100 years */
+/** the retention that is stored if local copies are to be kept forever, in ms: 100 years */
 const UNLIMITED_MS = 100 * 365 * 86_400_000
 
 export const ARCHIVE_CONFIGS: readonly string[] = [ENABLE, LOCAL_MS]

@@ -72,8 +72,9 @@ export class ClusterAdmin {
   }
 
   /**
-   * Answers ElectLeaders without holding an election. Usually, any leader counts as the preferred leader. A partition
-   * that is assigned to nodes prefers the first of them, and returns to that node automatically.
+   * Answers ElectLeaders without holding an election. Usually, any leader counts as the preferred leader. If a client
+   * has assigned a partition to certain nodes, the first of them is the preferred leader, and the leadership returns to
+   * that node automatically.
    */
   async #elect (
     { topicPartitions, electionType }: RequestOf<'ElectLeaders'>,

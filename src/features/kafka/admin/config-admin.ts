@@ -44,7 +44,7 @@ const SUBTRACT = 3
 const CONCURRENCY = 16
 /** the time limit for looking up a topic's current settings, in ms */
 const LOOKUP_TIMEOUT_MS = 2_000
-/** what a change of a topic costs a client's quota: about the size of its command */
+/** the bytes that a change of a topic counts against a client's quota: about the size of the command in the catalog */
 export const COMMAND_BYTES = 512
 
 type Runtime = Pick<
@@ -130,7 +130,7 @@ export class ConfigAdmin {
     const asked = distinct(resources, keyOf)
     const others = asked.filter(resource => !isRecordResource(resource))
     if (others.length > 0 && access.may(peer, 'describe')) {
-      // The client may just have changed a config through another node.
+      // The client may just have changed a config through another node. So this node catches up with the catalog first.
       await this.#withinLookupTime(catalogStream.catchUp())
     }
     const results = await inParallel(
@@ -193,7 +193,8 @@ export class ConfigAdmin {
     const { client, clock, shards } = this.#runtime
     const stored = configsFrom(kafkaConfigs)
     let settings = shards.tail(stream)?.descriptor.settings
-    // This node's shard may not have the latest settings yet, so the stream's master is asked.
+    // This node has no shard of the stream, or its shard contradicts the stored configs and may be outdated. So the
+    // stream's master is asked for the settings.
     if (settings == null || overriddenBy(stored, settings).size > 0) {
       const signal = clock.timeout(LOOKUP_TIMEOUT_MS)
       const info = await client.openPartition(stream, { signal }).then(async opened => {
@@ -278,7 +279,8 @@ export class ConfigAdmin {
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))
     const { retention, segmentBytes, compact, compression } = settingsFor(configs)
-    // A stream's block size can never be lowered again, so it is only raised for a value that exceeds it.
+    // A stream's limit for the size of blocks can never be lowered again. So that limit is only raised if the new
+    // `max.message.bytes` exceeds it.
     const needsLargerBlocks = named.includes('max.message.bytes') &&
       Number(configs.get('max.message.bytes')) > blockBytesMaxOf((await partition()).settings)
     const settings = {

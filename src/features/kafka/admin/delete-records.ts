@@ -18,8 +18,8 @@ import type { Handlers, Session } from '../session.js'
 /** the offset by which a client means the end of the partition */
 const HIGH_WATERMARK = -1
 /**
- * The shortest time between two commands of this node, in ms. The catalog can only take a limited number of commands,
- * however many requests clients send.
+ * The shortest time between two commands with which this node stores new starts in the catalog, in ms. This keeps
+ * clients from flooding the catalog, however many requests they send.
  */
 const COMMAND_INTERVAL_MS = 250
 const TRIM_CONCURRENCY = 16
@@ -122,7 +122,7 @@ export class DeleteRecords {
     }
     const lowWatermark = startOf(this.#runtime, stream)
 
-    // This start may have been part of an earlier command, which has failed.
+    // If the start hasn't moved, it may have been sent with another request's command to the catalog, which has failed.
     return lowWatermark < height ? { errorCode: KAFKA.requestTimedOut } : { lowWatermark }
   }
 
@@ -141,9 +141,9 @@ export class DeleteRecords {
   }
 
   /**
-   * Trims the whole segments before the partition's start, once they hold half a segment of data. Trimming seals the
-   * open segment. Without that threshold, each call would therefore trim one small segment and create another small
-   * segment.
+   * Trims the whole segments before the partition's start, once they hold half a segment's capacity together. This
+   * threshold is needed because trimming seals the open segment. Without the threshold, each call would trim one small
+   * segment and create another small segment.
    */
   async #trim (stream: StreamId): Promise<void> {
     const { client, segments, sealHistory, shards } = this.#runtime

@@ -17,15 +17,18 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Session } from '../session.js'
 
-/** matches the name of a record's resource. No topic has `@` in its name, so the two can't be confused */
+/** matches the name of a record's resource. No topic has `@` in its name, so such a name can't be a topic's */
 const RECORD_NAME = /^([\w.-]+)-(\d{1,9})@(\d{1,15})$/
 /** the bytes of a proof in one config, because Kafka's strings have at most 32,767 bytes */
 const PIECE_BYTES = 32_000
-/** limit for a proof, in ms: less than the 30 s after which clients give up a request */
+/** the time limit for making a proof, in ms: less than the 30 s after which clients give up a request */
 export const PROOF_TIMEOUT_MS = 20_000
-/** what each attempt at a proof costs the client's budget, in addition to the blocks that are read and the response */
+/**
+ * What each attempt at a proof costs the client's `RequestBudget`, in addition to the blocks that are read and the
+ * response.
+ */
 export const PROOF_COST_BYTES = 256 * 1024
-/** most proofs that a node makes at a time: each may hold several copies of a large record */
+/** the most proofs that a node makes at a time. Each proof may hold several copies of a large record in memory */
 const CONCURRENCY = 8
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'segments'>

@@ -29,7 +29,7 @@ const CONCURRENCY = 16
 const MOVES_WAIT_MS = 5_000
 /** how often a waiting request checks its moves, in ms */
 const MOVES_EVERY_MS = 50
-/** how many segments a cancellation looks back for the nodes that a partition had before its move */
+/** how many of a partition's segments are searched to find its former nodes, when its move is canceled */
 const LOOK_BACK_SEGMENTS = 1_024
 
 type Runtime = Pick<
@@ -120,7 +120,10 @@ export class Reassignments {
     }
   }
 
-  /** Returns true if a partition has no assignment, or if this node sees it on its assigned nodes. */
+  /**
+   * Returns true if a partition has no assignment, or if this node sees that the move to the assigned nodes is
+   * complete.
+   */
   #hasArrived (named: NamedStream): boolean {
     const { length } = named.assigned?.peers ?? []
 
@@ -164,9 +167,9 @@ export class Reassignments {
   }
 
   /**
-   * Gives a partition a layout. The nodes are recorded before the replication is changed, so that a single seal applies
-   * both. If the change of the replication is refused, for example because of a quota, the partition gets its previous
-   * assignment back.
+   * Makes a partition continue on the given nodes, with the given replication. The nodes are recorded in the catalog
+   * before the replication is changed, so that both take effect with the same new segment. If the change of the
+   * replication is refused, for example because of a quota, the partition gets its previous assignment back.
    */
   async #continueOn (
     { peers, replication }: Layout,
@@ -189,11 +192,13 @@ export class Reassignments {
   }
 
   /**
-   * Returns the layout to which a canceled move returns: the replication that the partition had before, and its nodes
-   * of that time. If these nodes aren't all available with the records of that time, the cluster chooses the nodes.
+   * Returns the nodes and the replication that a partition gets back when its move is canceled: those from before the
+   * move. If a former node has left, is leaving, or no longer has the records from before the move, the cluster chooses
+   * the nodes instead.
    *
-   * If only nodes that are down may lack those records, the move may have ended long ago. The partition then keeps its
-   * replication, so that a cancellation never deletes copies on which an operator relies.
+   * If all assigned nodes that are up have those records, the move may have ended long ago, and only look unfinished
+   * because a node is down. The cluster then chooses the nodes, and the replication isn't lowered, so that a
+   * cancellation never deletes copies on which an operator relies.
    */
   async #layoutBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Layout> {
     const { number, shards, master, settings: { replication } } = await this.#segmentBefore(named, partition, signal)
@@ -230,7 +235,8 @@ export class Reassignments {
       first,
       ...seals.flatMap(({ frameBytes }) => namedBySeal(named.stream, frameBytes)?.descriptor ?? [])
     ]
-    // The stream may have left an assigned node again, because that node has failed.
+    // The newest segment need not be on the assigned nodes, because one of them may have failed since. So this finds
+    // the last segment that was on those nodes, and searches backwards from there.
     const onTarget = segments.findLastIndex(({ shards }) => areOnSameNodes(shards, target))
 
     return segments.slice(0, Math.max(0, onTarget)).findLast(({ shards }) => !areOnSameNodes(shards, target)) ?? newest

@@ -30,7 +30,7 @@ import type { Configs } from '../topics/topic-configs.js'
 
 /** how long a client waits for a topic that is created automatically by its Metadata request, in ms */
 const NAMED_TIMEOUT_MS = 2_000
-/** how long a change is repeated, in ms; less than the clients' usual timeouts */
+/** how long a change of a topic is retried while nodes are unavailable, in ms; less than the clients' usual timeouts */
 const RETRY_MS = 10_000
 const NONCE_BYTES = 16
 
@@ -337,9 +337,10 @@ export class TopicAdmin {
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),
-    // A compressed batch within any `max.message.bytes` may unpack to a record of this size.
+    // A compressed batch may unpack to a very large record, however small `max.message.bytes` is. So every topic allows
+    // the largest blocks.
     blockBytesMax: LARGE_BLOCK_BYTES_MAX,
-    placedKeys: false, // Kafka Streams chooses the partitions of its changelogs itself
+    placedKeys: false, // a key may be in any partition, because Kafka Streams places its changelogs' records itself
     replication,
     content: 'records',
     ...peer === ANONYMOUS || isUserId(peer) ? { admins: [] } : {}

@@ -53,7 +53,7 @@ export interface Fetching<Memo> {
   readonly topics: ReadonlyArray<{ readonly topic: string, readonly partitions: ReadonlyArray<Wanted<Memo>> }>
   /** true if the response leaves out unchanged partitions, and topics whose partitions are all unchanged */
   readonly isIncremental: boolean
-  /** Records what the response has for a partition. Returns false if none of it is new to the consumer. */
+  /** Records what the response has for a partition. Returns false if the consumer already knows all of it. */
   readonly tell: (wanted: Wanted<Memo>, outcome: Outcome) => boolean
 }
 
@@ -174,7 +174,7 @@ export class FetchSessions<Memo> {
 
   /**
    * Returns true if the sessions have room for `more` partitions. A request with an invalid topic name gets no session,
-   * because such a name can be of any length.
+   * because such a name can be of any length, and the session would have to keep it in memory.
    */
   #hasRoom (more: number, { topics }: FetchRequest): boolean {
     return this.#partitions + more <= SESSION_PARTITIONS_MAX && topics.every(({ topic }) => isTopicName(topic))

@@ -26,7 +26,7 @@ import type { Served, ServedPartitions } from './served-partitions.js'
 /** the most bytes of records in a response. Only the first batch may exceed this limit */
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
 const READ_COMMITTED = 1
-/** what a partition that doesn't exist costs a client's budget, besides its error */
+/** what asking for a partition that doesn't exist costs a client's `RequestBudget`, in addition to the response */
 const MISSING_COST_BYTES = 2048
 /** longest wait that a client can ask for, in ms */
 const WAIT_MS_MAX = 600_000
@@ -79,7 +79,10 @@ export class Fetch {
   readonly #reader: PartitionReader
   readonly #sessions: FetchSessions<Look>
   readonly #nodes: Pick<NodeWatch, 'lost'>
-  /** for each connection, a signal that aborts when a node is lost whose loss the client hasn't been told of yet */
+  /**
+   * For each connection, a signal that aborts when any node stops serving Kafka clients. It is replaced once a response
+   * has reported that loss to the client.
+   */
   readonly #lost = new WeakMap<AbortSignal, AbortSignal>()
 
   constructor (runtime: Runtime, { partitions, sent, nodes, budget }: FetchOptions) {
@@ -152,9 +155,12 @@ export class Fetch {
     }
   }
 
-  /** Charges for the partitions that don't exist, and then works like `awaitPartitions`. */
+  /**
+   * Charges the client's budget for each refused partition that doesn't exist. Then calls `awaitPartitions`, in case
+   * the partition or the permission is new, and returns its result.
+   */
   async #noteRefused (refused: readonly TopicPartition[], session: Session): Promise<boolean> {
-    // The charge comes before any await, so that the client's other connections immediately have to wait too.
+    // The charge comes before any await, so that an exhausted budget immediately pauses the client's other connections.
     const missing = refused.filter(({ topic, partition }) =>
       partitionOf(this.#runtime.catalog, topic, partition) == null
     )
@@ -172,8 +178,8 @@ export class Fetch {
   }
 
   /**
-   * Begins a look at a partition. Returns the previous look instead if that look found no records, and nothing has
-   * changed since.
+   * Begins a new attempt to read a partition. Returns the previous attempt instead if that attempt found no records,
+   * and nothing has changed since.
    */
   #look (wanted: Wanted<Look>, session: Session): Look {
     const { access: { unchanged }, shards } = this.#runtime
@@ -199,8 +205,8 @@ export class Fetch {
 
   /**
    * Reads each partition that hasn't been read yet. Returns the bytes of all batches, and the bytes that count towards
-   * the client's minimum (`available`). A partition with more records than fit counts with its whole limit there, and
-   * an empty batch doesn't count.
+   * the client's minimum (`available`). In `available`, a partition with more records than fit counts as if it had
+   * filled its `maxBytes`, and an empty batch doesn't count.
    */
   async #readAll (
     looks: readonly Look[],
@@ -270,7 +276,10 @@ export class Fetch {
   }
 }
 
-/** Returns the results of the last look at each partition, and makes the session drop their records. */
+/**
+ * Builds the response from the last result of each partition. Results with records are removed from the fetch session,
+ * so that the session doesn't keep the records in memory.
+ */
 function responsesOf (
   { topics, isIncremental, tell }: Fetching<Look>,
   listsAborted: boolean

@@ -14,9 +14,12 @@ import type { Handlers, Session } from '../session.js'
 import type { Searched } from './time-search.js'
 import type { Served, ServedPartitions } from './served-partitions.js'
 
-/** searching this many bytes costs a client's budget as much as one byte of a request */
+/** a search by time costs the client's `RequestBudget` one byte for every so many bytes that it reads */
 const SEARCHED_BYTES_PER_BYTE = 16
-/** how long one ListOffsets request searches for times, in ms. Clients repeat the request for the rest */
+/**
+ * How long one ListOffsets request searches for times, in ms. Unfinished searches then get an error, after which
+ * clients ask again.
+ */
 const SEARCH_MS = 10_000
 
 /** what ListOffsets can ask for besides a time */
@@ -68,7 +71,8 @@ export class ListOffsets {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
     const repeated = repeatedKeys(partitionsIn(topics), ({ topic, partition }) => `${partition} ${topic}`)
     const isReady = await awaitPartitions(this.#runtime, session.peer, 'find', partitionsIn(topics))
-    // a replaced master may lack the last records, and a client that restores its state up to the end would miss them
+    // A replaced master may lack the last records, and a client that restores its state up to the reported end would
+    // miss them. So this node first confirms that it is still the master.
     const isConfirmed = async ({ owner }: Served): Promise<boolean> => owner == null || await isConfirmedLeader(owner)
     const asked = topics.map(({ name: topic, partitions }) => ({
       topic,
@@ -122,7 +126,8 @@ export class ListOffsets {
       frames: from => this.#frames(stream, from, end, { ...session, peer }),
       timesOf: frame => {
         this.#budget.charge(session, frame.length / SEARCHED_BYTES_PER_BYTE)
-        // Blocks of plain bytes have no time of their own, so this returns the times of the blocks.
+        // If the topic uses append times, this treats its blocks as plain bytes, for which `timesOf` returns the time
+        // of the append instead of the producer's timestamp.
         return timesOf(frame, format.hasAppendTime ? 'bytes' : format.content)
       }
     }

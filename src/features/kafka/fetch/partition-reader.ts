@@ -18,16 +18,16 @@ import type { Session } from '../session.js'
 import type { Found, Limits, ResponseFiller, Taken } from './response-filler.js'
 import type { Served, ServedPartitions } from './served-partitions.js'
 
-/** a consumer that is at most this many bytes behind gets its records without waiting for anything */
+/** a consumer that is at most this many bytes behind the end of its partition is served synchronously */
 const NEAR_BYTES_MAX = 64 * 1024
 /**
- * A consumer that is more than this many bytes behind reads history. Its batches aren't cached, because no other
- * consumer is likely to need them soon.
+ * A consumer that is more than this many bytes behind counts as reading history. Its batches aren't cached, because no
+ * other consumer is likely to need them soon.
  */
 const HISTORY_BYTES_MIN = 4 * 1024 * 1024
-/** what the search for records between an offset and its partition's start costs a client's budget */
+/** what `#hasMissedNothing` costs a client's `RequestBudget` when it has to search below a partition's start */
 const BELOW_START_COST_BYTES = 64 * 1024
-/** most results of searches below a start that are remembered */
+/** the most results of `#hasMissedNothing` that are cached */
 const SEARCHES_MAX = 65_536
 
 type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'segments' | 'client'> & {

@@ -26,7 +26,7 @@ import type { Clock } from '../../../base/clock.js'
 const CACHE_BYTES_MAX = 32 * 1024 * 1024
 /** the size from which a frame's batches are cached. Converting a smaller frame again costs less than caching it */
 const CACHED_BYTES_MIN = 4 * 1024
-/** the most bytes that batches take for each byte of their frames; see `toBatches` */
+/** the most bytes that Kafka batches take for each byte of the frames that they are converted from; see `toBatches` */
 const BATCHES_GROWTH = 1.02
 /** the first version of Fetch whose clients know zstd */
 const ZSTD_VERSION = 10
@@ -91,8 +91,8 @@ export class ResponseFiller {
   }
 
   /**
-   * Works like `takeAll`, but takes the stored bytes of frames. If they are history, the native addon converts as many
-   * as possible in one call.
+   * Works like `takeAll`, but takes the stored bytes of frames. If the consumer is far behind (`isHistory`), the native
+   * addon converts as many as possible in one call.
    */
   takePiece (served: Served, piece: Uint8Array, taken: Taken): boolean {
     const { content, hasAppendTime } = served.format
@@ -143,8 +143,9 @@ export class ResponseFiller {
   }
 
   /**
-   * Adds the Kafka batch that a pack contains. The pack's frames are converted instead if the pack has no such batch,
-   * or if the topic gives records their append time. Returns false if not all records fit.
+   * Adds the Kafka batch that a pack (the compressed form of some frames) contains. The pack's frames are converted
+   * instead if the pack has no such batch, or if the topic gives records their append time. Returns false if not all
+   * records fit.
    */
   #takePack (served: Served, pack: Pack, taken: Taken): boolean {
     const { stream, format: { content, hasAppendTime } } = served
@@ -160,8 +161,8 @@ export class ResponseFiller {
       () => recodeBatch(packed, codec)
     )
     if (found.bytes + batch.length > bytesMax) {
-      // A pack may combine several batches of its producer. It is split into its frames if it would otherwise exceed
-      // the client's limit as the first batch, or if it is too large to ever fit into the partition's limit.
+      // A pack may combine several batches of its producer. A pack that doesn't fit is split into its frames in two
+      // cases: if it would be the response's first batch, or if it is too large to ever fit into the partition's limit.
       const isSplit = needsRecord || (found.bytes === 0 && batch.length > partitionBytesMax)
       const frames = isSplit ? receivedFrames(pack.bytes, Infinity) : []
       if (frames.length > 1) {
@@ -253,8 +254,9 @@ export function nothing ({ error, start, end, isFull = false }: Partial<Found> &
 }
 
 /**
- * Returns a partition's result. If its last records are gone, the result ends with an empty batch that lets the
- * consumer move past them. As after Kafka's log cleaner, only the last batch may be empty.
+ * Returns a partition's result. If the last records that were read have been erased or compacted away, the result ends
+ * with an empty batch that lets the consumer move past them. Only the last batch may be empty, as in a log that Kafka
+ * has compacted.
  */
 export function completed ({ format }: Served, { found, emptied, bytesMax, needsRecord }: Taken): Found {
   if (emptied != null && !found.isFull && (needsRecord || found.bytes + BATCH_HEADER_BYTES <= bytesMax)) {

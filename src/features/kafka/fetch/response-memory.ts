@@ -6,9 +6,9 @@
 import { allocate } from '../../../chain/native.js'
 import type { Session } from '../session.js'
 
-/** the size of one piece of memory, which is enough for the batch of the largest frame */
+/** the size of a slab, the unit in which memory is lent. It is enough for the batch of the largest frame */
 const SLAB_BYTES = 1280 * 1024
-/** limits the slabs that a node keeps, and those that one response borrows */
+/** the most slabs that a node keeps for reuse, and the most that one response gives back */
 const SLABS_MAX = 16
 
 interface Borrowed {
@@ -29,7 +29,8 @@ export class ResponseMemory {
     const borrowed = this.#borrowed.get(session) ?? this.#borrow(session)
     if (borrowed.rest.length < bytesMax) {
       borrowed.rest = this.#free.pop() ?? allocate(SLAB_BYTES)
-      // A waiting request reads its partitions repeatedly, so the number of slabs that it holds needs a limit.
+      // A waiting request reads its partitions repeatedly, and takes more slabs each time. Slabs beyond the limit
+      // aren't remembered, so that the garbage collector can free them.
       if (borrowed.slabs.length < SLABS_MAX) {
         borrowed.slabs.push(borrowed.rest)
       }
@@ -41,7 +42,9 @@ export class ResponseMemory {
     return rest.subarray(0, length)
   }
 
-  /** Drops all memory, including what is borrowed now, so that erased data doesn't stay in it. */
+  /**
+   * Drops all slabs, so that erased data doesn't stay in memory. Slabs that are borrowed now won't be reused either.
+   */
   clear (): void {
     this.#free = []
   }

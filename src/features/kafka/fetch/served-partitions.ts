@@ -13,7 +13,7 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 import type { TopicPartition } from '../topics/topic-access.js'
 
-/** most ends of streams that are remembered */
+/** the most streams whose ends are cached */
 const ENDS_MAX = 65_536
 
 type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'client'> & {
@@ -39,7 +39,7 @@ interface Format {
 
 export class ServedPartitions {
   readonly #runtime: Runtime
-  /** ends of streams whose last segment has no data yet, by segment */
+  /** the height after the last record of each stream whose newest segment has no data yet, by that segment's id */
   readonly #ends = lruCache<string, Height>(ENDS_MAX)
 
   constructor (runtime: Runtime) {
@@ -47,8 +47,8 @@ export class ServedPartitions {
   }
 
   /**
-   * Returns the partition, or the error code for the client. Errors are returned, because throwing costs much more
-   * time.
+   * Returns the partition, or the error code for the client. The code isn't thrown, because an exception costs much
+   * more time.
    */
   find (partition: TopicPartition, { peer }: Session, right: 'read' | 'find' = 'read'): Served | number {
     const { catalog, shards } = this.#runtime
@@ -78,8 +78,8 @@ export class ServedPartitions {
     if (end != null) {
       return end
     }
-    // A locked stream needs a key of its own. The stream's id won't do, because it is also the id of the first segment,
-    // whose end may have been cached while the stream was empty.
+    // A locked stream needs a cache key of its own. The stream's id won't do, because it is also the id of the first
+    // segment, whose end may have been cached while the stream was empty.
     const key = owner?.segment ?? `${stream} locked at ${this.#runtime.segments.newest(stream)?.baseHeight}`
     const known = this.#ends.get(key)
     if (known != null) {
@@ -87,7 +87,7 @@ export class ServedPartitions {
     }
     const { height } = await (await this.#runtime.client.openPartition(stream)).tail({ fresh: true })
     const found = height == null ? startOf(this.#runtime, stream) : height + 1
-    // a record may have been written meanwhile
+    // A record may have been written during the await. The end that was found is then outdated, so it isn't cached.
     if (owner?.dataEnd == null) {
       this.#ends.set(key, found)
     }

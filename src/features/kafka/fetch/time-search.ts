@@ -14,11 +14,11 @@ import type { Frame, Height, StreamId } from '../../../chain/index.js'
 
 /** the bytes that a search reads at a time, which form one stretch */
 export const SEARCHED_BYTES = 4 * 1024 * 1024
-/** The oldest 64 MiB of a partition are always searched. */
+/** how many stretches at the start of a partition are always searched, whenever they were written: 64 MiB */
 export const OLDEST_STRETCHES = 16
 /**
- * How far a record's timestamp is assumed to be ahead of the time of its append at most, in ms. The clocks of nodes may
- * differ as much.
+ * The most by which a record's timestamp is assumed to be later than the time of its append, in ms. The clocks of nodes
+ * may differ by the same amount.
  */
 export const AHEAD_MS_MAX = 60_000
 /** the most stretches that a node remembers. Together they describe 1 TiB of records */
@@ -179,7 +179,8 @@ export async function withGreatestTime (partition: Searched): Promise<TimedOffse
     return false
   }
   const { next, blocks } = await scan(partition, partition.start, SEARCHED_BYTES, compare)
-  // if the newest blocks are much larger than the oldest, skip ahead until the rest fits
+  // This scans as many of the newest blocks as the first scan has read of the oldest. If the newest blocks are much
+  // larger, a scan stops before the end, and each further scan covers half as many of the newest blocks.
   for (let from = next, count = blocks; from < partition.end; count = Math.ceil(count / 2)) {
     from = (await scan(partition, Math.max(from, partition.end - count), SEARCHED_BYTES, compare)).next
   }
@@ -188,7 +189,7 @@ export async function withGreatestTime (partition: Searched): Promise<TimedOffse
 }
 
 /**
- * Passes records to `isLast` until it returns true, or this many bytes were read. Returns the height after the last
+ * Passes records to `isLast` until it returns true, or `bytesMax` bytes were read. Returns the height after the last
  * frame, or the partition's end if nothing follows, and the number of blocks that were passed.
  */
 async function scan (

@@ -110,8 +110,8 @@ function uniform (subscribers: readonly Subscriber[]): Partition[][] {
     return shares
   })
 
-  // A member first gives up the partitions that were added last, so the partitions that it doesn't own yet are added
-  // last.
+  // `Shares.balance` first takes away the partitions that a member was given last. So the partitions that a member owns
+  // are given to it first, and those that it doesn't own yet afterwards.
   for (const kept of ['assigned', 'target'] as const) {
     subscribers.forEach((subscriber, member) => {
       for (const partition of subscriber[kept]) {
@@ -136,7 +136,7 @@ function uniform (subscribers: readonly Subscriber[]): Partition[][] {
   return result
 }
 
-/** The division of one pool among its subscribers. */
+/** Divides the partitions of one pool (topics with the same subscribers) among those subscribers. */
 class Shares {
   /** the partitions of each member, in the order in which the member got them */
   readonly held = new Map<number, Partition[]>()
@@ -144,7 +144,7 @@ class Shares {
   readonly #isMember: ReadonlySet<number>
   /** the number of partitions of each member in all pools */
   readonly #counts: number[]
-  /** the members that had the fewest partitions at the last count */
+  /** the members that had the fewest partitions when `poorest` last compared all members */
   #poorest: number[] = []
   /** how many partitions those members had */
   #fewest = 0

@@ -23,7 +23,10 @@ export const SESSION_MS_MAX = 30 * 60_000
  * cause only one rebalance.
  */
 const FIRST_JOIN_MS = 300
-/** least time in which members can ask for their assignments, in ms: some clients send a rebalance timeout of 0 */
+/**
+ * The least time that members get to ask for their assignments, in ms. It is needed because some clients send a
+ * rebalance timeout of 0.
+ */
 const SYNC_MS_MIN = 1_000
 /** the first version of JoinGroup in which a new member first gets an id, and then joins again with that id */
 const INVITED_FROM = 4
@@ -258,11 +261,14 @@ class Run {
     member.heardMs = this.#nowMs
     const { phase, leader, protocol } = this.#group
     const isReturn = before != null && member !== before
-    // Some joins can be answered without a rebalance. A restarted member of a stable group keeps its assignment as long
-    // as the group's protocol stays, even if it subscribes differently. While an assignment is being computed, a
-    // restart does need a rebalance, because that assignment has the member's old id. Any other member needs none if
-    // its protocols are unchanged. The exception is the leader of a stable group, which joins again to get a new
-    // assignment.
+    // Two kinds of joins are answered without a rebalance.
+    //
+    // The first is the restart of a static member in a stable group. The member keeps its assignment, even if it
+    // subscribes differently, as long as the group's protocol stays the same. In any other phase, a restart needs a
+    // rebalance, because an assignment that is being computed has the member's old id.
+    //
+    // The second is a repeated join with unchanged protocols. The exception is the leader of a stable group, because it
+    // joins again in order to cause a rebalance.
     const isSettled = isReturn
       ? phase === 'stable' && electProtocol([...members.values()]) === protocol
       : isSame && (phase === 'syncing' || (phase === 'stable' && leader !== member.id))
@@ -540,7 +546,8 @@ class Run {
       generationId: generation,
       protocolType: type,
       protocolName: protocol,
-      // An older client would compute a new assignment if it were named as the leader, so the answer names its old id.
+      // A restarted leader with an old version can't be told to skip the assignment, and would compute a new one. So
+      // the answer names its former id as the leader, which makes the client act as an ordinary member.
       leader: leader === id && !isLeader ? formerId : leader,
       skipAssignment: isLeader && isReturn,
       memberId: id,

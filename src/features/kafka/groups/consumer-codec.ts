@@ -7,7 +7,7 @@ import type { Partition } from './assignors.js'
 import type { ConsumerMember } from './consumer.js'
 import type { KafkaRuns } from './pb/kafka-group.pb.js'
 
-/** the second of the three parts of a member's key */
+/** the middle part of the key under which a member is stored, between the group's name and the member's id */
 export const MEMBER = 'member'
 
 export function memberKey (group: string, member: string): string {

@@ -17,9 +17,12 @@ import type { Matches, SubscribedTopics } from './subscribed-topics.js'
 export const PATTERNS_MAX = 16
 /** most bytes of a stored member, which must fit into a block */
 const MEMBER_BYTES_MAX = 896 * 1024
-/** what each member is charged in addition to its stored bytes */
+/** the bytes that each member counts against its login's share of the space (`KeyCharges`), besides its stored bytes */
 const MEMBER_COST_BYTES = 256
-/** what each partition of a member is charged. Partitions take memory, although they are stored compactly as runs */
+/**
+ * The bytes that each partition of a member counts against the same share. Each partition takes memory, although
+ * consecutive partitions are stored as one range.
+ */
 const PARTITION_COST_BYTES = 16
 
 /** What the groups of the consumer protocol need from their coordinator, and share with its classic groups. */
@@ -32,7 +35,8 @@ export interface ConsumerHost {
   /** Returns true if a transaction is about to commit the group's offset in a stream. */
   isPending(group: string, stream: StreamId): boolean
   /**
-   * Writes a group's own key, and then the changes. Without changes, it waits for the earlier writes.
+   * Stores the group's own entry, followed by the changes of its members. If there are no changes, it only waits until
+   * the earlier writes are committed.
    *
    * @throws {KafkaError}
    */
@@ -108,8 +112,9 @@ export class ConsumerGroups {
   async heartbeat (group: string, request: Heartbeat): Promise<HeartbeatAnswer> {
     const { topics } = this.#host
     const fresh = entryOf(new ConsumerGroup())
-    // Matches are recent enough if they belong to this snapshot of the catalog, or are computed from now on. Otherwise,
-    // a catalog that keeps changing could make this loop run forever.
+    // The matches of a regular expression are recent enough if they belong to this snapshot of the catalog, or are
+    // computed during this call. If the loop always demanded the newest snapshot, a catalog that keeps changing could
+    // make it run forever.
     const { snapshot } = topics
     const computed = new WeakSet<Matches>()
     const isOutdated = (found: Matches | undefined): boolean =>

@@ -15,7 +15,7 @@ import type { Partition } from './assignors.js'
 import type { ConsumerGroup, Heartbeat, HeartbeatAnswer } from './consumer.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
 
-/** the most characters of a member's id and of its instance id. A client's id is truncated to this length */
+/** the most characters of a member's id and of its instance id. A longer `client.id` is truncated to this length */
 const ID_LENGTH_MAX = 255
 const NEW_ID_BYTES = 16
 /** Kafka's number for the type of a member that uses the consumer protocol */

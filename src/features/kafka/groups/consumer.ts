@@ -4,8 +4,8 @@
  *
  * The coordinator computes a target, which says who should own each partition. A partition moves in two steps: its
  * owner is told to give it up (`revoking`), and only after the owner has confirmed that is it `assigned` to the next
- * member. So each partition is assigned or revoking at one member at most. Safety depends on this rule alone, which is
- * why the target isn't stored.
+ * member. So each partition is assigned or revoking at one member at most. This rule alone keeps two members from
+ * reading the same partition. So the target needn't be stored: a new coordinator computes its own.
  */
 import { KAFKA } from '../wire/errors.js'
 import { ASSIGNORS } from './assignors.js'
@@ -53,8 +53,8 @@ export interface LiveMember extends ConsumerMember {
   /** the topics for which the target was computed */
   topics: readonly Topic[]
   /**
-   * False between the coordinator's load and the member's next heartbeat. Until then, this node may not know the
-   * member's credential, so it can't check the member's permissions.
+   * False from when the coordinator has loaded this member from storage until the member's next heartbeat. During that
+   * time, this node may not know the member's credential, so it can't check the member's permissions.
    */
   isLoggedIn: boolean
 }
@@ -321,7 +321,10 @@ export class ConsumerGroup {
     }
   }
 
-  /** Moves a member towards its target. Returns true if `assigned` has changed; new partitions have the epoch 0. */
+  /**
+   * Moves a member towards its target. Returns true if `assigned` has changed; newly assigned partitions have the epoch
+   * 0, until the caller gives them the member's next epoch.
+   */
   #reconcile (member: LiveMember, surroundings: Surroundings, nowMs: number): boolean {
     const { assigned, revoking, target } = member
     const size = assigned.size

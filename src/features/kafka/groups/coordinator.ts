@@ -24,9 +24,12 @@ import type { Offset } from './offset-codec.js'
 import type { Inquire } from './pending-offsets.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
 
-/** what each group is charged in addition to its members. This limits one stream to 15,360 groups */
+/**
+ * The bytes that each group counts against its login's share of the space (`KeyCharges`), besides its members. This
+ * limits one stream to 15,360 groups.
+ */
 const GROUP_COST_BYTES = 1024
-/** what a member or an offset is charged besides its texts */
+/** the bytes that a member or an offset counts against that share, besides the bytes of its strings */
 const ENTRY_COST_BYTES = 64
 /** most bytes of a group's members with their assignments, which must fit into a block */
 export const GROUP_BYTES_MAX = 896 * 1024
@@ -222,8 +225,8 @@ export class Coordinator {
   }
 
   /**
-   * Stores offsets as pending until their transaction ends. The connection and the membership are checked without an
-   * await in between.
+   * Stores offsets as pending until their transaction ends. Nothing is awaited between checking the sender's connection
+   * and membership and adding the offsets, so that those checks can't become outdated.
    *
    * @throws {KafkaError} if the request is late, or the sender isn't a member or has used up its space
    */
@@ -233,7 +236,8 @@ export class Coordinator {
     offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>
   ): Promise<void> {
     this.#connections.check(group + SEPARATOR + id, producer, session)
-    // as in Kafka, a producer needn't name a member, and may commit while the assignments are being sent
+    // As in Kafka, a producer needn't name a member of the group. It may also commit while the members are fetching
+    // their assignments.
     const isAnonymous = sender.generation < 0 && sender.member === '' && sender.instance == null
     const error = isAnonymous
       ? KAFKA.none
@@ -265,8 +269,8 @@ export class Coordinator {
    * that could still move its position: all offsets of former members, and the offsets of other members for its
    * partitions.
    *
-   * It must not wait for any other pending offsets. franz-go ends its transaction only after the rebalance, so the two
-   * would wait for each other.
+   * The member must not wait for any other pending offsets, because the client franz-go ends its transaction only after
+   * the rebalance. The transaction and the rebalance would wait for each other.
    */
   async untilAssignable (
     group: string,
@@ -583,7 +587,8 @@ function encodeGroup ({ state, emptySinceMs, payer }: Entry, consumerEpoch: numb
 }
 
 /**
- * After a change of the coordinator, no member has to join again, and each has its whole session to send a heartbeat.
+ * Decodes a stored group as stable, or as empty if it has no members. So after a change of the coordinator, no member
+ * has to join again, and each member has its whole session timeout to send a heartbeat.
  */
 function decodeGroup (
   bytes: Uint8Array,

@@ -19,7 +19,8 @@ export const LOAD_TIMEOUT_MS = 30_000
 /** how long a request waits for its coordinator to load the state, in ms */
 const LOAD_PATIENCE_MS = 2_000
 /**
- * The most characters of a group's name, an instance id and a group's type. A client's id is truncated to this length.
+ * The most characters of a group's name, an instance id and a group's type. A longer `client.id` is truncated to this
+ * length.
  */
 export const NAME_LENGTH_MAX = 255
 /** how often a request looks whether this node has become the coordinator, in ms */
@@ -145,7 +146,7 @@ export class GroupLookup {
     return this.#runtime.catalog.byStream(stream) == null && this.#runtime.catalog.whyGone(stream) == null
   }
 
-  /** Returns true if this node may be the group's coordinator in a moment. */
+  /** Returns true if this node may be about to become the group's coordinator. */
   #mayBeStarting (group: string): boolean {
     const { self, shards } = this.#runtime
     const named = this.#streamOf(group)

@@ -74,8 +74,9 @@ export class Groups {
     this.#metadata = metadata
     this.#topics = new SubscribedTopics(runtime)
     const { client, clock, catalog, shards } = runtime
-    // The coordinator deletes the offsets of a stream without a name. So a removed stream keeps its name, because it
-    // may be restored. An unknown stream gets an empty name, because it may be newer than this node's catalog.
+    // The coordinator deletes the offsets of a stream for which this function returns undefined. A removed stream may
+    // be restored, so it keeps its name and its offsets. An unknown stream may be newer than this node's catalog, so it
+    // gets an empty name, which also keeps its offsets.
     const topicName = (stream: StreamId): string | undefined =>
       topicOf(catalog, stream)?.topic ?? catalog.byStream(stream)?.name ??
         (this.#lookup.isUnknown(stream) ? '' : undefined)
@@ -117,8 +118,8 @@ export class Groups {
 
   /**
    * Loads groups as soon as this node becomes their coordinator, before any member asks, because loading starts the
-   * members' session timeouts. Otherwise, a client that comes back late as a new member would have to wait for its own
-   * old session to expire.
+   * members' session timeouts. Otherwise, a client that comes back late as a new member would only then start the
+   * timeout of its old session, and would have to wait for all of it.
    */
   start (): void {
     this.#stopTakingOver = this.#runtime.clock.every(TAKE_OVER_EVERY_MS, () => {

@@ -6,13 +6,16 @@ import { FairShares } from '../../../base/fair-shares.js'
 import { fromText, sha256, toHex } from '../../../chain/index.js'
 
 /**
- * The limits for the bytes of all groups in one stream. `KeyedLog` needs the stream to retain less than four times
- * their sum.
+ * The limits for the bytes of all groups in one stream, as `FairShares` applies them. `KeyedLog` needs a retention of
+ * 3.5 times its largest state, which is `shared` plus `reserve`. The streams of groups keep more than that.
  */
 export const STATE_BYTES = { shared: 10 * 1024 * 1024, reserve: 5 * 1024 * 1024, reservePerUser: 128 * 1024 }
 const PAYER_BYTES = 8
 
-/** Returns the short form of a peer id, which is stored with each value that the peer has written. */
+/**
+ * Returns the payer for a peer: a short hash of its id. It is stored with each value that the peer has written, and
+ * tells whose share of the space the value uses.
+ */
 export function payerOf (peer: string): string {
   return toHex(sha256(fromText(peer)).subarray(0, PAYER_BYTES))
 }

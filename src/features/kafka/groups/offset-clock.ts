@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/clock.js'
 const DAY_MS = 24 * 3_600_000
 /** how long an offset is kept after its commit, and after the group's last member has left, in ms */
 const OFFSETS_KEPT_MS = 7 * DAY_MS
-/** how long consumers have to return after this node has started, in ms */
+/** how long no offset expires after this node has started, in ms, so that consumers have time to return */
 const GRACE_MS = DAY_MS
 
 export class OffsetClock {

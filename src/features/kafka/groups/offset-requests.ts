@@ -18,7 +18,7 @@ import type { Handlers, Session } from '../session.js'
 import type { Offset } from './offset-codec.js'
 import type { GroupLookup, GroupsRuntime } from './group-lookup.js'
 
-/** limit for asking the coordinator of a transaction, in ms */
+/** the time limit for asking a transaction's coordinator for the transaction's state, in ms */
 const INQUIRE_TIMEOUT_MS = 10_000
 const METADATA_LENGTH_MAX = 4_096
 /** what Kafka reports for a partition without a committed offset */

@@ -54,8 +54,9 @@ export async function offsetsAfterGaps (
  * Returns the offset to report: that of the next record if a gap lies between `offset` and that record, and otherwise
  * `offset`.
  *
- * @param last - the partition's last record. It is only given for a client that can't consume, whose result also skips
- * the gaps between the unread records
+ * @param last - the height of the partition's last record. It is only given for a client that may not read the
+ * partition, such as a monitor. The sizes of all later gaps up to that record are then added to the result, so that the
+ * lag counts no gap. A consumer would skip records with such an offset
  */
 export function reportedOffset (
   recoveries: ReadonlyArray<Pick<Recovery, 'cut' | 'resumeAt'>>,

@@ -6,7 +6,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { Offset } from './offset-codec.js'
 import type { LogStream } from '../../../cluster/keyed-log.js'
 
-/** Returns the positions of all groups in one of their streams, by group and stream. */
+/** Returns the positions of all groups whose state is stored in `stream`, by group and by the stream that it reads. */
 export async function readOffsets (
   stream: LogStream,
   signal: AbortSignal

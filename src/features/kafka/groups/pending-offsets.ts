@@ -20,7 +20,10 @@ const ASK_WAITING_EVERY_MS = 200
 const ABORT_AFTER_MS = 5_000
 /** most bytes of one transaction's offsets for a group, which must fit into a block */
 const PENDING_BYTES_MAX = 896 * 1024
-/** what each offset is charged in addition to its texts. A committed offset costs the same */
+/**
+ * The bytes that each pending offset counts against its login's share of the space (`KeyCharges`), besides the bytes of
+ * its strings. A committed offset costs the same.
+ */
 const OFFSET_COST_BYTES = 64
 
 /**

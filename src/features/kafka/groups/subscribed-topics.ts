@@ -79,7 +79,10 @@ export class SubscribedTopics {
     return { snapshot, names }
   }
 
-  /** Returns `Surroundings.topicsOf` for one step. Equal subscriptions share their result. */
+  /**
+   * Returns the function that finds a member's topics during one heartbeat. Members with equal subscriptions get the
+   * same array from it.
+   */
   resolver (matches: ReadonlyMap<string, Matches>): Surroundings['topicsOf'] {
     const { access, catalog } = this.#runtime
     const resolved = new Map<string, readonly Topic[]>()

@@ -1,7 +1,7 @@
 /**
  * Processes the batches of one connection in their order. After batches that took long to decompress, the node's other
- * work gets a turn before the next batch. Rejecting such batches instead would make some clients repeat the whole
- * request forever.
+ * work gets a turn before the next batch. Limiting the work by rejecting such batches would make some clients repeat
+ * the whole request forever.
  */
 import PQueue from 'p-queue'
 import { nextTurn } from '../../../base/clock.js'
@@ -30,7 +30,8 @@ export class BatchTurns {
   }
 
   /**
-   * Calls `write` after the calls for earlier batches: immediately, unless the turn is used up.
+   * Calls `write` after the calls for earlier batches: immediately, unless earlier batches still wait, the quota is
+   * exceeded, or the connection has converted so many bytes that other work gets a turn first.
    *
    * @param quotaMs - returns how long the batch still has to wait for its client's quota
    * @throws the signal's reason if the connection is dropped while its client waits for its budget

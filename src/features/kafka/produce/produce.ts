@@ -46,8 +46,8 @@ import type { TransactionalProducers } from '../transactions/transactional-produ
 
 const PRODUCER_ID_BYTES = 6
 /**
- * The shortest timeout for a write that waits for no other replica, in ms. In Kafka, a request's own timeout only
- * limits the wait for other replicas.
+ * The shortest timeout for a write that waits for no other replica, in ms. A shorter timeout in the request is ignored
+ * for such a write, because in Kafka that timeout only limits the wait for other replicas.
  */
 const OWN_WRITE_MS = 30_000
 /** how long the refusal of a batch is delayed while the node searches for the producer's earlier batches, in ms */
@@ -57,8 +57,9 @@ const QUOTA_LOOK_EVERY_MS = 100
 /** the longest time that a write may take, whatever the request's timeout is, in ms */
 const TIMEOUT_MS_MAX = 600_000
 /**
- * The work for zstd's window that isn't charged to the client's budget. It covers two blocks with the largest window,
- * which any batch may need.
+ * How much work a zstd batch may cause beyond the bytes of its records without a charge to the client's budget, in
+ * bytes (see `windowWork`). This is enough for two zstd blocks with the largest window, which an ordinary batch may
+ * need.
  */
 const FREE_WINDOW_WORK = 256 * 1024
 /** how long a request may wait for an overloaded node before its client is told to pause, in ms */
@@ -66,8 +67,9 @@ const THROTTLED_AFTER_MS = 1_000
 /** how long that client is told to pause, in ms. The pause is short, so that the node doesn't run out of work */
 const THROTTLE_MS = 100
 /**
- * The share of a request that a batch counts as for admission. A Kafka client can't merge batches that already wait at
- * the node, so more of them have to begin together to share a sync.
+ * The node's `Admission` limits how many requests begin together, and counts a batch as this fraction of a request. A
+ * Kafka client can't merge batches that already wait at the node, so more batches have to begin together to share one
+ * sync of the disk.
  */
 const BATCH_WEIGHT = 1 / 4
 
@@ -179,7 +181,7 @@ export class Produce {
     { topics }: RequestOf<'DescribeProducers'>,
     { peer, signal }: Session
   ): Promise<ResponseOf<'DescribeProducers'>> {
-    // Flink aborts the transactions that it finds here, so an incomplete list must be an error
+    // Flink aborts the transactions that it finds here, so an incomplete list must be answered with an error
     const unfinished = this.#runtime.access.may(peer, 'describe')
       ? await this.#options.staging.unfinished(signal).catch(() => undefined)
       : []
@@ -308,8 +310,8 @@ export class Produce {
   }
 
   /**
-   * Returns how long a batch has to wait, in ms, because earlier batches have already exceeded the quota by as much as
-   * is allowed.
+   * Returns how long a batch has to wait, in ms, because earlier batches have already overdrawn the client's quota by
+   * as much as is allowed. The caller asks again after that time.
    */
   #overdrawnMs ({ peer, topic, partition }: Place): number {
     const { catalog, access: { rates } } = this.#runtime
@@ -346,7 +348,8 @@ export class Produce {
     const named = allowedPartition(this.#runtime, place.peer, 'append', place)
     if (typeof named === 'number') {
       if (!await request.awaitCatalog() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
-        // Later batches may have overtaken this batch during the wait.
+        // Later batches may have overtaken this batch during the wait, so it isn't written now. The client has to send
+        // it again.
         this.#refused(place, records, KAFKA.notEnoughReplicas)
         throw new BusyError(`Topic ${place.topic}, or the permission of ${place.peer} for it, is still propagating`)
       }
@@ -412,7 +415,7 @@ export class Produce {
       checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
       checkKeys(batch, frames, settings)
     } catch (err) {
-      this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
+      this.#options.budget.charge(request.session, batchBytes) // because no quota counts a rejected batch
       throw err
     }
     if (batch.isTransactional) {
@@ -422,7 +425,7 @@ export class Produce {
     const placing = this.#placeAll(owner, { batch, frames, batchBytes, numbers, ack, timeoutMs }, place, request)
     const writing = Promise.all(placing).catch((err: unknown) => {
       if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
-        this.#options.budget.charge(request.session, batchBytes) // no quota counts a rejected batch
+        this.#options.budget.charge(request.session, batchBytes) // because no quota counts a rejected batch
       }
       throw err instanceof ProducerForgottenError && numbers.isNewEpoch !== true
         ? new BusyError(`The partition doesn't know this producer yet. Send its unacknowledged batches again, in order`)
@@ -439,7 +442,7 @@ export class Produce {
     if (!policy.hasAppendTime) {
       return { baseOffset: first }
     }
-    // the time is only approximate if the batch's segment has ended meanwhile
+    // If the batch's segment has ended meanwhile, its frame isn't found here, and `nowMs` approximates its time.
     const time = this.#runtime.shards.tail(stream)?.store.frameAt(first)?.timestamp
 
     return { baseOffset: first, logAppendTimeMs: time == null ? nowMs : Math.floor(time / 1000) }
@@ -503,7 +506,8 @@ export class Produce {
   /** Converts a batch to frames. Counts the work of decompressing the batch, or of copying it if it is large. */
   #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
     if (batch.codec === 0) {
-      // Admission lets several large records begin in one turn, so their copying is counted here.
+      // The node's admission lets several large records begin in one turn of the event loop. So copying them is counted
+      // as work here, which makes the connection give other work a turn.
       turns.count(batch.records.length > FRAME_BYTES_MAX ? batch.records.length : 0)
       return toFrames(batch, options)
     }
@@ -519,7 +523,8 @@ export class Produce {
       }
       return frames
     } catch (err) {
-      // the decoder may have run up to its limit, and no quota counts a rejected batch
+      // The decoder may have unpacked up to its limit before it failed, and no quota counts a rejected batch. So the
+      // client's budget is charged for that limit.
       turns.count(UNPACKED_BYTES_MAX)
       this.#options.budget.charge(session, UNPACKED_BYTES_MAX)
       throw err
@@ -543,8 +548,8 @@ export class Produce {
    * Appends one frame of a batch. Returns the height of the frame's first record, or -1 as `#append` does.
    *
    * As in Kafka, a batch only counts as a repeat if it begins and ends like a batch that was written. But a large batch
-   * may have been written only in part, or split into different frames. The records that are still missing are then
-   * appended.
+   * may have been written only in part, or split into different frames. In that case, this method appends the records
+   * that are still missing.
    */
   async #place (
     request: AppendRequest,

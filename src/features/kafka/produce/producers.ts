@@ -4,7 +4,7 @@
  * and describes the producers that have written since this node became the leader.
  *
  * As in Kafka, a partition knows a producer for a day after its last batch, even if the master has evicted the producer
- * from its table.
+ * from its limited table of recent producers.
  *
  * A producer that a partition doesn't know may begin with a sequence above 0, for example because its topic was created
  * again. But such a batch may also have overtaken earlier batches that still wait at a former leader. The batch is
@@ -32,8 +32,9 @@ const RETRY_MS_MAX = 30_000
 /** how long a partition knows a producer after its last batch, in ms: Kafka's `producer.id.expiration.ms` */
 const PRODUCER_KNOWN_MS = 24 * 3_600_000
 /**
- * How long a producer has to wait before it may continue, if its earlier batches may be in a part of the partition that
- * can't be searched, in ms. Clients give up a batch within this time.
+ * A producer's earlier batches may be in a part of the partition that can't be searched. A batch with a sequence above
+ * 0 is then refused until that part is this old, in ms. Clients give up a batch within this time, so the batch can then
+ * no longer be a repeat.
  */
 export const UNCERTAIN_MS = 5 * 60_000
 /** how far a record's timestamp may be ahead of this node's clock and still count as its creation time, in ms */
@@ -243,9 +244,9 @@ export class Producers {
 }
 
 /**
- * Returns true if a batch was created after the time `than`, so that it can't have been written until then. The
- * timestamp of its first record is the only evidence. A batch with a sequence above 0 also has to wait until the
- * producer's earlier batches have expired.
+ * Returns true if a batch was created after the time `than`, so that it can't have been written before that time. The
+ * timestamp of its first record is the only evidence. A batch with a sequence above 0 only counts once `UNCERTAIN_MS`
+ * have passed since that time, so that its client has given up any earlier batches.
  */
 function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: Timestamp): boolean {
   if (1000 * timeMs <= than || 1000 * (timeMs - CLOCK_SKEW_MS_MAX) > nowMicros) {
@@ -255,7 +256,10 @@ function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: 
   return sequence === 0 || nowMicros - than > 1000 * UNCERTAIN_MS
 }
 
-/** The key has the topic's name instead of a stream id, because this node may not know the partition yet. */
+/**
+ * Returns a producer's key in `#refused`. The key has the topic's name instead of a stream id, because this node may
+ * not know the partition yet.
+ */
 function refusedKey ({ id, epoch }: BatchProducer, { peer, topic, partition }: Place): string {
   return `${peer} ${id} ${epoch} ${partition} ${topic}`
 }

@@ -13,7 +13,8 @@ interface Timer {
 export class RequestDeadline {
   readonly #clock: Clock
   /**
-   * One timer for each duration. The partitions of a request can have different timeouts, depending on their replicas.
+   * One timer for each duration. The partitions of a request can have different timeouts, because a write that waits
+   * for no other replica gets a longer timeout.
    */
   readonly #timers = new Map<number, Timer>()
 

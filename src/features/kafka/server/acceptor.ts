@@ -19,7 +19,10 @@ const OPENING_MS = 10_000
 /** the most connections that are still waiting for their first byte or their handshake */
 export const UNOPENED_MAX = 512
 const RELOAD_MS = 60_000
-/** the first byte of a TLS handshake. A Kafka request begins with its length, whose first byte is smaller */
+/**
+ * The first byte of a TLS handshake. A Kafka request begins with its length, whose first byte is always smaller, so the
+ * two can't be confused.
+ */
 const HANDSHAKE = 22
 
 export interface AcceptorOptions {
@@ -47,7 +50,7 @@ export class Acceptor {
   readonly #sockets = new Set<Socket>()
   /** connections without a first byte or in their handshake */
   readonly #opening: SilentConnections
-  /** the TCP sockets below TLS handshakes, by the client's address and port */
+  /** the TCP sockets on which a TLS handshake is running, by the client's address and port */
   readonly #handshakes = new Map<string, Socket>()
   #stopReloading = (): void => {}
   #closed: Promise<void> = Promise.resolve()
@@ -64,7 +67,7 @@ export class Acceptor {
     // gets.
     this.#tls = createTlsServer({ requestCert: options.clientCa != null, rejectUnauthorized: false }, socket => {
       socket.on('error', () => {
-        socket.destroy() // after an invalid record, Node.js leaves the socket open
+        socket.destroy() // after an invalid TLS record, Node.js leaves the socket open
       })
       this.#opened(socket, true)
     })

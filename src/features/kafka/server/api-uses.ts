@@ -1,4 +1,7 @@
-/** The right that each API needs, and what it is charged to. The handlers check the right for each topic or group. */
+/**
+ * The right that each API needs, and the limit that its requests count against; see `Use`. The handlers check the right
+ * for each topic or group.
+ */
 import type { Use } from '../../../access/rights.js'
 import type { ApiName } from '../wire/apis.js'
 
@@ -20,7 +23,8 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   AlterPartitionReassignments: changes('manage', 'changes'),
   DeleteRecords: changes('manage', 'budget'),
   DeleteTopics: changes('manage', 'budget'),
-  // For a transactional id, the request needs `transact`. With `monitor`, it is answered, but creates no coordinator.
+  // For a transactional id, the request needs `transact`. A client that has only `monitor` on a group gets an answer
+  // too, but its request creates no stream for the coordinator.
   FindCoordinator: changes('join', 'budget'),
   JoinGroup: stores('join', 'share'),
   SyncGroup: stores('join', 'share'),
@@ -48,16 +52,16 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   ListGroups: reports('describe'),
   ListPartitionReassignments: reports('describe'),
   ListTransactions: reports('describe'),
-  // admins may use these too
+  // Besides observers, admins may send the next three requests.
   DescribeAcls: reports('observe'),
   DescribeClientQuotas: reports('observe'),
   DescribeUserScramCredentials: reports('observe'),
-  // The next four requests need a grant of `admin` that names the client.
+  // The next four requests need a grant of `admin` to the client itself. A grant to everyone isn't enough.
   CreateAcls: stores('trim', 'changes'),
   DeleteAcls: changes('trim', 'changes'),
   AlterClientQuotas: stores('trim', 'changes'),
   AlterUserScramCredentials: stores('trim', 'changes'),
-  // these need no permission
+  // The last three requests need no permission.
   ApiVersions: reports('command'),
   SaslHandshake: reports('command'),
   SaslAuthenticate: reports('command')

@@ -29,7 +29,10 @@ export async function readCertificate (
   }
 }
 
-/** Without a certificate in the file, Node.js would trust the public CAs, whose customers could then be any user. */
+/**
+ * Reads the CAs of clients, and checks that the file has a certificate. Without one, Node.js would trust the public
+ * CAs, whose customers could then log in as any user.
+ */
 async function readClientCa (file: string): Promise<string> {
   try {
     const text = await readFile(file, 'utf8')

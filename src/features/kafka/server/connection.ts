@@ -44,8 +44,8 @@ export const STRANGER_BYTES_MAX = 64 * 1024
  */
 const REQUESTS_MAX = 32
 /**
- * The most bytes of a connection's requests in flight, which equals a native writer's window. Further requests would
- * only wait in memory, which slows the node down.
+ * The most bytes of a connection's requests in flight. Catenary's own clients have the same limit for unacknowledged
+ * writes. Further requests would only wait in memory, which slows the node down.
  */
 export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
 /**
@@ -54,8 +54,9 @@ export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
  */
 const REQUESTS_A_TURN = 8
 /**
- * The size up to which one request of each connection needn't wait for memory. For all connections together, that is at
- * most 16 MiB.
+ * A request of up to this size never waits for memory if its connection has no other request in flight. So the gateway
+ * may exceed its memory limit by one such request for each connection. With the limit of 4,000 connections, that adds
+ * up to 16 MiB at most.
  */
 const SMALL_BYTES_MAX = 4 * 1024
 const FIRST_REQUEST_MS = 10_000
@@ -70,12 +71,12 @@ const LAST_RESPONSES_MS = 500
 
 /** each request begins with its length */
 const LENGTH_BYTES = 4
-/** the position after the key of the request's API, which follows the length */
+/** the position in a request at which its API key ends. That key follows the request's length */
 const KEY_END = 6
 const HEADER_BYTES_MIN = 10
 /**
- * The requests, besides Produce, that wait for their turn on an overloaded node. The others are cheap, or keep groups
- * and transactions alive.
+ * The requests, besides Produce, that wait for their turn on an overloaded node. All other requests begin immediately,
+ * because they are cheap, or keep groups and transactions alive.
  */
 const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
 
@@ -92,7 +93,7 @@ export interface ConnectionOptions {
   readonly hasAnyRight: (peer: string) => boolean
   readonly onLogin?: (peer: string) => void
   readonly admission: Pick<Admission, 'pass' | 'run'>
-  /** returns true while Produce requests should begin in rounds @default never */
+  /** returns true while Produce requests should begin in rounds (see `Rounds`) @default never */
   readonly needsRounds?: () => boolean
   readonly memory: RequestMemory
   readonly budget: RequestBudget
@@ -118,7 +119,7 @@ export class Connection {
   readonly #closed = new AbortController()
   /** true once the node is about to stop. Requests then no longer wait for quotas and budgets */
   #isStopping = false
-  /** is called whenever the connection has begun all complete requests, and continues to read */
+  /** is called whenever the connection has begun every request that has arrived completely, and resumes reading */
   #onReading = (): void => {}
   /** ends the current wait for a quota or a budget */
   #endWait = (): void => {}
@@ -130,7 +131,7 @@ export class Connection {
   readonly #lane = new Lane()
   readonly #rounds: Rounds
   #inFlight = 0
-  /** requests that were begun since the node last had time for something else */
+  /** the number of requests that were begun since this connection last gave the node's other work a turn */
   #begun = 0
   #inFlightBytes = 0
   /** how long the next request has waited for its client's quota, in ms */
@@ -186,7 +187,8 @@ export class Connection {
       this.#stopTimer()
       this.#endLogin()
       this.#closed.abort()
-      // a socket that was paused still has the bytes that it has read ahead
+      // A socket that was paused still has the bytes that it has read ahead. They may be complete requests, so they are
+      // collected here.
       socket.removeAllListeners('data')
       for (let chunk = socket.read() as Buffer | null; chunk != null; chunk = socket.read() as Buffer | null) {
         this.#received.add(chunk)
@@ -200,7 +202,10 @@ export class Connection {
     socket.resume()
   }
 
-  /** true if the client has no permission at all. A client that hasn't logged in has those of the anonymous peer */
+  /**
+   * True if the client has no permission at all. A client that hasn't logged in has the permissions of the anonymous
+   * peer.
+   */
   get isStranger (): boolean {
     return !this.#options.hasAnyRight(this.#peer)
   }
@@ -251,8 +256,8 @@ export class Connection {
   }
 
   /**
-   * Calls `call` once the next response is written. This only works for requests that are processed one at a time,
-   * after the earlier responses.
+   * Calls `call` once the next response is written. The next response is the caller's own only if its request began
+   * after all earlier responses were sent. That applies to all requests except Produce and Heartbeat.
    */
   afterResponse (call: () => void): void {
     this.#afterResponse = call
@@ -286,7 +291,7 @@ export class Connection {
       this.#endIfDone()
       return
     }
-    // Beyond its length, a request is only read once its memory is reserved.
+    // Until the memory of a request is reserved, only the four bytes with its length are read.
     const bytesMax = this.#releaseFirst == null ? LENGTH_BYTES : LENGTH_BYTES + PRODUCE_BYTES_MAX
     if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
       socket.pause()
@@ -337,7 +342,8 @@ export class Connection {
   #reserve (size: number): boolean {
     const { memory } = this.#options
     const isSmall = size <= SMALL_BYTES_MAX
-    // every connection may have one small request, so that heartbeats and logins continue
+    // Every connection may have one small request even if the memory is used up, so that heartbeats and logins
+    // continue.
     if (this.#releaseFirst != null || (isSmall && this.#inFlight === 0) || memory.admits(this.#peer, size)) {
       this.#releaseFirst ??= memory.take(this.#peer, size)
       return true
@@ -483,7 +489,7 @@ export class Connection {
     const run = async (): Promise<ResponseOf<Name> | undefined> => {
       const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
       if (api.name === 'Fetch') {
-        await admission.pass(lane, {}) // A Fetch may wait long for records, so it must not hold its turn while it runs.
+        await admission.pass(lane, {}) // A Fetch may wait long, so it mustn't count as in progress meanwhile.
       }
       const response = await admission.run(
         api.name === 'Fetch' ? undefined : lane,

@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/clock.js'
 const SAMPLE_MS = 250
 const BUSY_SHARE = 0.7
 
-/** Time that was used, and time that could have been used, both since some earlier moment. */
+/** The time for which a resource was busy, and the time for which it was available, both since some fixed moment. */
 type Usage = readonly [used: number, available: number]
 
 export class CpuShortage {

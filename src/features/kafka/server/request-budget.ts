@@ -12,16 +12,19 @@ import type { Session } from '../session.js'
 
 export const BUDGET_BYTES = 32 * 1024 * 1024
 const BYTES_PER_SECOND = 8 * 1024 * 1024
-/** least cost of a request: a client can send a thousand per second */
+/** the least cost of a request. With it, a client can send about a thousand requests per second */
 export const REQUEST_COST_BYTES = 8 * 1024
-/** the cost of each error in a response. A request can cause an error with just a few bytes */
+/**
+ * The cost of each error in a response. The size of the request wouldn't cover it, because a few bytes can cause an
+ * error.
+ */
 const ERROR_COST_BYTES = 512
 const ADDRESSES_PER_LOGIN = 4
 /** the shortest pause, in ms. All connections of a client wake up after each pause, so short pauses are costly */
 const PAUSE_MS_MIN = 50
 /**
- * The requests that busy clients send all the time, and that need a permission. If they succeed, the least cost of a
- * request doesn't apply to them.
+ * The requests that busy clients send all the time, and that need a permission. If they succeed, `REQUEST_COST_BYTES`
+ * isn't charged for them.
  */
 const FREQUENT = ['Produce', 'Fetch', 'Heartbeat', 'OffsetCommit']
 
@@ -50,7 +53,8 @@ export class RequestBudget {
   /** Counts work that the size of the request doesn't show. */
   charge (client: Client, bytes: number): void {
     this.#limiter.use(keyOf(client), bytes)
-    // All clients share the anonymous peer until they log in, so that peer has no budget across addresses.
+    // All clients share the anonymous peer until they log in. It has no budget across addresses, because one client
+    // could use that up for all others.
     if (client.peer !== ANONYMOUS) {
       this.#logins.use(client.peer, bytes)
     }
@@ -59,7 +63,7 @@ export class RequestBudget {
   /**
    * Counts a request that was answered.
    *
-   * @param bytes - of the request and its response together
+   * @param bytes - the size of the request and its response together
    * @param errors - number of errors in the response
    */
   answered (client: Client, api: ApiName, bytes: number, errors: number): void {

@@ -4,7 +4,10 @@
  */
 import { FairShares } from '../../../base/fair-shares.js'
 
-/** bytes that a peer can have from the reserve: with their default settings, clients send requests of up to 1 MiB */
+/**
+ * The most bytes that one peer can have from the reserve. That is enough for clients with their default settings, whose
+ * requests have up to 1 MiB.
+ */
 export const RESERVED_BYTES_PER_PEER = 2 * 1024 * 1024
 
 interface Waiting {
@@ -39,7 +42,10 @@ export class RequestMemory {
     }
   }
 
-  /** Calls `call` once, when a request of this size can be admitted and the peer's earlier requests have been. */
+  /**
+   * Calls `call` once, when a request of this size can be admitted and the peer's earlier waiting requests have been
+   * admitted.
+   */
   onAdmitted (peer: string, bytes: number, call: () => void): void {
     const waiting = this.#waitingByPeer.get(peer) ?? []
     waiting.push({ bytes, call })

@@ -1,13 +1,14 @@
 /**
  * Lets the Produce requests of one connection begin together, in rounds, while the node is short of CPU time. A Java
- * producer has five requests in flight, and without rounds each is replicated nearly alone. The requests of a round
- * share their messages to the followers, their syncs and their wake-ups
+ * producer has five requests in flight, and without rounds nearly every request is replicated separately. The requests
+ * of a round share their messages to the followers, their syncs and their wake-ups
  * (docs/decisions/0071-writes-travel-in-rounds.md).
  */
 import type { Clock } from '../../../base/clock.js'
 
 /**
- * Smaller requests come from clients that keep up. They begin immediately, unless a larger request is already waiting.
+ * The size from which a request waits for a round. A smaller request shows that its client has no backlog, so it begins
+ * immediately, unless a larger request is already waiting.
  */
 export const ROUND_BYTES_MIN = 12 * 1024
 /**
@@ -15,8 +16,8 @@ export const ROUND_BYTES_MIN = 12 * 1024
  */
 const REFILL_MS = 2
 /**
- * How long a round holds back the next round at most, in ms. A slower round is waiting for something other than CPU
- * time.
+ * How long a round holds back the next round at most, in ms. A round that takes longer is waiting for something other
+ * than CPU time, so holding back the next round wouldn't help.
  */
 const ROUND_MS_MAX = 250
 

@@ -29,10 +29,13 @@ const PAGE_PARTITIONS_MAX = 2_000
 /** the kinds of nodes that DescribeCluster asks for */
 const BROKERS = 1
 const CONTROLLERS = 2
-/** how long after a stream's creation its first master may still be unannounced, in microseconds */
+/**
+ * For this long after a stream's creation, in microseconds, its first master is reported as the leader even if that
+ * master hasn't announced itself yet.
+ */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
-/** most problems that are remembered, so that each is logged once */
+/** the most problems that are remembered in order to log each only once */
 const PROBLEMS_MAX = 1024
 
 type Runtime = Pick<
@@ -132,8 +135,8 @@ export class Metadata {
   }
 
   /**
-   * Returns a partition's newest segment. A count of copies may reveal that segment before its announcement reaches
-   * this node.
+   * Returns a partition's newest segment. That is the segment that its master has announced, or the segment that the
+   * last count of its copies has found, whichever is newer.
    */
   #newestOf ({ stream, genesis: { descriptor } }: NamedStream): Pick<NewestListed, 'shards' | 'replication'> {
     const announced = this.#runtime.census.newestOf(stream)

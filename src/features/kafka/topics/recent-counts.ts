@@ -13,13 +13,13 @@ import type { GatewayRuntime } from '../runtime.js'
 const REMEMBERED_MAX = 65_536
 /** how long a count is reused if it found all replicas complete, in ms */
 const COMPLETE_FOR_MS = 1_000
-/** how long any other count is reused, in ms */
+/** how long a count is reused if it found a replica that lags or lacks segments, in ms */
 const SHORT_FOR_MS = 50
 /** how long a request waits for the first count of a partition, in ms */
 const FIRST_WAIT_MS = 1_000
 /**
- * How long a request waits for a partition that was counted before, in ms. The wait is short, so that a frozen node
- * doesn't keep clients from finding the next leader.
+ * How long a request waits for a new count of a partition that was counted before, in ms. After that, it uses the old
+ * count. The wait is short, so that a frozen node doesn't keep clients from finding the next leader.
  */
 const RECOUNT_WAIT_MS = 100
 

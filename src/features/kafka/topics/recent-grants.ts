@@ -19,8 +19,8 @@ type Needs<Name extends ApiName> = (request: RequestOf<Name>) => readonly [Right
 const onCluster = () => ['describe', null] as const
 
 /**
- * The APIs that need this wrapper. The other handlers wait for the catalog themselves, and have an error code that
- * makes clients retry.
+ * The APIs that need `withRecentGrants`. The handlers of the other APIs wait for the catalog themselves, and have an
+ * error code that makes clients retry.
  */
 const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
   DescribeTopicPartitions: ({ topics }) => ['find', topics],

@@ -22,7 +22,7 @@ export interface PartitionFacts {
   readonly isUp: (peer: string) => boolean
 }
 
-/** All lists have peer ids. */
+/** The replicas of a partition. All lists contain peer ids. */
 export interface Replicas {
   /**
    * The replicas in the order of their assignment, or with the leader first if there is no assignment. During a move,
@@ -61,7 +61,8 @@ function placedReplicas (facts: PartitionFacts): Replicas {
   const { shards, replication, leader, count, members, isUp } = facts
   const peers = shards.map(({ peerId }) => peerId)
   const leaders = leader == null ? [] : [leader]
-  // A segment that was opened while nodes were down may have too few shards. Monitors should see what is missing.
+  // A segment that was opened while nodes were down may have too few shards. Nodes that are down then fill up the list
+  // of replicas, so that monitors see that the partition is under-replicated.
   const down = members.map(({ peerId }) => peerId).filter(peer => !isUp(peer))
   const all = [...new Set([...leaders, ...peers, ...down])].slice(0, Math.max(peers.length, replication))
   if (count == null) {
@@ -92,7 +93,8 @@ function assignedReplicas (facts: PartitionFacts, assigned: readonly string[]): 
   const adding = assigned.filter(peer => !peers.includes(peer) || (isCopying && !hasHistory(peer)))
   const sources = isCopying ? count.nodes.map(({ peerId }) => peerId) : []
   const removing = [...new Set([...peers, ...sources])].filter(peer => !assigned.includes(peer))
-  // As in Kafka, the old replicas stay in sync until the move is over, as far as there are that many copies.
+  // As in Kafka, the old replicas stay in sync until the move is over, but the list of in-sync replicas is never longer
+  // than the counted number of copies.
   const remaining = removing.filter(peer => copiesOn(peer, facts) != null)
   const inSync = [...assigned.filter(hasAll), ...remaining].slice(0, Math.max(1, count?.copies ?? 0))
 

@@ -116,14 +116,17 @@ export async function knowsGrants (
   return await access.check(peer, right, { name }).then(() => true, (err: unknown) => !(err instanceof BusyError))
 }
 
-/** Returns partition 0 of a topic that the peer may find. Another node may just have created it. */
+/**
+ * Returns partition 0 of a topic that the peer may find. Catches up with the catalog first, because another node may
+ * just have created the topic.
+ */
 export async function awaitTopic (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream'>,
   peer: string,
   topic: string
 ): Promise<NamedStream> {
   const { access, catalog, catalogStream } = runtime
-  await access.check(peer, 'describe') // a client without permissions causes no further work
+  await access.check(peer, 'describe') // so that a client without permissions causes no further work
   await catalogStream.catchUp()
   const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
   if (!access.may(peer, 'find', whole == null ? { name: topic } : { stream: whole.stream })) {

@@ -113,9 +113,9 @@ export function settingsFor (
 }
 
 /**
- * Returns `max.message.bytes` for a topic that doesn't set it. Usually that is Kafka's default. Streams that Kafka
- * clients create allow the largest blocks, because the config limits batches while they are still compressed. Any other
- * block size was chosen by a native client, and then limits batches too.
+ * Returns `max.message.bytes` for a topic that doesn't set it. Usually that is Kafka's default. This includes the
+ * streams that Kafka clients create, which all allow the largest blocks, because a compressed batch may unpack to a
+ * large record. If a native client has chosen any other `blockBytesMax`, that size is returned instead.
  */
 export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockBytesMax'>): number {
   return blockBytesMax == null || blockBytesMax === LARGE_BLOCK_BYTES_MAX

@@ -29,7 +29,7 @@ export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
     topics.map(topic => ({ ...topic, name: nameOfId(catalog, topic.topicId) }))
   const results = <P>(name: string, partitions: readonly P[] = []): readonly P[] =>
     isUnknownId(name) ? partitions.map(one => ({ ...one, errorCode: KAFKA.unknownTopicId })) : partitions
-  // another node may just have created a topic
+  // Another node may just have created a topic, so an unknown id makes this node catch up with the catalog.
   const awaitIds = async (topics: readonly Identified[], { peer }: Session): Promise<boolean> =>
     await awaitPartitions(
       runtime,

@@ -9,7 +9,7 @@ import type { CatalogActor } from '../../../cluster/catalog.js'
 export interface TopicPolicy {
   /** most bytes of a batch as it is sent */
   readonly batchBytesMax: number
-  /** how far a record's time may be before and after the node's, in ms */
+  /** how far a record's timestamp may be before and after this node's clock, in ms */
   readonly beforeMsMax: number
   readonly afterMsMax: number
   /** true if Kafka clients get the time of a record's append instead of the producer's timestamp */

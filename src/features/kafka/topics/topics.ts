@@ -7,8 +7,8 @@ import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 const TOPIC_NAME = /^[\w.-]{1,249}$/
 const TOPIC_ID_BYTES = 16
 /**
- * Kafka's internal topics, which clients can't create. A monitor would take an empty topic of such a name to mean that
- * all is well.
+ * Kafka's internal topics, which clients can't create. They are refused because a monitoring tool would read an empty
+ * topic of such a name, and wrongly conclude that all is well.
  */
 const RESERVED = ['__cluster_metadata', '__consumer_offsets', '__share_group_state', '__transaction_state']
 

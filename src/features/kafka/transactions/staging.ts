@@ -18,8 +18,8 @@ import type { Session } from '../session.js'
 import type { IdsRuntime } from './transactional-ids.js'
 
 /**
- * A call takes no further frame once it has this many bytes. Even with its last frame, it then stays below the
- * protocol's limit.
+ * A call to a coordinator takes no further frame once it has this many bytes. This leaves enough space for its last
+ * frame below the protocol's limit for a message.
  */
 const CALL_BYTES = 3 * 1024 * 1024
 /** the bytes that each frame adds to a call, besides its own bytes */
@@ -57,7 +57,8 @@ export class Staging {
   }
 
   /**
-   * Stages a batch after the connection's earlier ones. Resolves with a lower bound for the offset that it will get.
+   * Stages a batch (stores it at its transaction's coordinator) after the connection's earlier batches. Resolves with a
+   * lower bound for the offset that it will get.
    *
    * @throws {KafkaError} {@link QuotaError}
    */

@@ -22,14 +22,17 @@ import type { Handlers, Session } from '../session.js'
 import type { IdsRuntime } from './transactional-ids.js'
 
 /**
- * How long EndTxn waits for the records to be written, in ms. After that, it reports success because the commit is
- * decided.
+ * How long EndTxn waits for the records to be written, in ms. After that, it reports success anyway, because the commit
+ * is decided and the records will be written later.
  */
 const WRITTEN_WAIT_MS = 5_000
-/** how long an id's next request waits for the records of its previous transaction to be written, in ms */
+/**
+ * How long the next request of a transactional id waits for the records of its previous transaction to be written, in
+ * ms.
+ */
 const NEXT_WAIT_MS = 2_000
 const DENIED: readonly number[] = [KAFKA.topicAuthorizationFailed, KAFKA.groupAuthorizationFailed]
-/** Kafka's names for the states of an id, of which only some occur here */
+/** Kafka's names for the states of a transactional id, of which only some occur here */
 const STATES = [
   'Empty',
   'Ongoing',
@@ -203,8 +206,9 @@ export class TransactionalProducers {
   }
 
   /**
-   * Checks the producer's epoch, and then its connection. In the other order, a fenced producer's request could make
-   * its successor's connection look old.
+   * Checks the producer's epoch, and then its connection. In the other order, a fenced producer's request would be
+   * recorded as the id's latest request, and `ConnectionRule` would then refuse the older connection of the producer
+   * that has replaced it.
    */
   #checkSender (request: ProducerRequest, session: Session, coordinator: Coordinating, state: TransactionState): void {
     state.checkProducer(request)

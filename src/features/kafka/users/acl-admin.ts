@@ -126,7 +126,8 @@ async function create (
         if (!delegation.mayChange()) {
           throw delegation.refusal()
         }
-        // without its DENY, an ALLOW of the same request would allow more than was meant
+        // A request with a DENY is refused as a whole. Without the DENY, an ALLOW of the same request would allow more
+        // than was meant.
         if (hasDeny) {
           throw invalid('DENY is not supported, so no ACL of this request was created. Allow narrower prefixes instead')
         }

@@ -13,9 +13,12 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 import type { Logins } from './logins.js'
 
-/** A change counts as at least this size, so that no client uses up the commands that the catalog allows a node. */
+/**
+ * A change counts as at least this many bytes against the client's quota. The catalog limits how many commands each
+ * node may submit, and one client must not use up that limit with small changes.
+ */
 const CHANGE_BYTES_MIN = 2_560
-/** more than a signature and its author add to a command */
+/** an upper bound for the bytes that the node's signature and peer id add to a command */
 const SIGNED_BYTES = 1_024
 const NO_NONCE = '0'.repeat(32)
 
@@ -71,7 +74,10 @@ export class Delegation {
     return pattern == null ? !this.#ofClient.isEmpty : this.#ofClient.covers(pattern)
   }
 
-  /** Like `mayChange`, for listing. Observers may read the catalog, which contains everything. */
+  /**
+   * Works like `mayChange`, but for listing ACLs and users. An observer may list everything, because observers can read
+   * the catalog anyway.
+   */
   maySee (pattern?: string): boolean {
     return this.mayChange(pattern) || this.#runtime.access.may(this.#peer, 'observe')
   }

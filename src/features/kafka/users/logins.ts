@@ -103,7 +103,7 @@ export class Logins {
   }
 
   #certified (socket: TLSSocket): Identity | undefined {
-    // A resumed TLS session may count as authorized without a certificate, so the certificate itself is checked.
+    // A resumed TLS session may count as authorized without a certificate, so this first checks that there is one.
     const { raw, valid_to: validTo } = socket.getPeerCertificate() ?? {}
     if (raw == null) {
       return undefined

@@ -22,7 +22,9 @@ import type { Exchange, Identity } from './mechanism.js'
  * and address.
  */
 export const WRONG_PASSWORD_MS = 1_000
-/** the most password hashes that are computed concurrently. The node's files need the other threads of the pool */
+/**
+ * The most password hashes that are computed concurrently. The other threads of Node.js's pool stay free for file I/O.
+ */
 const DERIVATIONS_MAX = 2
 /** how long a login waits for the catalog, in ms */
 const CATALOG_WAIT_MS = 2_000
@@ -43,7 +45,7 @@ export class Passwords {
   readonly #derivations = new PQueue({ concurrency: DERIVATIONS_MAX })
   /** the number of password hashes that are waiting or being computed, by the client's address */
   readonly #deriving = new Map<string, number>()
-  /** the last waiting attempt, by name and address */
+  /** the login attempt that was queued last, by user name and client address. The next attempt waits for it */
   readonly #attempts = new Map<string, Promise<unknown>>()
 
   constructor (runtime: PasswordsRuntime) {
@@ -155,8 +157,8 @@ export class Passwords {
   }
 
   /**
-   * Catches up with the catalog, and returns false if that fails. It does so for known users too, so that the time
-   * doesn't reveal whether a user exists.
+   * Catches up with the catalog, and returns false if that fails. Logins call this for known users too, so that the
+   * time doesn't reveal whether a user exists.
    */
   async #isCurrent (): Promise<boolean> {
     const { catalogStream, clock } = this.#runtime

@@ -17,7 +17,10 @@ import type { Exchange } from './mechanism.js'
 const ALGORITHMS = [...['RS', 'PS', 'ES'].flatMap(kind => [256, 384, 512].map(bits => kind + bits)), 'EdDSA', 'Ed25519']
 /** how far the issuer's clock may be ahead, in s, as in Kafka */
 const SKEW_SECONDS = 30
-/** the shortest time between two downloads of the issuer's keys, which tokens with an unknown key trigger, in ms */
+/**
+ * The shortest time between two downloads of the issuer's keys, in ms. Each token with an unknown key would otherwise
+ * cause a download.
+ */
 const REFETCH_MS = 5_000
 const SEPARATOR = '\u0001'
 

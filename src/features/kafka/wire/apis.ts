@@ -111,7 +111,7 @@ export type ApiOf<Name extends ApiName> = Api<
   ByName[Name]['request']['fields'],
   ByName[Name]['response']['fields']
 >
-/** A request has every field: one that its version lacks has its default. */
+/** A request has every field: a field that the request's version lacks has its default. */
 export type RequestOf<Name extends ApiName> = Decoded<ByName[Name]['request']['fields']>
 /** A response may omit any field, and may have fields that its version lacks. */
 export type ResponseOf<Name extends ApiName> = Encodable<ByName[Name]['response']['fields']>

@@ -71,11 +71,14 @@ const ZSTD_FROM = 7
 
 /** most bytes that a block needs besides those of its record in the batch */
 const BLOCK_EXTRA_BYTES = 64
-/** the size at which a batch of survivors ends. It is small, so that even a small response can hold several batches */
+/**
+ * The size at which a batch of survivors (the records that a compaction has kept) ends. It is small, so that even a
+ * small response can hold several batches.
+ */
 const SURVIVORS_BATCH_BYTES = 16 * 1024
 /**
  * A frame's size times this factor is nearly always enough for its batch. A batch encodes lengths as zigzag varints,
- * which may take one more byte each, but it omits the salts of the blocks.
+ * which may take one more byte each than in a frame. On the other hand, it omits the salts of the blocks.
  */
 const GROWTH_MAX = 1.02
 
@@ -86,7 +89,9 @@ export interface BatchProducer {
   readonly sequence: number
 }
 
-/** The offsets `[from, to)` of a batch whose records are all gone, and its time; -1 if that isn't known. */
+/**
+ * The offsets `[from, to)` of a batch whose records are all gone, and its time in ms. The time is -1 if it isn't known.
+ */
 export interface Emptied {
   readonly from: number
   readonly to: number
@@ -177,7 +182,8 @@ export interface FramesOptions {
   /** the sequence of the first record; 0 if the records aren't numbered */
   readonly sequence: Sequence
   /**
-   * If true, a zstd batch's compressed bytes are kept as the frame's pack, so that they needn't be compressed again.
+   * If true, a zstd batch's compressed bytes are kept as the frame's pack (its compressed form), so that the records
+   * needn't be compressed again.
    *
    * @default false
    */
@@ -206,7 +212,10 @@ export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
   return frames
 }
 
-/** where the addon continues: the number of the next record, its offset, and the offset of its block */
+/**
+ * Where the addon continues its conversion: the index of the next record, its position in the batch's records, and its
+ * block's position in the frame.
+ */
 const PROGRESS = new Uint32Array(3)
 /**
  * Converts records to frames with the native addon. Returns undefined if there is no addon, or if a record is invalid
@@ -385,9 +394,9 @@ export function convertEach (frame: Frame, content: Content): Uint8Array {
 }
 
 /**
- * Returns one batch with the survivors from an index on, and the index of the first survivor that isn't in it. The
- * batch's offsets end with its last record. Some clients take their next offset from the batch's header and others from
- * its last record, so the two must agree.
+ * Converts survivors (the records that a compaction has kept) to one batch, starting at the index `from`. Returns the
+ * batch, and the index of the first survivor that isn't in it. The batch's offsets end with its last record. Some
+ * clients take their next offset from the batch's header and others from its last record, so the two must agree.
  */
 export function batchOfSurvivors (
   survivors: readonly Survivor[],

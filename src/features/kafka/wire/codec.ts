@@ -233,7 +233,8 @@ class Writer {
   }
 
   structure ({ fields, untagged, tagged }: Struct, message: Readonly<Message>): void {
-    // the compiler misses a misspelled field in an object that is spread, or returned by a callback
+    // The compiler misses a misspelled field in an object that is spread, or returned by a callback. So the names are
+    // checked here.
     for (const name in message) {
       if (!Object.hasOwn(fields, name)) {
         throw new TypeError(`A ${this.#api} response has the field ${name}, which is not declared there`)

@@ -18,7 +18,10 @@ const CODECS: ReadonlyArray<((bytes: Uint8Array) => Uint8Array) | undefined> = [
   bytes => checked('zstd', decompressZstd(bytes, UNPACKED_BYTES_MAX))
 ]
 
-/** the Java client's snappy format: this, two versions, and then blocks, each after its length */
+/**
+ * The magic bytes of the Java client's snappy format. They are followed by two version numbers, and then by blocks,
+ * each preceded by its length.
+ */
 const SNAPPY_BLOCKS = Buffer.from([0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0])
 const SNAPPY_HEADER_BYTES = 16
 /** A snappy block begins with its decompressed length, as a varint of up to this many bytes. */

@@ -10,7 +10,8 @@ const PROGRAM_SIZE_MAX = 4096
 
 /** Compiles a client's regular expression. @throws {KafkaError} if it is invalid or too large */
 export function compile (pattern: string): RE2JS {
-  // RE2JS can take long to compile such an expression, before its size can be checked.
+  // RE2JS can take long to compile an expression that ignores case and has characters beyond ASCII. Its size can only
+  // be checked afterwards, so such an expression is refused here.
   if (/\(\?[a-zA-Z-]*i/.test(pattern) && /[^ -~]|\\[pP]|\\x\{/.test(pattern)) {
     throw new KafkaError(KAFKA.invalidRegularExpression, 'A regular expression that ignores case may only match ASCII')
   }

@@ -156,7 +156,7 @@ function structOf<F extends Fields> (fields: F): Struct<F> {
   }
 }
 
-/** Parses a range. Without one, it returns a range that has no version. */
+/** Parses a range. For undefined, it returns a range that contains no version. */
 function rangeOf (versions: Versions | undefined): VersionRange {
   if (versions == null) {
     return { min: Infinity, max: Infinity }

@@ -104,8 +104,8 @@ export class PasswordVault {
   }
 
   /**
-   * Returns a verifier for a user that doesn't exist, which no password matches. Its salt is the same on all nodes, as
-   * that of a real user is.
+   * Returns a verifier for a user that doesn't exist, which no password matches. Its salt is the same on all nodes,
+   * like a real user's salt, so that comparing the nodes' answers doesn't reveal whether the user exists.
    */
   invent (user: string, mechanism: ScramNumber): Verifier {
     const noKey = new Uint8Array(SCRAM[mechanism].bytes)

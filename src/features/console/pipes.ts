@@ -14,13 +14,13 @@ import type { Clock } from '../../base/clock.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 
 /**
- * The most pipes that may be open. A page needs one pipe for each node. Beyond this limit, the address with the most
- * pipes loses its oldest pipe.
+ * The most pipes that may be open. A pipe connects one WebSocket of the page to the port of one node. A page needs one
+ * pipe for each node. Beyond this limit, the address with the most pipes loses its oldest pipe.
  */
 export const PIPES_MAX = 256
 /**
- * The most pipes that one address may open per second. The nodes can't apply this limit, because to them all pipes come
- * from this machine.
+ * The most pipes that one IP address may open per second. The nodes can't apply this limit, because to them all pipes
+ * come from this machine.
  */
 const PIPES_PER_SECOND = 50
 const CONNECT_TIMEOUT_MS = 3_000
@@ -98,7 +98,7 @@ export class Pipes {
 
 function refuse (socket: Duplex, status: string): void {
   socket.end(`HTTP/1.1 ${status}\r\nconnection: close\r\ncontent-length: 0\r\n\r\n`, () => {
-    socket.destroy() // the client may never close its side
+    socket.destroy() // the client may never close its side, so the socket is destroyed
   })
 }
 

@@ -55,11 +55,14 @@ interface ServedFile {
   zipped: Promise<Uint8Array> | undefined
 }
 
-/** the most HTTP connections, not counting WebSockets. A browser opens six */
+/** the most HTTP connections that the server keeps open, not counting WebSockets. One browser opens six */
 export const HTTP_CONNECTIONS_MAX = 1_024
-/** how long a new connection may stay silent, in ms. Browsers connect a few seconds before they send a request */
+/** how long a new connection may stay silent, in ms. Browsers may connect a few seconds before their first request */
 const FIRST_BYTE_TIMEOUT_MS = 10_000
-/** the longest time between two requests, in ms, which includes sending the largest file over a slow link */
+/**
+ * How long a connection may stay open without a new request, in ms. This time includes sending the previous response,
+ * so it must be enough for the largest file over a slow link.
+ */
 const REQUEST_TIMEOUT_MS = 120_000
 /** a placeholder origin, against which the path of a request is parsed as a URL */
 const BASE = 'http://console'
@@ -93,7 +96,10 @@ export class ConsoleSite {
   readonly #options: SiteOptions
   readonly #server: Server
   readonly #pipes: Pipes
-  /** Closes idle connections. Anyone can send a request, so a request only restarts its connection's timeout. */
+  /**
+   * Closes idle connections. A request doesn't exempt its connection from this, because anyone can send a request. It
+   * only restarts the connection's timeout.
+   */
   readonly #silent = new SilentConnections({
     most: HTTP_CONNECTIONS_MAX,
     firstByteMs: FIRST_BYTE_TIMEOUT_MS,
@@ -127,7 +133,7 @@ export class ConsoleSite {
   /**
    * Starts to serve. Returns the port.
    *
-   * @param port - 0: any free one
+   * @param port - the port to listen on, or 0 for any free port
    * @throws {InvalidArgumentError} if the port can't be used, or there is no page in the directory
    */
   async listen (port: number, host: string | undefined): Promise<number> {
@@ -268,7 +274,10 @@ async function filesIn (folder: string): Promise<Map<string, ServedFile>> {
   )
 }
 
-/** The page runs only its own scripts, connects only to this server, and can't be part of another page. */
+/**
+ * Returns the security headers of every response. With them, the page runs only its own scripts, connects only to this
+ * server, and can't be embedded in another page.
+ */
 function headersFor (host: string): Record<string, string> {
   return {
     'content-security-policy': [

@@ -48,7 +48,8 @@ function rulesOf (service: NodeTransactionService): StreamRules {
       const result = await apply()
       const change = asked.type === 'settings' && !asked.isDryRun ? asked.change : {}
       if (change.placedKeys === true && partitions != null) {
-        // The client next checks all keys of the stream, so pending transactions have to write theirs first.
+        // The client next checks all keys of the stream, so the records of unfinished transactions have to be written
+        // first.
         await service.drain(stream)
       } else if (
         ['compact', 'segmentBytes', 'blockBytesMax', 'keyIndex', 'placedKeys'].some(setting => setting in change)
@@ -58,7 +59,8 @@ function rulesOf (service: NodeTransactionService): StreamRules {
 
       return result
     },
-    // A coordinator may trim its stream anywhere, because only it knows what is still staged.
+    // A coordinator may trim its stream anywhere, because only the coordinator knows which records its transactions
+    // still need.
     allowance: async ({ descriptor }) =>
       kindOf(descriptor.settings.name).name === 'coordinator' ? { trimBefore: Infinity } : {},
     checkGrowth: async stream => await service.checkGrowth(stream),

@@ -186,17 +186,17 @@ export class Transaction {
     return undefined
   }
 
-  /** Tells the members that their blocks are done. @internal */
+  /** Tells the group's members that the transaction has acknowledged their blocks. @internal */
   settle (): void {
     const deliveries = [...this.#deliveries.keys()]
     for (const holder of new Set(deliveries.map(({ holder }) => holder))) {
       holder.settle(deliveries.filter(delivery => delivery.holder === holder), 'done').catch(() => {
-        // the group already has the acknowledgement
+        // A failure does no harm, because the commit has already acknowledged the blocks in the group.
       })
     }
   }
 
-  /** Looks for the added partitions of a stream. @internal */
+  /** Makes the handles of a stream learn of the partitions that were added to it. @internal */
   async refresh ({ stream: id, partitions }: PartitionsChangedError, signal: AbortSignal): Promise<void> {
     const handles = [...new Set(this.#appended.map(({ stream }) => stream))].filter(({ all }) =>
       all.some(each => each.id === id)
@@ -205,8 +205,9 @@ export class Transaction {
   }
 
   /**
-   * Groups the records by the partitions that they go to. First waits until each stream's partitions are sealed with
-   * the partition count that its handle knows.
+   * Groups the records by the partitions that they go to. After partitions were added to a stream, this first waits
+   * until its older partitions have sealed a segment with the new count, so that no record overtakes an earlier record
+   * with the same key.
    *
    * @param random - a number from 0 to below 1, which chooses the partition of records without a key
    * @internal

@@ -32,13 +32,22 @@ import type { CallLimits } from '../../../client/routing/router.js'
 import type { DialerOf } from '../../../protocols/wire/calls.js'
 
 /**
- * The most transactions that a client sends concurrently. Each uses a name of its own, and further transactions wait.
+ * The most transactions that a client sends concurrently. Further transactions wait. Each running transaction uses a
+ * name of its own, by which the coordinator recognizes a repeated call.
  */
 const NAMES_MAX = 16
-/** how long a result of `nextTransaction` is reused, in ms. A coordinator remembers a transaction far longer */
+/**
+ * How long the client reuses a mark, in ms. A mark is the coordinator's next transaction number, as `nextTransaction`
+ * returns it. The client sends it with each commit, so that the coordinator can tell whether it may have forgotten an
+ * earlier attempt of that commit. A mark that is too old could make the coordinator refuse the commit. This age is
+ * safe, because a coordinator remembers transactions for at least an hour.
+ */
 const MARK_MS = 60_000
 
-/** the refusals that every attempt would get, including an earlier attempt that is still on its way */
+/**
+ * The errors that every attempt at a commit would get, including an earlier attempt that is still on its way. After
+ * such an error, the transaction is certainly not committed.
+ */
 const FINAL = [InvalidArgumentError, LeaseLostError, MalformedRecordError, StreamLockedError, TooLargeError]
 
 const OPTIONS = {
@@ -94,8 +103,9 @@ export class Transactions {
   readonly #idle: Name[] = []
   readonly #coordinators = new Map<number, StreamId>()
   /**
-   * For each coordinator, a number that is at most that of any transaction sent from now on. It lets the coordinator
-   * tell whether it may have forgotten an earlier attempt.
+   * For each coordinator, a lower bound for the numbers that it will give to transactions from now on. The client sends
+   * this mark with each commit. The coordinator compares it with the highest number that it has forgotten, to tell
+   * whether it may have forgotten an earlier attempt of that commit.
    */
   readonly #marks = new Map<StreamId, { readonly since: TransactionNumber, readonly atMs: number }>()
   /** the number of the coordinator that this client uses for transactions without acknowledgements */

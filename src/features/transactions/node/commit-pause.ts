@@ -43,13 +43,13 @@ export class CommitPause {
     return this.#running.size > 0
   }
 
-  /** Counts a decision. */
+  /** Counts the decision to commit a transaction, and records which streams that transaction changes. */
   note (touched: readonly string[]): void {
     const last = { count: ++this.#count, atMs: this.#clock.nowMs() }
     touched.forEach(stream => this.#touched.set(stream, last))
     if (this.#touched.size > TOUCHED_MAX) {
       this.#touched.clear()
-      this.#load = undefined // The next answer gets a new id, so that no backup relies on what was just forgotten.
+      this.#load = undefined // `decisions` then returns a new `load`, which tells a backup that the list has gaps.
     }
   }
 

@@ -12,7 +12,7 @@ import type { TargetFormat } from '../protocol/transaction.pb.js'
 import type { FrameToStage, Now, TransactionState } from '../rules/transaction-state.js'
 
 const KNOWN_MAX = 16_384
-/** how long an answer is used, in ms: a stream's settings may change */
+/** how long the format that a target's master has reported is reused, in ms. The target's settings may change */
 const KNOWN_MS = 5_000
 
 interface Coordinator {
@@ -38,11 +38,11 @@ export class CoordinatorTargets {
   readonly codecs = lruCache<StreamId, Codec>(KNOWN_MAX)
   readonly #coordinator: Coordinator
   readonly #masters: Masters
-  /** the frames that are charged, and not staged yet */
+  /** the frames that are already charged to their target's storage quota, but aren't staged yet */
   readonly #coming = new Set<{ readonly target: StreamId, readonly bytes: number }>()
   /** the targets whose masters currently count staged bytes of this coordinator */
   readonly #charged = new Set<StreamId>()
-  /** the targets to which a report is under way */
+  /** the targets whose masters are just being told how many bytes are staged for them */
   readonly #reporting = new Set<StreamId>()
   readonly #known = lruCache<StreamId, { readonly format: Promise<TargetFormat>, readonly atMs: number }>(KNOWN_MAX)
 
@@ -112,7 +112,7 @@ export class CoordinatorTargets {
       const reporting = this.#reporting.has(target) ? undefined : this.#charge(target, 0)
       if (reporting != null) {
         this.#reporting.add(target)
-        reporting.catch(() => {/* the last report expires */}).finally(() => this.#reporting.delete(target))
+        reporting.catch(() => {/* an old report expires anyway */}).finally(() => this.#reporting.delete(target))
       }
     }
   }

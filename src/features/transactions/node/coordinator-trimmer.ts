@@ -12,11 +12,11 @@ import type { TransactionCoordinator } from './transaction-coordinator.js'
 
 /** how many bytes are written between two trims. Each trim seals a segment, so trims should be rare */
 const TRIM_EVERY_BYTES = 256 * 1024 * 1024
-/** how long the stream may keep records that are no longer staged, such as aborted ones, in ms */
+/** how long the stream may keep records that no transaction needs, such as those of aborted transactions, in ms */
 const CLEAN_EVERY_MS = 3_600_000
 /**
- * Limits the rate of cleaning, which copies everything that is staged. Each cleaning is followed by a pause that keeps
- * this rate.
+ * Limits the rate of cleaning. To clean its stream, a coordinator copies everything that is still staged to a new
+ * segment, and trims the older segments. Each cleaning is followed by a pause that is long enough to keep this rate.
  */
 const COPIED_BYTES_PER_MS = 16 * 1024
 /** how often cleaning checks whether a transaction that it waits for is stuck, in ms */
@@ -68,8 +68,8 @@ export class CoordinatorTrimmer {
   }
 
   /**
-   * True if the last cleaning had to leave out a stream, and no stuck transaction has records for that stream any
-   * longer.
+   * True if the stream should be cleaned again: the last cleaning had to keep the staged records for a target, because
+   * their transaction couldn't be written, and no such stuck transaction has records for that target now.
    */
   get isReleased (): boolean {
     const coordinator = this.#coordinator

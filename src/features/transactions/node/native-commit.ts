@@ -36,7 +36,7 @@ const WAIT_MS = 5_000
 const REPEAT_AFTER_MS = 50
 /** most bytes that a block takes in a frame besides its data: its length and its salt */
 const BLOCK_EXTRA_BYTES = 36
-/** the most extra bytes of a block that fills a frame alone */
+/** most bytes that a block takes besides its data if it is the only block of its frame */
 const LARGE_BLOCK_EXTRA_BYTES = 20
 
 export interface NativeCommitOptions {
@@ -50,7 +50,8 @@ export interface NativeCommitOptions {
 }
 
 /**
- * Decides a transaction unless the call is a repeat, and resolves with its targets' ends once it is written.
+ * Commits a transaction, unless the call repeats an earlier call. Once the records are written, resolves with the end
+ * of each stream that they went to.
  *
  * @throws {DeadlineError} if that takes long: the client repeats the call
  * @throws {BusyError} if the coordinator can't decide it now
@@ -95,7 +96,8 @@ export async function commitNative (
     )
   }
 
-  // A repeat may name any stream without being checked, so an end is only looked up if the peer may find the stream.
+  // The streams that a repeated call names aren't checked, so a stream's end is only looked up if the peer may find
+  // that stream.
   return await Promise.all(
     request.targets.map(async ({ stream }) =>
       ends.get(stream) ?? (options.access.may(peer, 'find', { stream }) ? await endOf(stream, options) : 0)
@@ -165,7 +167,8 @@ async function commit (frames: readonly FrameToStage[], call: Call, options: Nat
 
 /**
  * Checks that a target is neither locked nor has more partitions than the client knew. Nothing may be awaited between
- * this check and the decision, because a lock or a fence only waits for transactions that are already decided.
+ * this check and the decision, because locking a stream and adding partitions only wait for transactions that are
+ * already decided.
  */
 function checkStillOpen (
   { stream, partitions }: TargetRecords,
@@ -210,7 +213,7 @@ async function checkGroup (
   }
 }
 
-/** Checks the records for one target as its master would, and packs them. */
+/** Checks the records for one target as its master would, and puts them into frames. */
 async function framesOf (
   { stream: target, records }: TargetRecords,
   { peer, coordinator }: Call,

@@ -3,7 +3,7 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 export class ReservedBlocks {
-  /** each resolves when its block is released */
+  /** for each group and reserved block, a promise that resolves when the block is released */
   readonly #byGroup = new Map<StreamId, Map<Height, Promise<void>>>()
 
   /** Returns what to wait for before these blocks can be reserved; undefined if all are free. */

@@ -58,13 +58,14 @@ async function stageBatch (
   catalog: Catalog
 ): Promise<number> {
   const frame = parseFrame(bytes)
-  // copied, because a view would keep the whole request in the cache
+  // The bytes are copied, because a view of them would keep the whole request in memory while the frame is cached.
   const staged = { target, count: frame.count, bytes: new Uint8Array(bytes) }
   const isRemoved = (stream: StreamId): boolean => catalog.whyGone(stream) != null
   const { before, isRepeat } = coordinator.state.stage({ id, producer }, sequence, staged, coordinator.now, isRemoved)
   coordinator.targets.codecs.set(target, codec ?? Codec.none)
   const hasRecords = catalog.byStream(target)?.genesis.descriptor.settings.content === 'records'
-  // A client that has given up on a batch may reuse its sequences for other records.
+  // A client that has given up on a batch may reuse its sequences for other records. So a repeat must also have the
+  // same records.
   if (isRepeat && !await hasSameRecords({ id, target, before, frame, hasRecords }, coordinator)) {
     throw new Refusal('outOfOrder', `The transaction has other records with sequence ${sequence}`)
   }

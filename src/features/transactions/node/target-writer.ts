@@ -15,7 +15,7 @@ import type { StagedBatch } from '../rules/unfinished.js'
 /** after this time without an acknowledgement, the writer reports the error and starts again, in ms */
 const DEADLINE_MS = 10_000
 const RETRY_MS_MAX = 2_000
-/** the most unacknowledged bytes. This equals a node's window for appends, so more would only wait in memory */
+/** the most unacknowledged bytes. A node accepts no more from one writer at a time, so more would only wait here */
 const IN_FLIGHT_BYTES = 2 * 1024 * 1024
 
 /** The records of one transaction for the target. */
@@ -41,7 +41,10 @@ export interface TargetWriterOptions {
   readonly read: (key: string) => Promise<Uint8Array | undefined>
   /** returns the codec with which the target's records arrive */
   readonly codec: () => Codec | undefined
-  /** resolves if this coordinator has issued the sequence, and rejects if it is certain that no coordinator has */
+  /**
+   * Checks the target's last sequence. Resolves if this coordinator has issued that sequence, and rejects if it is
+   * certain that no coordinator has.
+   */
   readonly checkIssued: (sequence: Sequence) => Promise<void>
   /** returns the error of a target that was removed */
   readonly whyGone: () => Error | undefined
@@ -158,7 +161,8 @@ export class TargetWriter {
       { producerName: coordinatorProducerName(producer), producer: fromHex(producer), deadlineMs: DEADLINE_MS },
       signal
     )
-    // If the target's last sequence were forged, all records up to that sequence would wrongly count as written.
+    // If the target's last sequence were forged, all records up to that sequence would wrongly count as written. So it
+    // is checked that the coordinator has issued that sequence.
     await this.#options.checkIssued(writer.last)
     signal.throwIfAborted()
 

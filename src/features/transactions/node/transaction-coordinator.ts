@@ -167,8 +167,8 @@ export class TransactionCoordinator implements Coordinating {
       this.signal.throwIfAborted()
       return await work(this.state)
     } catch (err) {
-      // A refusal may be due to what a newer coordinator has done during the request, so an earlier write proves
-      // nothing.
+      // An error may be caused by something that a newer coordinator has done during the request. So a write that began
+      // before the error doesn't prove that this coordinator had the newest state.
       before = this.#written
       throw err
     } finally {
@@ -326,8 +326,8 @@ export class TransactionCoordinator implements Coordinating {
   }
 
   /**
-   * Moves the positions of a transaction's groups, and then makes its id idle. Call it only after the transaction's
-   * records are written.
+   * Commits a transaction's offsets or acknowledgements in their groups, and then ends the transaction. Call it only
+   * after the transaction's records are written.
    */
   async #finish (transaction: Unfinished): Promise<void> {
     const { catalog, counters, findStream } = this.#options

@@ -71,11 +71,14 @@ const CACHED_EXTRA_BYTES = 1024
 /** the size of the blocks in a coordinator's log. A larger frame gets a block of its own */
 const BLOCK_BYTES = 512 * 1024
 /**
- * How far the log may grow before it rewrites its live values. This is large enough that the frames of short
- * transactions are never rewritten.
+ * How far a coordinator's log may grow before the log copies the values that are still needed to its end. This is large
+ * enough that the frames of short transactions are never copied.
  */
 const SLACK_BYTES = 16 * 1024 * 1024
-/** the time limit for loading a coordinator, which may have to read several times as much as it can stage */
+/**
+ * The time limit for loading a coordinator, in ms. It is long, because the log may be several times as large as the
+ * most bytes that a coordinator can stage.
+ */
 const LOAD_TIMEOUT_MS = 10 * 60_000
 /**
  * How long a call waits for a coordinator to load, or for transactions to be written, in ms. After that, the caller
@@ -113,11 +116,11 @@ export class NodeTransactionService implements TransactionService {
   readonly #trimmers = new WeakMap<TransactionCoordinator, CoordinatorTrimmer>()
   /** the streams whose coordinators are being loaded or trimmed in the background */
   readonly #maintaining = new Set<StreamId>()
-  /** the streams of which this node has begun a lock that isn't complete */
+  /** the streams that this node has begun to lock, and that aren't locked yet */
   readonly #locking = new Set<StreamId>()
   /**
-   * The announcements of new partition counts, by stream and count. All partitions of a stream on this node share one
-   * announcement.
+   * The calls that tell all coordinators a stream's new partition count, by stream and count. All partitions of a
+   * stream on this node wait for the same call.
    */
   readonly #fences = lruCache<string, Promise<void>>(FENCES_KEPT)
   readonly #stopping = new AbortController()
@@ -273,8 +276,8 @@ export class NodeTransactionService implements TransactionService {
   async closeTarget (request: CloseTargetRequest, peer: string): Promise<void> {
     const { coordinator: stream, target, partitions, reopens } = request
     const coordinator = await this.coordinator(stream, peer)
-    // An unknown stream counts as a partition, because this node's catalog may lack a stream that an earlier
-    // coordinator knew.
+    // To be safe, an unknown stream counts as one of the target's partitions, because this node's catalog may lack a
+    // stream that an earlier coordinator knew.
     const isPartition = (id: StreamId): boolean => (this.#wholeOf(id) ?? target) === target
     coordinator.targets.forget(target)
     const decided = await coordinator.answer(state =>
@@ -287,8 +290,8 @@ export class NodeTransactionService implements TransactionService {
         throw new BusyError(`The committed transaction of ${idOfKey(key)} is still being written`, REPEAT_AFTER_MS)
       }
     }
-    // The completions must be stored before the lock. Otherwise, the next coordinator would try to write them to the
-    // locked stream again.
+    // Before the target is locked, the log must show that these transactions are finished. Otherwise, the next
+    // coordinator would try to write their records again, to the locked stream.
     await coordinator.save()
   }
 
@@ -385,8 +388,8 @@ export class NodeTransactionService implements TransactionService {
   }
 
   /**
-   * Makes the coordinators ask for a stream's format again. A coordinator that misses this call asks again within a few
-   * seconds anyway.
+   * Makes the coordinators ask again which sizes and keys a stream accepts. A coordinator that misses this call asks
+   * again within a few seconds anyway.
    */
   async formatChanged (target: StreamId): Promise<void> {
     const { clock, logger } = this.#options

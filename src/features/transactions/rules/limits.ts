@@ -1,7 +1,7 @@
 /** The limits of transactions. */
 import { BLOCK_BYTES_MAX } from '../../../chain/index.js'
 
-/** what a block takes in its target besides what it takes when it is staged */
+/** the additional bytes that a staged block may need in its target, where it gets a sequence */
 const SEQUENCE_BYTES = 8
 /** the most bytes of a native transaction's records, which are sent in one request */
 export const COMMIT_BYTES_MAX = 4 * 1024 * 1024
@@ -16,7 +16,8 @@ export const COORDINATOR_BYTES = {
 /** least bytes that a staged frame counts as, because each also takes memory */
 export const BATCH_BYTES_MIN = 4096
 /**
- * The limits for the number of ids at one coordinator. They are high because Flink uses a new id for each checkpoint.
+ * The limits for the number of transactional ids and native clients' names that one coordinator remembers. They are
+ * high because Flink uses a new id for each checkpoint.
  */
 export const COORDINATOR_IDS = { shared: 100_000, reserve: 10_000, reservePerUser: 100 }
 export const ID_BYTES_MAX = 255

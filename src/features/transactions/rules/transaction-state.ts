@@ -3,8 +3,9 @@
  * it. The changes are ordered so that the stored state is valid after any prefix of them. The caller writes the
  * changes, and answers only once they are committed.
  *
- * An id has one transaction at a time. The transaction is `open` while it stages records, and `decided` from its commit
- * until everything is written. A method that refuses a request throws a {@link Refusal}.
+ * An id is a Kafka producer's transactional id, or a name that a native client has chosen. An id has one transaction at
+ * a time. The transaction is `open` while it stages records, and `decided` from its commit until everything is written.
+ * A method that refuses a request throws a {@link Refusal}.
  */
 import { invariant } from '../../../base/errors.js'
 import { FairShares } from '../../../base/fair-shares.js'
@@ -26,18 +27,21 @@ const FENCE = 'fence '
 const EPOCH_MAX = 2 ** 15 - 2
 const SEQUENCES = 2 ** 31
 const KAFKA_ID_KEPT_MS = 7 * 24 * 3_600_000
-/** the shortest time for which an idle id is kept, in ms. That is far longer than a native client repeats a call */
+/**
+ * The shortest time for which an id without a transaction is kept, in ms. A native client repeats a call for a far
+ * shorter time, so the coordinator still recognizes the repeat.
+ */
 const ID_KEPT_MS_MIN = 3_600_000
 /**
- * The shortest time for which an id is kept after a load, in ms. Its age is then only known from the wall clock, which
- * may be wrong.
+ * The shortest time for which an id is kept after the coordinator has loaded its state, in ms. This protects against a
+ * wrong wall clock, from which alone the age of a loaded id is known.
  */
 const LOADED_KEPT_MS = 600_000
 
 const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
 /** the share of a period of overload that doesn't count towards a transaction's timeout */
 const EXCUSED_SHARE = 3 / 4
-/** Shorter timeouts aren't extended, because their producers want to fail fast. */
+/** Timeouts below this aren't extended during an overload, because their producers want to fail fast. */
 const EXCUSED_TIMEOUT_MS_MIN = 10_000
 const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
 
@@ -84,7 +88,10 @@ export interface NativeTransaction {
   readonly acks?: GroupAcks | undefined
 }
 
-/** A point in the order of a coordinator's transactions. Numbers can only be compared if they have the same writer. */
+/**
+ * A point in the order of a coordinator's transactions. Numbers can only be compared if they have the same `writer`,
+ * the producer id with which the coordinator writes.
+ */
 export interface Mark {
   readonly writer: string
   readonly number: number
@@ -120,11 +127,14 @@ export class TransactionState {
   /** the ids of each kind, in the order of their last use */
   readonly #kafkaIds = new Map<string, StoredId>()
   readonly #nativeIds = new Map<string, StoredId>()
-  /** when each id was last used, by the monotonic clock: a step of the wall clock must not delete it */
+  /** when each id was last used. It is by the monotonic clock, so that a step of the wall clock deletes no id */
   readonly #usedMs = new Map<string, number>()
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #closed = new Set<StreamId>()
-  /** for each stream, the lowest partition count by which records may be routed, by the id of its partition 0 */
+  /**
+   * The fence of each stream that has got more partitions, by the id of its partition 0. A fence is the lowest
+   * partition count with which a client may have chosen the partitions of its records.
+   */
   readonly #fences = new Map<StreamId, number>()
   readonly #idShares = new FairShares(COORDINATOR_IDS)
   readonly #byteShares = new FairShares(COORDINATOR_BYTES)
@@ -196,7 +206,10 @@ export class TransactionState {
     return this.#closed.has(target)
   }
 
-  /** Returns a stream's fence: the lowest partition count by which its records may be routed; 0 if it has no fence. */
+  /**
+   * Returns a stream's fence: the lowest partition count with which a client may have chosen the partitions of its
+   * records. Returns 0 if the stream has no fence.
+   */
   fenceOf (whole: StreamId): number {
     return this.#fences.get(whole) ?? 0
   }
@@ -256,8 +269,8 @@ export class TransactionState {
       })
       checkLimits({ ...stored, targets, groups })
     } catch (err) {
-      // librdkafka next aborts the transaction that it could not open, and stops if that abort fails. Recording an
-      // abort lets it succeed as a repeat.
+      // After this error, librdkafka aborts the transaction that it could not open, and stops working if that abort
+      // fails. So an abort is recorded as the last outcome, which lets the client's abort succeed as a repeat.
       if (stored.phase === 'idle' && stored.outcome !== 'abort') {
         this.#put(key, { ...stored, outcome: 'abort' }, now)
       }
@@ -354,10 +367,11 @@ export class TransactionState {
     return transaction
   }
 
-  /** Returns a mark that no later transaction is below. */
+  /** Returns the number that the next transaction will get at least. Clients send this mark with their commits. */
   next (): Mark {
     if (this.#self.counter === 1) {
-      // This stores the writer, so that the next coordinator uses the same writer and the mark stays valid.
+      // This stores the coordinator's producer id (`writer`), so that the next coordinator uses the same id, and the
+      // mark stays valid.
       this.#count(1)
     }
 
@@ -365,8 +379,8 @@ export class TransactionState {
   }
 
   /**
-   * Returns true if a native id is unknown, although it may have committed a transaction since the mark. Without a
-   * mark, any earlier time counts.
+   * Returns true if a native id is unknown, but the coordinator may have deleted it after it committed a transaction
+   * with a number from the mark `since` on. Without a mark, any deleted native id counts.
    */
   mayHaveForgotten (key: string, since: Mark | undefined): boolean {
     const { producer, forgotten } = this.#self
@@ -442,7 +456,10 @@ export class TransactionState {
     )
   }
 
-  /** Raises a stream's fence. Returns the decided transactions that write to any of its partitions. */
+  /**
+   * Raises a stream's fence (see `fenceOf`) to a new partition count. Returns the decided transactions that write to
+   * any of its partitions.
+   */
   fence (whole: StreamId, partitions: number, isPartition: (target: StreamId) => boolean): Unfinished[] {
     if (partitions > this.fenceOf(whole)) {
       this.#fences.set(whole, partitions)
@@ -456,7 +473,8 @@ export class TransactionState {
 
   /**
    * Extends the timeouts of open transactions by most of a period of overload, during which their producers had to wait
-   * for the cluster. Open transactions block no reader, and repeating them would add to the overload.
+   * for the cluster. This is better than aborting them, because open transactions block no reader, and repeating them
+   * would add to the overload.
    */
   excuse (overloadedMs: number): void {
     for (const transaction of this.#unfinished.values()) {
@@ -483,7 +501,7 @@ export class TransactionState {
     return late.map(({ key }) => idOfKey(key))
   }
 
-  /** Records that the stream was trimmed of everything that wasn't staged any longer. */
+  /** Records that all records which no transaction needs any longer were trimmed from the coordinator's stream. */
   cleaned (clean: Pick<StoredCoordinator, 'cleanAsOf' | 'cleanFrom' | 'hasResidue' | 'held'>, now: Now): void {
     this.#putSelf({ ...this.#self, ...clean, cleanedMs: now.wallMs })
   }
@@ -536,7 +554,7 @@ export class TransactionState {
     return false
   }
 
-  /** Reserves `amount` numbers that were never used, and returns the first. */
+  /** Reserves `amount` new numbers for transactions or for the sequences of their records, and returns the first. */
   #count (amount: number): number {
     const first = this.#self.counter
     this.#putSelf({ ...this.#self, counter: first + Math.max(1, amount) })

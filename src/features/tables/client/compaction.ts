@@ -1,4 +1,4 @@
-/** The calls that start, hold and tend compactions. */
+/** The client's calls that start a compaction, delay compactions, and trim the results of earlier compactions. */
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { NONCE_BYTES } from '../../../chain/index.js'
 import { howToGet } from '../../../protocols/find/service.js'
@@ -49,7 +49,10 @@ export async function holdCompaction (partition: Partition, release: boolean, si
   )
 }
 
-/** Asks the master of a companion to trim the generations that are no longer needed. Only nodes may call this. */
+/**
+ * Asks the master of a companion, the stream that stores the survivors of compactions, to trim the survivors of earlier
+ * compactions that are no longer needed. Only nodes may call this.
+ */
 export async function askToTend (companion: Partition, beforePlan: boolean, signal: AbortSignal): Promise<void> {
   const calls = companion.context.connector.dialer(COMPACTION)
   await companion.callMaster(

@@ -14,7 +14,7 @@ import type { Partitions } from '../../../client/partitions/partitions.js'
 
 export class KeyPlacement {
   readonly #partitions: Partitions
-  /** no key below these heights is misplaced */
+  /** for each partition, the height below which all keys were found to be in the right partition */
   readonly #checkedTo = new Map<Partition, Height>()
 
   constructor (partitions: Partitions) {

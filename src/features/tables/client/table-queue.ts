@@ -5,17 +5,19 @@ import { BusyError, CatenaryError, ClosedError, DeadlineError } from '../../../b
 import { toHex } from '../../../chain/index.js'
 import type { Clock } from '../../../base/clock.js'
 
-/** The maximum number of concurrent searches. More wouldn't be faster, and thousands would time out together. */
+/**
+ * The maximum number of concurrent reads of one table. More wouldn't be faster, and thousands would time out together.
+ */
 const READS_MAX = 64
-/** the number of concurrent searches that each partition may have at least */
+/** the lowest limit for concurrent reads in each partition, however many partitions share `READS_MAX` */
 const READS_PER_PARTITION_MIN = 4
-/** limit for the data of all unfinished calls, which is as much as a writer accepts */
+/** the most bytes of data in all unfinished calls. A stream's writer has the same limit for its queue */
 const QUEUE_BYTES_MAX = 128 * 1024 * 1024
 /** the bytes that each call counts against `QUEUE_BYTES_MAX`, in addition to its data */
 const CALL_BYTES = 1024
 /**
- * How long a call keeps its place while it waits for the user's code, in ms. That code may itself be waiting for a
- * later call, which would be a deadlock.
+ * How long a call holds back later calls while it waits for the user's code, such as the `change` of `update`, in ms.
+ * The limit is needed because that code may itself be waiting for a later call, which would be a deadlock.
  */
 const KEEP_PLACE_MS = 1_000
 /** the name that stands for all keys of a partition. It can't collide with a key's name, which is hexadecimal */
@@ -39,7 +41,9 @@ export interface Turn {
    * waiting, it throws that error instead.
    */
   readonly send: <T>(kind: 'read' | 'write', request: () => Promise<T>) => Promise<T>
-  /** Waits for the user's code, and lets later calls pass if that could be a deadlock. */
+  /**
+   * Waits for the user's code, and lets later calls go first if that takes more than a second, to prevent a deadlock.
+   */
   readonly waitFor: <T>(work: () => T | Promise<T>) => Promise<T>
 }
 
@@ -89,7 +93,7 @@ export class TableQueue {
   }
 
   /**
-   * Runs a call after the earlier ones that could change its result, or whose results it could change. If the call's
+   * Runs a call after the earlier calls that could change its result, or whose results it could change. If the call's
    * signal aborts, the promise rejects immediately, but later calls still wait for the requests that it has sent.
    *
    * @throws {BusyError} if the queue is full
@@ -209,7 +213,10 @@ export class TableQueue {
   }
 }
 
-/** Returns the names of the runs that a call joins. A write also has to wait for calls that read all keys. */
+/**
+ * Returns the names of the queues in which a call waits: that of its key, or `ALL_KEYS` if it reads all keys. A write
+ * waits in both, because it also has to wait for the calls that read all keys.
+ */
 function namesOf (key: Uint8Array | undefined, kind: TableCall['kind']): string[] {
   if (key == null) {
     return [ALL_KEYS]
@@ -217,7 +224,10 @@ function namesOf (key: Uint8Array | undefined, kind: TableCall['kind']): string[
   return kind === 'read' ? [toHex(key)] : [toHex(key), ALL_KEYS]
 }
 
-/** Adds a call to the last run of a key, or to a new one after it. */
+/**
+ * Adds a call to the last `Run` of a key if it may run together with those calls, and otherwise to a new `Run` after
+ * it.
+ */
 function join ({ runs }: Lane, name: string, kind: TableCall['kind']): Run {
   const last = runs.get(name)
   const run = last?.kind === kind && kind !== 'alone'

@@ -5,7 +5,10 @@ import { tableKeyOf } from './table-watch.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { TableChange, TableKey } from './table-watch.js'
 
-/** Begins the name of a key that isn't UTF-8. No text key can begin with it, because it is half of a surrogate pair. */
+/**
+ * The prefix with which a key that isn't UTF-8 is stored in the view's map. No text key can begin with it, because it
+ * is half of a surrogate pair.
+ */
 const BYTES_MARK = '\ud800'
 
 /**

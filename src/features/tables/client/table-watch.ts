@@ -48,7 +48,7 @@ interface Cursor {
   readonly stream: Partition
   /** the height after the last record that was yielded or skipped; undefined at the start */
   height: Height | undefined
-  /** the partition's horizon when the watch began at its start */
+  /** the height below which the partition was compacted when the watch began to read it from its start */
   horizon: Height | undefined
   /**
    * The lowest height from which the caller may have a record. A trim beyond it requires a reset. It is `unknown` until
@@ -62,8 +62,9 @@ interface Reading {
   readonly cursor: Cursor
   readonly batches: AsyncGenerator<ReadBatch, void, undefined>
   /**
-   * The height that the read must reach before the watch is ready. It is the partition's end when the read began, or a
-   * later horizon, because a compaction may have replaced records by newer ones.
+   * The height that the read must reach before the watch is ready. It is the partition's end when the read began, or
+   * the height up to which a later compaction has gone, because that compaction may have removed records in favor of
+   * newer records beyond the old end.
    */
   end: Height
 }
@@ -149,8 +150,9 @@ export class TableWatch {
         const { cursor } = reading
         const horizon = batch instanceof SurvivorBatch ? batch.horizon : 0
         if (cursor.first === 'unknown') {
-          // The earlier watch has seen all trims before this segment, so its records begin at the segment's start
-          // height. A batch of survivors doesn't show that height, so 0 is assumed.
+          // This watch resumes an earlier watch, which has seen all trims before this segment. So the caller's records
+          // begin at the stream's start according to this segment's descriptor. A batch of compacted records doesn't
+          // show that start, so 0 is assumed.
           cursor.first = horizon > 0 ? 0 : startHeightOf(decodeDescriptor(batch.descriptorBytes!))
         }
         checkNotTrimmed(batch, cursor.first)
@@ -183,8 +185,8 @@ export class TableWatch {
   }
 
   /**
-   * Begins the read of one partition. It checks the position itself, because an ordinary read would miss the first two
-   * cases.
+   * Begins the read of one partition. It checks the position itself, because an ordinary read wouldn't always report
+   * that earlier records were lost or trimmed.
    *
    * @throws {LostBlocksError} if a recovery has cut off records before the position
    * @throws {TrimmedError} if the position is trimmed

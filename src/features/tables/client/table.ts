@@ -294,7 +294,7 @@ export class Table {
       async turn => await turn.send('read', async () => await this.#find(part, key, options))
     )
 
-    // `calls.run` would do the same, but takes twice the memory for each waiting call.
+    // `calls.run` would also reject when the client closes, but takes twice the memory for each waiting call.
     return await unlessAborted(reading, this.#context.calls.closing)
   }
 

@@ -26,8 +26,8 @@ import type {
 import type { EncodedSurvivor, Marks } from './marks.js'
 
 /**
- * A generation is divided into parts, which its manifest lists. The first parts have at least 1 MiB. The size doubles
- * after every this many parts, up to 16 MiB.
+ * A generation (the survivors of one compaction) is divided into parts, which its manifest lists. The first parts have
+ * at least 1 MiB each. Whenever this many parts have been added, that size doubles, up to 16 MiB.
  */
 const PARTS_OF_ONE_SIZE = 1024
 const PART_BYTES_MIN = 1024 * 1024
@@ -42,7 +42,7 @@ export interface Audit
 
 /**
  * Returns the manifest and the figures of a generation. The audit can fail because an erasure has become due meanwhile,
- * since a voter can't tell the copy of an erased record from a forged one.
+ * since the auditing node can't tell the companion's copy of an erased record from a forged record.
  *
  * @param companion - all frames after the plan
  * @throws {CompactionError} naming the first height that differs
@@ -149,8 +149,9 @@ export function generationOf (
   place: Pick<Compacted, 'companion' | 'planHeight' | 'manifestHeight' | 'manifestHash'>
 ): CheckedGeneration {
   const horizon = firstKept?.height ?? 0
-  // Tombstones are dropped by the age of the compaction that first saw them. That time is kept until they are dropped.
-  // If each compaction replaced it, frequent compactions would keep all tombstones forever.
+  // A tombstone's age counts from the compaction that first saw it. `agedSince` is the time of that compaction for the
+  // tombstones below `agedBelow`, and is kept until they are dropped. If each compaction replaced that time with its
+  // own, frequent compactions would keep all tombstones forever.
   const aged = before != null && before.agedBelow > plan.dropBelow
     ? { agedBelow: before.agedBelow, agedSince: before.agedSince }
     : { agedBelow: before == null ? 0 : horizon, agedSince: before?.time ?? 0 }

@@ -3,15 +3,18 @@ import { quickBytes } from '../../../chain/native.js'
 
 /** the number of 32-bit words of a key's SHA-256 that the table keeps */
 const HASH_WORDS = 4
-/** A slot has the words of the hash, then the record's ordinal plus one (0 in a free slot), and then its size. */
+/**
+ * A slot has the words of the hash, then the ordinal of the key's last record plus one (0 in a free slot), and then
+ * that record's size.
+ */
 const SLOT_WORDS = 6
 const SLOTS_MIN = 1024
 const LOAD_MAX = 0.75
 
 /**
- * Maps keys to the ordinal and the size of their last record, in a bounded amount of memory. It keeps 128 bits of each
- * key's hash instead of the key. If a stream has too many keys, they are divided into shares by their hashes, and one
- * table only accepts the keys of one share.
+ * Maps keys to the ordinal (the position in the compaction's input) and the size of their last record, in a bounded
+ * amount of memory. It keeps 128 bits of each key's hash instead of the key. If a stream has too many keys, they are
+ * divided into shares by their hashes, and one table only accepts the keys of one share.
  */
 export class KeyTable {
   readonly #bytesMax: number

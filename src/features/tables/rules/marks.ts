@@ -1,8 +1,8 @@
 /**
  * Finds the survivors of a plan: the records that a compaction keeps. A record survives if it is the last record of its
- * key below the horizon, and is neither erased nor expired. Records without a key survive too. An expired tombstone
- * survives if it is the very last record, because Kafka clients only reach the end of a partition once they have
- * received its last offset.
+ * key below the horizon, the height up to which the plan compacts, and is neither erased nor expired. Records without a
+ * key survive too. An expired tombstone survives if it is the very last record, because Kafka clients only reach the
+ * end of a partition once they have received its last offset.
  */
 import {
   BlockCursor,
@@ -43,8 +43,8 @@ export class Marks {
   records = 0
   survivors = 0
   /**
-   * true if a record above the previous horizon is a tombstone. Such a compaction is needed, because tombstones only
-   * begin to age once they are compacted
+   * True if a record that wasn't compacted before is a tombstone. The compaction is then needed even if it removes
+   * nothing, because tombstones only begin to age once they are compacted.
    */
   hasNewTombstones = false
   /** the heights after the last record that has expired by age, and after the last tombstone that is dropped */

@@ -2,15 +2,15 @@
 import type { CompactionPlan, Descriptor, FirstKept, Height, Timestamp } from '../../../chain/index.js'
 
 /**
- * A compaction that only saves space needs more dirty (not yet compacted) bytes than this, and more than the generation
- * has.
+ * A compaction that would only save space needs more dirty (not yet compacted) bytes than this. It also needs more
+ * dirty bytes than the previous compaction has kept.
  */
 const DIRTY_BYTES_MIN = 1024 * 1024
-/** The dirty bytes must also fill this many segments, or have waited this long, in ms. */
+/** For such a compaction, the dirty bytes must also fill `DIRTY_SEGMENTS` segments, or have waited for `DIRTY_MS`. */
 const DIRTY_SEGMENTS = 4
 const DIRTY_MS = 3_600_000
 
-/** A segment from the horizon on. The last one is open. */
+/** A segment that isn't compacted yet. In a list of such segments, the last segment is the open one. */
 export interface DirtySegment extends FirstKept {
   readonly baseTimestamp: Timestamp
   readonly bytes: number
@@ -35,8 +35,8 @@ export function expiredAt (
   now: Timestamp
 ): Pick<CompactionPlan, 'dropBelow' | 'expiredBefore'> {
   const before = now - (compact?.tombstoneMs ?? Infinity) * 1000
-  // Records only expire if the retention has nothing but an age. A retention by bytes or segments may keep older
-  // records.
+  // Records only expire if the retention has nothing but an age, because a retention that also names bytes or segments
+  // may require keeping older records.
   const isAging = retention != null && retention.ageMs > 0 && retention.bytes === 0 && retention.segments === 0
 
   let dropBelow = 0
@@ -71,7 +71,10 @@ export function overdueMs (descriptor: Descriptor, first: DirtyPart['first'], no
   return now / 1000 - dueMs
 }
 
-/** Returns true if a compaction would remove something from the generation, even without a new record. */
+/**
+ * Returns true if a compaction would remove something from the part of the stream that is already compacted, even
+ * without a new record.
+ */
 export function hasExpired (descriptor: Descriptor, now: Timestamp): boolean {
   const { firstTombstone = Infinity, oldest = Infinity } = descriptor.compacted ?? {}
   const { dropBelow, expiredBefore } = expiredAt(descriptor, now)
@@ -88,8 +91,8 @@ export function decide (descriptor: Descriptor, { segments, first, triedBytes }:
     waitedMs >= compact!.maxLagMs ||
     (bytes > Math.max(DIRTY_BYTES_MIN, compacted?.bytes ?? 0, 2 * triedBytes) &&
       (bytes >= DIRTY_SEGMENTS * segmentBytes || waitedMs >= DIRTY_MS))
-  // The horizon is the start of the newest segment that began at least `minLagMs` ago, so all records below it are old
-  // enough.
+  // The horizon, the height up to which the stream is compacted, is the start of the newest segment that began at least
+  // `minLagMs` ago, so all records below it are old enough.
   const index = Math.max(
     0,
     segments.findLastIndex(({ baseTimestamp }) => baseTimestamp <= now - compact!.minLagMs * 1000)

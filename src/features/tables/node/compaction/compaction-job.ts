@@ -16,12 +16,17 @@ import type { Partition } from '../../../../client/partition.js'
 import type { Audit } from '../../rules/audit.js'
 import type { CompactionInput } from '../../rules/marks.js'
 
-/** A compaction works for this long, in ms, and then pauses as long: it takes at most half of the event loop. */
+/**
+ * A compaction works for this long, in ms, and then pauses for as long. So it takes at most half of the thread's time.
+ */
 const SLICE_MS = 5
-/** The longest pause, in ms. A slice that took longer has mostly waited for I/O, and so needs no longer pause. */
+/**
+ * The longest pause between two slices of work, in ms. A slice that took longer than this has mostly waited for I/O, so
+ * a longer pause isn't needed.
+ */
 const PAUSE_MS_MAX = 20
 
-/** A plan or a manifest with its place in the companion. */
+/** A plan, which begins a compaction's survivors in the companion, or the manifest that ends them, with its height. */
 export interface CompanionEntry {
   readonly height: Height
   readonly hash: Uint8Array
@@ -58,7 +63,7 @@ export class CompactionJob {
   readonly #signal: AbortSignal
   #sliceMs: number
 
-  /** @param base - a proven segment of the source. The plan must match its descriptor */
+  /** @param base - a proven segment of the stream that is compacted. The plan must match its descriptor */
   constructor (
     node: { readonly self: string, readonly clock: Clock },
     source: Partition,

@@ -1,4 +1,7 @@
-/** One compaction on the stream's master, from the marking to the seal that commits it. */
+/**
+ * Runs one compaction on the stream's master, from finding the survivors (the records that are kept) to the seal that
+ * commits the compaction.
+ */
 import { withDeadline } from '../../../../base/deadline.js'
 import { BusyError, CatenaryError, CompactionError, DeadlineError, NotMasterError } from '../../../../base/errors.js'
 import {
@@ -42,10 +45,15 @@ import type { StreamCreator } from '../../../../node/services/stream-creator.js'
 import type { CompanionEntry } from './compaction-job.js'
 import type { CompactionVoter } from './compaction-voter.js'
 
-/** the maximum size of the survivors that were sent to the companion, and aren't acknowledged yet */
+/**
+ * The most bytes of survivors that were sent to the stream that stores them (the companion), and aren't acknowledged.
+ */
 const IN_FLIGHT_BYTES = 4 * 1024 * 1024
 const REQUEST_MS = 5_000
-/** how long a voter may be unable to answer, and how long the next segment may take to open here, in ms */
+/**
+ * How long a shard that audits the compaction may be unable to answer, and how long the next segment may take to open
+ * here, in ms.
+ */
 const PATIENCE_MS = 10_000
 const RETRY_MS = 50
 
@@ -65,9 +73,9 @@ export interface CompactionRunOptions {
 /** What the compactor asks of a run. */
 export interface CompactionOrder {
   readonly horizon: FirstKept
-  /** A plan that an earlier master has begun is only finished if its horizon is at least this height. */
+  /** If an earlier master has begun a compaction, it is only continued if it compacts at least up to this height. */
   readonly horizonMin: Height
-  /** the plans up to this height in the companion have failed */
+  /** the compactions whose plans are at or below this height in the companion have failed, and aren't continued */
   readonly failedTo: Height
   /** Returns false if the compaction would save too little to be worth writing the survivors. */
   readonly isWorth: (marks: Marks) => boolean
@@ -131,8 +139,8 @@ export class CompactionRun {
     const first = begun ?? await this.#writePlan(companion, plan, marks)
     this.planHeight = first.height
     await this.#copy(companion, first, marks)
-    // The master audits the companion like every voter, because another node may have written under the plan's
-    // producer.
+    // The master audits the companion just as the other shards do, because another node may have written blocks there
+    // with the producer id of this plan's survivors.
     const audit = await job.audit(marks, companion, first, (await companion.tail({ signal })).end)
     const { height: manifestHeight, hash: manifestHash } = await this.#append(companion, { manifest: audit.manifest })
     const place = { companion: companion.id, planHeight: first.height, manifestHeight, manifestHash }
@@ -337,8 +345,9 @@ export class OvertakenError extends CompactionError {}
 type CompanionBlock = Parameters<typeof encodeCompanionBlock>[0]
 
 /**
- * Appends a plan or a manifest, and returns its height. The block has no producer, because an erasure would take its
- * sequence for the height of a survivor. A retry may therefore write the block twice.
+ * Appends a plan or a manifest, and returns its height. In a companion, a block's sequence stands for the height of the
+ * record that it copies, and erasures rely on that. So this block has neither a producer nor a sequence, and a retry
+ * may write it twice.
  */
 async function appendToCompanion (companion: Partition, block: CompanionBlock, signal: AbortSignal): Promise<Height> {
   const builder = new FrameBuilder({ clock: companion.context.options.clock })

@@ -25,15 +25,15 @@ import type { CatalogStream } from '../../../../node/components/catalog-stream.j
 import type { CheckCompactionRequest } from '../../protocol/compaction.pb.js'
 
 /**
- * How far the master's clock may be ahead, in ms. Within this limit, the voter waits until its own clock agrees with
- * the plan.
+ * How far the master's clock may be ahead of this node's clock, in ms. Within this limit, this node waits until the
+ * records that the compaction drops have expired by its own clock too.
  */
 const CLOCK_APART_MS = 60_000
-/** A check is given up if its master hasn't asked for this long, in ms. */
+/** An audit is given up if the stream's master hasn't asked for its result for this long, in ms. */
 const ABANDONED_MS = 60_000
 /**
- * the maximum number of streams whose audited generation is remembered. Each is only needed until its seal, moments
- * later
+ * The most streams for which this node remembers the compaction that it has audited. An audit's result is only needed
+ * until the vote for the seal that commits the compaction, moments later.
  */
 const AUDITED_MAX = 1_024
 

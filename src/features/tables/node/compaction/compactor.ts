@@ -33,11 +33,11 @@ const LOOK_EVERY_MS = 10_000
 /** the pause after the first failure, in ms. It doubles with each further failure, up to the maximum */
 const PAUSE_MS_MIN = 10_000
 const PAUSE_MS_MAX = 24 * 3_600_000
-/** how long a hold lasts unless it is renewed, in ms */
+/** how long a backup keeps a stream from being compacted, unless it renews that hold, in ms */
 const HOLD_MS = 3 * 60_000
 /**
- * The number of plans that are tried for a client's request. An erasure that becomes due during a compaction spoils its
- * plan.
+ * How many times a compaction is tried for one request of a client. Several attempts may be needed, because an attempt
+ * fails if an erasure becomes due while it runs.
  */
 const PLANS_MAX = 3
 /** the maximum number of clients' requests that can wait for the compaction of one stream */
@@ -64,7 +64,7 @@ class Progress {
   /** the results of clients' requests by their nonces, and the requests that wait for the next run */
   readonly results = new Map<string, Promise<CompactionResult>>()
   readonly waiting: Array<PromiseWithResolvers<CompactionResult>> = []
-  /** when each peer's hold ends */
+  /** for each peer that keeps the stream from being compacted, when that hold ends */
   readonly holds = new Map<string, number>()
   /** no record below this height needs a compaction */
   cleanTo: Height = 0
@@ -73,7 +73,7 @@ class Progress {
   failedTo: Height = -1
   pauseMs = 0
   retryAtMs = 0
-  /** the generation and the replication for which the stream's companion was last trimmed and changed */
+  /** the compaction and the replication for which `#tend` has last asked the companion's master to trim and adapt */
   tended: string | undefined
 }
 
@@ -108,7 +108,7 @@ export class Compactor extends Job {
         )
     )
     events.on('master:elected', ({ descriptor: { compacted, firstKept, settings } }) => {
-      // A trim may have removed the stream's generation, whose blocks can then be trimmed from the companion.
+      // A trim may have removed the compacted part of the stream. Its survivors can then be trimmed from the companion.
       if (compacted == null && firstKept != null && settings.keyIndex === true) {
         clock.defer(() => {
           this.wake()
@@ -200,8 +200,8 @@ export class Compactor extends Job {
           return
         }
         if (!(err instanceof NotMasterError) && !this.#isHeld(progress)) {
-          // The pause may grow longer after a failed plan, because each such plan leaves useless blocks in the
-          // companion.
+          // The pause may grow longer if a compaction has failed permanently (`CompactionError`), because each such
+          // failure leaves useless blocks in the companion.
           progress.pauseMs = Math.min(
             err instanceof CompactionError ? PAUSE_MS_MAX : HOLD_MS,
             Math.max(PAUSE_MS_MIN, 2 * progress.pauseMs)
@@ -342,8 +342,9 @@ export class Compactor extends Job {
   }
 
   /**
-   * Asks the companion's master to trim old generations, and to adopt the stream's replication. It asks once for each
-   * generation and replication, because the master that committed them may have failed before it could ask.
+   * Asks the companion's master to trim old generations, and to adopt the stream's replication. A generation is the
+   * result of one compaction. Every new master of the stream asks too, once for each generation and replication,
+   * because the master that committed them may have failed before it could ask.
    */
   async #tend (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {
     const { catalog, client } = this.#options
@@ -377,7 +378,7 @@ export class Compactor extends Job {
     return progress.first
   }
 
-  /** Returns the segments from the horizon on, as far as this node knows them. */
+  /** Returns the segments that aren't compacted yet, as far as this node knows them. */
   #dirtySegments (owner: SegmentOwner): DirtySegment[] {
     const { segments, shards, storage } = this.#options
     const { stream, segment, descriptor, store } = owner

@@ -1,4 +1,8 @@
-/** Creates companions, finds their plans, and trims the generations that are no longer needed. */
+/**
+ * Maintains companions. A companion is the internal stream that stores the records that a stream's compactions have
+ * kept. Each compaction adds a generation of these records, which begins with a plan. This file has the settings of
+ * companions, finds their plans, and trims the generations that are no longer needed.
+ */
 import { SEAL_TIMEOUT_MS } from '../../../../actors/shard/segment-owner.js'
 import { withTimeout } from '../../../../base/deadline.js'
 import { BusyError, InvalidArgumentError } from '../../../../base/errors.js'
@@ -66,7 +70,7 @@ export async function plansIn (
 
 /**
  * Returns how far a companion may be trimmed, and which replication it should have. Both follow from a proven
- * descriptor of the compacted stream. An outdated descriptor is safe, because it only keeps more.
+ * descriptor of the compacted stream. An outdated descriptor is safe, because it only allows less to be trimmed.
  *
  * @param end - the companion's end before this call. Blocks that are appended later are never trimmed
  */
@@ -90,7 +94,7 @@ export async function companionAllowance (
 }
 
 /**
- * Trims a companion up to the generation of its stream, and gives it the stream's replication.
+ * Trims a companion up to the survivors of its stream's last compaction, and gives it the stream's replication.
  *
  * @param owner - the master of the companion's open segment
  * @param beforePlan - also seals that segment, so that the next plan begins a new one
@@ -115,8 +119,8 @@ export async function tendCompanion (
 }
 
 /**
- * Gives a stream's companion the stream's new replication, so that the survivors are being copied once the change has
- * returned. If that fails, the `Compactor` does it later.
+ * Gives a stream's companion the stream's new replication, so that the copying of the survivors has begun when the call
+ * that changes the stream returns. If that fails, the `Compactor` does it later.
  */
 export async function passReplicationOn (
   stream: StreamId,
@@ -136,7 +140,10 @@ export async function passReplicationOn (
   }
 }
 
-/** Returns the height of the first plan that may still be committed, for a stream that has no generation at present. */
+/**
+ * For a stream that has no compacted part at present, returns the height in its companion of the first plan whose
+ * compaction may still be committed.
+ */
 async function firstUsablePlan (
   { stream, descriptor }: VotingShard,
   source: Descriptor,
@@ -153,8 +160,9 @@ async function firstUsablePlan (
   )
   const number = source.firstKept?.number ?? 0
 
-  // A plan with a higher base means that `source` is outdated, so that plan is kept. A plan with the same base that
-  // builds on a generation is obsolete, because a trim has removed that generation.
+  // A plan's base is the first segment that the stream kept when the plan was made. A higher base than `number` means
+  // that `source` is outdated, so that plan is kept. A plan with the same base is obsolete if it builds on an earlier
+  // compaction, because a trim has since removed that compaction's survivors.
   return plans.find(({ plan }) =>
     plan!.baseNumber > number || (plan!.baseNumber === number && plan!.baseManifest == null)
   )

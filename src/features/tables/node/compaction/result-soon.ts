@@ -1,8 +1,8 @@
 import type { Clock } from '../../../../base/clock.js'
 
 /**
- * How long a request waits for long work, in ms. This is well below the sender's timeout, and the sender then asks
- * again.
+ * How long a request waits for the result of a compaction or an audit, in ms. After that, the sender gets no result,
+ * and asks again. The time is well below the sender's timeout.
  */
 const WAIT_MS = 1_000
 

@@ -31,8 +31,8 @@ import type { KeyIndexer } from './key-indexer.js'
 import type { KeySearch } from './key-search.js'
 
 /**
- * The maximum number of attempts. Each failed attempt waits for an index, a frame on disk, or a search of earlier
- * segments.
+ * The most attempts at one conditional append. After each failed attempt, the append waits for an index, a frame on
+ * disk, or a search of earlier segments.
  */
 const ATTEMPTS_MAX = 16
 
@@ -77,7 +77,7 @@ export class KeyConditions {
     for (let owner = first, attempt = 1;; attempt++) {
       let waiting: Promise<unknown> | undefined
       // `judging` may differ from `owner`: if the frame doesn't fit into the segment, the next segment's owner calls
-      // this.
+      // this function.
       const judge = (judging: SegmentOwner): KeyConflict | undefined => {
         const latest = conditions.map(one =>
           this.#latestIn(judging, one.key) ??

@@ -54,7 +54,8 @@ export class KeyIndexer extends Job {
     options.events.on('segment:held', ({ segment }) => {
       this.open.drop(segment)
       if (this.#searchedMs.size > 0 && this.#searchedMs.has(options.segments.get(segment)?.stream ?? '')) {
-        // The job is woken in the next turn, because the segment's owner only ends in this one.
+        // The job is woken in the next turn, because the segment's owner only stops later in this turn of the event
+        // loop.
         options.clock.defer(() => {
           this.wake()
         })
@@ -72,9 +73,9 @@ export class KeyIndexer extends Job {
   }
 
   /**
-   * Returns the ordinals of a sealed segment's blocks with a key hash.
+   * Returns the blocks of a sealed segment whose keys have this hash, as their ordinals (positions) in the segment.
    *
-   * @param untilMs - how long to wait for the segment's index, which is built anyway
+   * @param untilMs - until when to wait for the segment's index, by the monotonic clock. Building continues after that
    * @throws {BusyError} if that takes longer; {@link CorruptSegmentError} {@link StorageError}
    */
   async search (segment: SegmentId, hash: number, newestFirst: boolean, untilMs: number): Promise<Iterable<number>> {

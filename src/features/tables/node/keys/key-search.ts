@@ -36,21 +36,23 @@ import type { CoreClient } from '../../../../client/core-client.js'
 import type { FindAnswer, FoundRecord } from '../../../../protocols/find/service.js'
 import type { KeyIndexer } from './key-indexer.js'
 
-/** an answer ends with the record that makes it this large */
+/** an answer takes no further record once it has this many bytes */
 const ANSWER_BYTES = 1024 * 1024
 /**
- * How long a search waits for indexes, and for other nodes, in ms. Both are shorter than a client waits for its answer.
+ * How long a search waits for indexes, and how long it waits for other nodes (the next constant), in ms. Both times are
+ * shorter than the time that a client waits for its answer.
  */
 const WAIT_MS = 2_000
 const FORWARD_TIMEOUT_MS = 3_000
 /** a search lets other work run after this time, in ms */
 const SLICE_MS = 5
-/** number of frames whose hashes are kept, at most 512 KiB each */
+/** how many verified frames have their block hashes cached. The hashes of one frame take at most 512 KiB */
 const HASHED_FRAMES = 32
-/** number of remembered segments that aren't in this node's list */
+/** how many segments are cached that this node had to look up in their stream's seals, because it didn't know them */
 const UNLISTED_MAX = 65_536
 /**
- * If a segment's holders don't have it yet, the shards of this many of the stream's newest segments are asked for it.
+ * If the nodes that should store a segment don't have it yet, the search also asks the shards of the stream's newest
+ * segments. This is the number of those segments.
  */
 const RECENT_SEGMENTS = 4
 const GENERATIONS_MAX = 4_096
@@ -137,8 +139,8 @@ interface Numbers {
 
 interface Generation {
   /**
-   * the producer of the generation's survivors. It has to be checked, because any node can append other blocks to a
-   * companion
+   * The producer id with which the compaction has written its survivors to the companion. A search has to check it,
+   * because any node can append other blocks to a companion.
    */
   readonly producer: Uint8Array
   /** the companion's segments */
@@ -147,11 +149,11 @@ interface Generation {
 
 export class KeySearch {
   readonly #options: KeySearchOptions
-  /** the generations, by the hash of their manifest */
+  /** what is known of each generation (the survivors of one compaction), by the hash of its manifest */
   readonly #generations = lruCache<string, Promise<Generation>>(GENERATIONS_MAX)
   /** the block hashes of recently verified frames, by segment and height */
   readonly #hashed = lruCache<string, Pick<Frame, 'prefixes' | 'hashes'>>(HASHED_FRAMES)
-  /** segments that aren't in this node's list, by stream, recovery and number */
+  /** the segments that this node had to look up in their stream's seals, by stream, recovery and number */
   readonly #unlisted = lruCache<string, ListedSegment>(UNLISTED_MAX)
 
   constructor (options: KeySearchOptions) {
@@ -313,7 +315,9 @@ export class KeySearch {
     }
   }
 
-  /** Returns a segment from this node's list, or else as the stream's seals prove it. */
+  /**
+   * Returns a segment from this node's `SegmentList`. If it isn't there, it is looked up in the stream's proven seals.
+   */
   async #listed (stream: StreamId, number: number): Promise<ListedSegment> {
     const { segments, client, clock } = this.#options
     const list = segments.of(stream)

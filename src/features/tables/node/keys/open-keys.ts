@@ -11,8 +11,8 @@ import type { Height, SegmentId } from '../../../../chain/index.js'
 const SLICE_BYTES = 1024 * 1024
 const IDLE_MS = 60_000
 /**
- * The index is split into this many maps, because a `Map` holds at most 2^24 entries, and blocks the process while it
- * grows.
+ * The index is split into this many maps, because one `Map` holds at most 2^24 entries, and a large `Map` blocks the
+ * process whenever it grows.
  */
 const MAPS = 16
 const NONE = -1
@@ -31,9 +31,9 @@ class KeyTable {
   epoch: number | undefined
   usedMs = 0
   readonly #base: Height
-  /** the last ordinal of each hash */
+  /** for each key hash, the ordinal (the position in the segment) of the last block with that hash */
   readonly #last = Array.from({ length: MAPS }, () => new Map<number, number>())
-  /** the previous ordinal with the same hash, by ordinal */
+  /** for each block, by its ordinal, the ordinal of the previous block with the same key hash */
   #previous = new Int32Array(0)
 
   constructor ({ store, descriptor: { baseHeight } }: OpenShard) {

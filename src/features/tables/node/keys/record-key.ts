@@ -1,4 +1,7 @@
-/** The keys of blocks, as the indexes and searches see them. In a companion, they are those of the survivors. */
+/**
+ * The keys of blocks, as the indexes and searches see them. In a companion, each block contains a record that a
+ * compaction has kept, and counts as having that record's key.
+ */
 import { BrokenChainError, MalformedRecordError } from '../../../../base/errors.js'
 import {
   BlockKind,

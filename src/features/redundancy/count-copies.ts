@@ -1,4 +1,7 @@
-/** Combines the inventories of nodes into the number of copies that a stream has. This file does no I/O. */
+/**
+ * Combines the inventories of nodes (their reports of the segments that they have) into the number of copies that a
+ * stream has. This file does no I/O.
+ */
 import { isSameShard } from '../../chain/index.js'
 import { activeMembers, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
@@ -43,7 +46,7 @@ interface Run {
   readonly nodes: readonly Shard[]
 }
 
-/** The combined answers about one chain of segments. */
+/** The combined answers of the nodes about one stream, or about its companion. */
 interface Survey {
   readonly newest: NewestListed
   /** the segments that nodes must store */
@@ -56,8 +59,8 @@ interface Survey {
 /**
  * Counts the copies of a stream.
  *
- * @param companion - the stream with the survivors of its compactions, if it has one. They need as many copies as the
- * other records
+ * @param companion - the stream with the survivors of its compactions, if it has one. These survivors need as many
+ * copies as the stream's other records
  */
 export function countCopies (
   counted: CountedStream,
@@ -88,7 +91,9 @@ export function countCopies (
   }
 }
 
-/** Returns true if these ranges, which are ascending and apart, include all segments of another range. */
+/**
+ * Returns true if these ranges, which are ascending and don't touch each other, include all segments of another range.
+ */
 export function covers (ranges: readonly SegmentRange[], { from, to }: SegmentRange): boolean {
   return from >= to || ranges.some(range => range.from <= from && to <= range.to)
 }
@@ -103,7 +108,8 @@ function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream)
   const needed = { from: Math.max(firstKept, archivedBelow), to: newest.number + 1 }
   const settledEnd = Math.max(0, ...inventories.map(inventory => inventory.settledEnd))
   const last = { from: newest.number, to: needed.to }
-  // Shards need a moment to open a new segment. As long as it has no settled blocks, all its shards count as having it.
+  // Shards need a moment to open a new segment. So all its shards count as having it, until it has a committed block
+  // that is older than `LAG_MICROS_MAX`.
   const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))
 
   const holders = answers.map(({ node, inventory }): Holder => {

@@ -12,8 +12,8 @@ export const redundancy: Feature<NodeFeature & { readonly census: CopyCensus }> 
   create (core) {
     const census = new CopyCensus(core)
     const inherited = new InheritedReplication({ ...core, census })
-    // Any client that knows the cluster's id may find the catalog, so the catalog's count requires the right to read
-    // it.
+    // Any client that knows the cluster's id may find the catalog, so the right `find` would protect nothing there.
+    // Counting the catalog's copies therefore requires the right to read it.
     const maySee = (caller: string, stream: StreamId): boolean =>
       core.access.may(caller, stream === core.cluster ? 'read' : 'find', { stream })
 

@@ -10,7 +10,8 @@ import type { CallOptions } from '../../../client/options.js'
 import type { CopyCount } from '../protocol/redundancy.pb.js'
 
 /**
- * the time limit for a node's answer, in ms. The node asks the other nodes twice, and waits up to two seconds each time
+ * The time limit for a node's answer, in ms. It allows for the node's two rounds of questions to the other nodes, each
+ * of which may take two seconds.
  */
 const ANSWER_MS = 6_000
 
@@ -54,7 +55,10 @@ export async function requestCounts (
   return counts
 }
 
-/** Lists all streams except companions. A companion's copies are counted together with its compacted stream. */
+/**
+ * Lists all streams except companions, the internal streams with the records that compactions have kept. A companion's
+ * copies are counted together with those of its compacted stream.
+ */
 async function withoutCompanions (
   client: Pick<CoreClient, 'listStreams'>,
   signal: AbortSignal | undefined

@@ -12,7 +12,7 @@ import type { CopyCount, NewestListed, StreamInventory } from '../protocol/redun
 import type { Answer, CountedStream } from '../count-copies.js'
 import type { InventoryOptions } from './inventory.js'
 
-/** how long a node may take for its inventory, in ms. After that its copies don't count */
+/** how long a node may take to report which segments it has, in ms. After that, its copies don't count */
 const ASK_TIMEOUT_MS = 2_000
 
 export type CopyCensusOptions =
@@ -83,8 +83,8 @@ export class CopyCensus {
     const isOutdated = (directory.cache.tailOf(stream)?.baseHeight ?? 0) > baseHeight
     const tail = isOutdated ? directory.cache.readTail(stream) : undefined
 
-    // A tail record has no settings, so the number of its shards stands in for the replication. That value is only used
-    // if none of the shards answers.
+    // A tail record, the master's announcement of its open segment, has no settings, so the number of its shards stands
+    // in for the replication. That value is only used if none of the shards answers.
     return tail == null
       ? { number, baseHeight, shards, replication }
       : { number: tail.number, baseHeight: tail.baseHeight, shards: tail.shards, replication: tail.shards.length }

@@ -3,7 +3,8 @@
  *
  * Groups and pipelines keep their state in streams of their own. If only the parent got more copies, its records would
  * survive the loss of a node, but the progress of their consumers might not. This job also raises the replication of a
- * companion that has missed the change, because a locked parent has no master that could pass the change on.
+ * companion (the stream with a compaction's survivors) that has missed its parent's change, which is needed if the
+ * parent is locked, and so has no master that could pass the change on.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { SEAL_TIMEOUT_MS } from '../../../actors/shard/segment-owner.js'
@@ -31,8 +32,8 @@ export class InheritedReplication extends KeyedJob<StreamId> {
   }
 
   /**
-   * Returns the change of replication that a shard may vote for without an admin's request. It is read from the
-   * parent's proven seals, so a single node can't invent it.
+   * Returns the change of replication that a shard may vote for without an admin's request. That is the higher
+   * replication of the stream's parent. It is read from the parent's proven seals, so a single node can't invent it.
    */
   async allowance (descriptor: Descriptor): Promise<Allowance> {
     const { client, clock, log } = this.#options

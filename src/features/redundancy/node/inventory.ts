@@ -6,8 +6,8 @@ import type { Core } from '../../../node/feature.js'
 import type { OpenShard, StreamInventory } from '../protocol/redundancy.pb.js'
 
 /**
- * A shard counts as a copy unless it lacks a committed block that is older than this, in microseconds. Under load,
- * every follower lacks the blocks of the last milliseconds.
+ * A shard counts as a copy unless it lacks a committed block that is older than this, in microseconds. This tolerance
+ * is needed because, under load, every follower lacks the blocks of the last milliseconds.
  */
 export const LAG_MICROS_MAX = 2_000_000
 

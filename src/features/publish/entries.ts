@@ -51,9 +51,9 @@ export async function addEntries (
 }
 
 /**
- * Adds the hashes of the last blocks of a trimmed segment, up to the height `until`. A reader that has all data of a
- * segment continues after its trim without getting its closing blocks. Their hashes are taken from the seal, which is
- * still known, and also contains the hash of the block before it.
+ * Adds the hashes of the last blocks of a trimmed segment, up to the height `until`. If a segment is trimmed after all
+ * its data was read, the reader skips the control blocks at its end. The log needs their hashes too. They are taken
+ * from the segment's seal, which is still known, and which also contains the hash of the block before it.
  *
  * @param offset - a block's height minus its index in the log
  */
@@ -77,7 +77,8 @@ function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals:
 }
 
 /**
- * Adds the entries below the index `until` from the log's own files. This is for blocks that a recovery has cut off.
+ * Adds the entries below the index `until` from the log's own files. This is needed for blocks that a recovery has cut
+ * off, because the stream no longer has them.
  */
 export async function addStored (
   builder: TileBuilder,

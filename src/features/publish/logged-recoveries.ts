@@ -1,6 +1,7 @@
 /**
- * The recoveries in a published log. A log only grows, so it keeps the hashes of lost blocks, and has no entries for a
- * gap. An entry's index therefore differs from its height, and this list maps one to the other.
+ * The recoveries in a published log. A recovery cuts off a stream's lost blocks, and continues after a gap in the
+ * heights. A log only grows, so it keeps the hashes of the lost blocks, and it has no entries for the gap. An entry's
+ * index therefore differs from its block's height, and this list maps one to the other.
  */
 import { fromText, isHashId, toText } from '../../chain/index.js'
 import { InvalidLogError } from '../../base/errors.js'
@@ -9,13 +10,16 @@ import type { LogFiles } from './log-files.js'
 
 export const RECOVERIES_FILE = 'recoveries.json'
 
-/** From `index` on, the log has the blocks `[from, end)`, and then those from `resumeAt` on. */
+/**
+ * One recovery. From the entry `index` on, the log has the blocks with the heights `[from, end)`, and then those from
+ * `resumeAt` on.
+ */
 export interface LoggedRecovery {
   readonly id: string
   readonly index: number
   /**
-   * the height of the recovery's cut. If this recovery has replaced an earlier one with a lower cut, it is that lower
-   * height
+   * The height at which the recovery has cut off the stream. If this recovery has replaced an earlier recovery that cut
+   * at a lower height, it is that lower height.
    */
   readonly from: Height
   readonly end: Height
@@ -49,7 +53,7 @@ export async function writeRecoveries (files: LogFiles, recoveries: readonly Log
   await files.write(RECOVERIES_FILE, fromText(`${JSON.stringify(recoveries, null, 2)}\n`))
 }
 
-/** Returns the parts of a log that aren't lost, in order. The last one has no end. */
+/** Returns the spans of a log's entries whose blocks no recovery has cut off, in order. The last span has no end. */
 export function spansOf (recoveries: readonly LoggedRecovery[]): EntrySpan[] {
   return recoveries.reduce<EntrySpan[]>(
     (spans, { index, from, end, resumeAt }) => [
@@ -70,7 +74,7 @@ export function indexOf (recoveries: readonly LoggedRecovery[], height: Height):
 
 /**
  * Returns the height of the block that follows the log's first `size` entries. All given recoveries must lie within
- * them.
+ * those entries.
  */
 export function heightAfter (recoveries: readonly LoggedRecovery[], size: number): Height {
   const { index, from } = spansOf(recoveries).at(-1)!

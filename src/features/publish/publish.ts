@@ -56,7 +56,10 @@ export const KEY_FILE = 'log.vkey'
  * repeats at most this much work.
  */
 const ROUND_BLOCKS = 1_000_000
-/** the lowest `minLagMs` of a compacted stream that is published */
+/**
+ * The lowest `minLagMs` that a compacted stream must have to be published. It gives the publisher time to read each
+ * block before a compaction removes it.
+ */
 const COMPACT_LAG_MS = 3_600_000
 const ORIGIN_BYTES_MAX = 255
 const PATH_LENGTH_MAX = 4096
@@ -210,7 +213,9 @@ export async function publish (handle: StreamHandle, options: PublishOptions): P
   return checkpoint
 }
 
-/** @throws {InvalidArgumentError} if the stream could lose blocks that are published, or before they are */
+/**
+ * @throws {InvalidArgumentError} if the stream could lose a block after it was published, or before it can be published
+ */
 function checkPublishable (stream: Partition): void {
   if (stream.settings.durability === 'interval') {
     throw new InvalidArgumentError(
@@ -245,7 +250,8 @@ async function claim ({ to, key }: Publication): Promise<void> {
 }
 
 /**
- * Adds the stream's next certified blocks to the log. Returns its newest checkpoint, and the height after it.
+ * Adds the stream's next certified blocks to the log. Returns the log's newest checkpoint, and the height after the
+ * last block that the checkpoint includes.
  *
  * @param isRenewal - whether witnesses sign the checkpoint again if there are no new blocks
  */
@@ -325,7 +331,7 @@ async function extend (
  * Returns a receipt that covers the block at `height`. Returns undefined if all blocks are trimmed, and the log already
  * has a checkpoint.
  *
- * @throws {BusyError} if the receipt rests on a recovery that isn't among `recoveries`
+ * @throws {BusyError} if the receipt's proof includes a recovery that isn't among `recoveries`
  */
 async function receiptFor (
   { stream, signal }: Publication,
@@ -386,9 +392,9 @@ interface NewRecoveries {
 }
 
 /**
- * Adds the blocks up to the seal of the last recovery, and returns the log's new list of recoveries. Entries beyond a
- * cut that are already in the log's files stay there. That holds even if no published checkpoint includes them, because
- * a witness may have signed them.
+ * Adds the blocks up to the seal of the last recovery, and returns the log's new list of recoveries. The log's files
+ * may already have entries for blocks that a recovery has cut off. These entries stay. That holds even if no published
+ * checkpoint includes them, because a witness may have signed them.
  */
 async function addRecoveries (
   { stream, to }: Publication,

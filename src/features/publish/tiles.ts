@@ -11,7 +11,7 @@ import { InvalidLogError } from '../../base/errors.js'
 export const TILE_WIDTH = 256
 /** levels of the tree that a tile spans */
 const TILE_LEVELS = 8
-/** the size of an entry in a bundle, including the 2 bytes of its length */
+/** the size of an entry in a bundle, the file with the entries of one tile. It includes the 2 bytes of its length */
 const BUNDLED_BYTES = 2 + HASH_BYTES
 /** the length of an entry as the two bytes 0 and 32, read as a 16-bit word in this machine's byte order */
 const LENGTH_WORD = new Uint16Array(Uint8Array.of(0, HASH_BYTES).buffer)[0]!
@@ -44,7 +44,7 @@ export class TileBuilder {
   /**
    * Continues a log after its first `size` entries.
    *
-   * @param published - size of the log's checkpoint, if there are more entries
+   * @param published - the number of entries in the log's checkpoint, if that is more than `size`
    * @throws {InvalidLogError} if a file is missing or damaged
    */
   static async resume (read: ReadLogFile, size: number, published = size): Promise<TileBuilder> {
@@ -130,7 +130,7 @@ export class TileBuilder {
     return await new TileTree(async path => files.get(path), this.size).root()
   }
 
-  /** Keeps the last tile of each level if it is full, and begins the next one. */
+  /** Saves the last tile of each level for `takeFull` if that tile is full, and adds its root to the level above. */
   #finishTiles (): void {
     for (let level = 0, count = this.size; count % TILE_WIDTH === 0; level++) {
       count /= TILE_WIDTH
@@ -187,7 +187,9 @@ export class TileTree {
     return path
   }
 
-  /** Returns the hashes that prove that this log continues the one with the first `size` entries. */
+  /**
+   * Returns the hashes that prove that this log is a continuation of the log that had only its first `size` entries.
+   */
   async consistency (size: number): Promise<Uint8Array[]> {
     const path: Uint8Array[] = []
     let from = 0

@@ -11,7 +11,7 @@ import type { Clock } from '../../../base/clock.js'
 const READS_MAX = 64
 /** the lowest limit for concurrent reads in each partition, however many partitions share `READS_MAX` */
 const READS_PER_PARTITION_MIN = 4
-/** the most bytes of data in all unfinished calls. A stream's writer has the same limit for its queue */
+/** the most bytes of data in all unfinished calls. Beyond this limit, a call fails with a `BusyError` */
 const QUEUE_BYTES_MAX = 128 * 1024 * 1024
 /** the bytes that each call counts against `QUEUE_BYTES_MAX`, in addition to its data */
 const CALL_BYTES = 1024

@@ -122,8 +122,8 @@ export async function settleBatch (
         await fail(left, error)
       }
     }
-    // Later blocks with the key of a failed block were revoked together with it, so they are left out. The time limit
-    // of the remaining blocks starts again.
+    // If a block has failed, the group has also taken back the later blocks of its key, so these are left out. The time
+    // limit of the remaining blocks starts again.
     const rest = parts.splice(0).map(other => other.filter(isOpen)).filter(({ length }) => length > 0)
     if (member.isSuspended || member.hasEnded) {
       for (const [holder, own] of byHolder(rest.reverse().flat())) {

@@ -36,7 +36,9 @@ export interface Subscriber {
   readonly isKeyTogether: boolean
   /** returns all unsettled blocks */
   readonly parts: () => readonly Part[]
-  /** Announces that this many blocks are about to be acknowledged, so that the member can raise its credit. */
+  /**
+   * Announces that the results of this many blocks are about to be reported, so that the member can raise its credit.
+   */
   readonly settles: (blocks: number) => void
   /** Adds newly leased blocks. */
   readonly take: (lease: Lease) => void
@@ -46,7 +48,9 @@ export interface Subscriber {
   readonly end: () => void
   /** Records that the group is paused or, if `pause` is undefined, that it has resumed. */
   readonly pause: (pause: GroupPause | undefined) => void
-  /** Lets the next block of a key be delivered, after the coordinator has decided about this delivery. */
+  /**
+   * Lets the next block with the same key be delivered, once the coordinator has answered this delivery's settlement.
+   */
   readonly passOn: (delivery: Delivery) => void
   /** Notifies callers that wait for any change. */
   readonly notify: () => void
@@ -148,7 +152,7 @@ export class CoordinatorLink {
     this.#coordinator?.abort(new UnreachableError(this.#options.context.stream, 'its coordinator is silent'))
   }
 
-  /** Sends a heartbeat with the member's credit. */
+  /** Sends a heartbeat with the member's credit: the number of unsettled blocks that it accepts. */
   async heartbeat (signal: AbortSignal): Promise<void> {
     const { context, member } = this.#options
     const { stream, connector, metadata, router, options: { requestTimeoutMs, clock } } = context

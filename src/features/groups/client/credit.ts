@@ -1,6 +1,9 @@
 import { CREDIT_MAX } from '../rules/step.js'
 
-/** If a member settles as many blocks as its credit within this time, in ms, its credit is multiplied by `GROWTH`. */
+/**
+ * If a member settles as many blocks as its credit (the number of unsettled blocks that it accepts) within this time,
+ * in ms, its credit is multiplied by `GROWTH`.
+ */
 const GROW_MS = 100
 const GROWTH = 4
 
@@ -14,7 +17,7 @@ export class Credit {
   /** the current credit; 0 while the member accepts no blocks */
   blocks: number
   #least: number
-  /** number of blocks settled since the last heartbeat, and since the last increase */
+  /** the number of blocks settled since the last heartbeat, and since the last check whether the credit should grow */
   #doneLately = 0
   #doneSinceMore = 0
   #moreMs: number

@@ -42,8 +42,8 @@ import type { Partition, StreamsOfCluster } from '../../../client/partition.js'
 
 const LOOK_EVERY_MS = 2_000
 /**
- * How long the copy of an uncertain dead letter is delayed, in ms. The group may deliver such a block once more when
- * another block succeeds, which can take long in a stream with few blocks.
+ * A dead letter is uncertain if the group may deliver it once more as soon as another block succeeds. Its copy is
+ * delayed for at most this long, in ms, because that success can take long in a stream with few blocks.
  */
 const UNCERTAIN_MS = 30_000
 /** A batch of copies is written once it has this many bytes. */
@@ -126,7 +126,8 @@ export class DeadLetters {
       source,
       targets: [this.#target],
       name: this.#name,
-      // The group keeps a dead letter until its copy is written, so its list has all copies that are still to come.
+      // The group keeps a dead letter until its copy is written, so the group's dead letters cover all unwritten
+      // copies.
       unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
       clock
     })
@@ -233,8 +234,8 @@ export class DeadLetters {
   }
 
   /**
-   * Writes a batch as one producer, and removes its dead letters from the group. Returns the dead letters that belong
-   * to a later producer of the series.
+   * Writes a batch as one producer, and removes its dead letters from the group. Returns the dead letters whose
+   * sequences this producer has already passed without writing them. The next producer has to write these.
    */
   async #copyBatch (
     producer: Producer,
@@ -270,8 +271,8 @@ export class DeadLetters {
   }
 
   /**
-   * Writes a single copy. Returns false if the copy belongs to a later producer of the series, because this producer
-   * has passed its sequence without writing it.
+   * Writes a single copy. Returns false if this producer has passed the copy's sequence without writing it, so that the
+   * next producer has to write the copy.
    */
   async #writeOne (producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
     let { isSearched } = producer
@@ -286,7 +287,8 @@ export class DeadLetters {
         if (err instanceof SequenceGapError) {
           follows = err.expected - 1
         } else if (err instanceof ProducerForgottenError) {
-          // Any earlier copy is in a trimmed part of the target, or too far back to be found.
+          // The master can't find the producer, because its earlier copies are trimmed or too far back. So the producer
+          // starts again as a new one.
           isSearched = false
           follows = 0
         } else {
@@ -346,7 +348,7 @@ export class DeadLetters {
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
     if (data.length > LARGE_BLOCK_BYTES_MAX) {
-      // No stream accepts so much data, but the header with the token leads to the original.
+      // No stream accepts so much data, so the copy only has the added headers. Their token leads to the original.
       return toBytes({ headers: added })
     }
     const fits = (): boolean => data.length <= blockBytesMaxOf(this.#target.settings)

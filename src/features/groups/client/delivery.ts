@@ -67,7 +67,7 @@ export class Delivery {
   readonly key: number
   /**
    * When the block was delivered, or `working()` was last called; -1 until it is delivered. The time is in whole ms,
-   * because a fraction would take extra memory. @internal
+   * because V8 needs extra memory for a number with a fraction. @internal
    */
   sinceMs = -1
   /** true if this is the current block of its key, so that later blocks of the key wait for it @internal */

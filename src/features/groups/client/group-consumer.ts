@@ -27,7 +27,7 @@ export const groupName = text(100).needed
 const deliveryHandler = callback<(delivery: Delivery) => unknown>().needed
 const batchHandler = callback<(deliveries: readonly Delivery[]) => unknown>().needed
 
-/** The member behind `next` and `fetch`. */
+/** The group member that gets the blocks for `next` and `fetch`. It stays in the group between these calls. */
 interface Fetching {
   /** true if the member couldn't join the group. The next `fetch` throws that error */
   hasFailed: boolean
@@ -42,7 +42,7 @@ export abstract class GroupConsumer {
   readonly name: string
   readonly #context: Pick<ClientContext, 'calls' | 'options'>
   readonly #membership: Membership
-  /** the member behind `next` and `fetch` */
+  /** the group member that gets the blocks for `next` and `fetch` */
   #fetching: Fetching | undefined
 
   /** @internal */
@@ -188,9 +188,9 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Ends the member behind `next` and `fetch`, so that it gets no more blocks. Fetched blocks that aren't settled
-   * within `drainMs` are treated like those of a member that has crashed: a single block counts as failed, and several
-   * are delivered again in halves. To avoid that, call `release()` on them first.
+   * Ends the membership that `next` and `fetch` have started, so that it gets no more blocks. Fetched blocks that
+   * aren't settled within `drainMs` are treated like those of a member that has crashed: a single block counts as
+   * failed, and several are delivered again in halves. To avoid that, call `release()` on them first.
    */
   async close (options?: CloseGroupOptions): Promise<void> {
     const { drainMs } = CLOSE_OPTIONS.of(options)

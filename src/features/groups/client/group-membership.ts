@@ -16,7 +16,7 @@ import type { Pool } from './member.js'
 import type { CONSUME_OPTIONS, GROUP_OPTIONS } from './group-options.js'
 import type { Partition } from '../../../client/partition.js'
 
-/** how long a member that has left continues to copy dead letters */
+/** how long a member that has left continues to copy dead letters to their target stream, in ms */
 const LAST_DEAD_LETTERS_MS = 5_000
 
 /** The options with which a consumer joins a group. */
@@ -26,7 +26,7 @@ export type MemberPlan = Omit<ReturnType<typeof CONSUME_OPTIONS.of>, 'onError'> 
   readonly pool?: Pool
 }
 
-/** The source from which a consumer takes its blocks: one `Member`, or a `MemberPool` for several partitions. */
+/** The object from which a consumer takes its blocks: one `Member`, or a `MemberPool` for several partitions. */
 export type Supply = Pick<Member, 'take' | 'next' | 'demand' | 'abandon' | 'leave' | 'hasEnded' | 'isSuspended'>
 
 /** Lets a client join a group and leave it. */

@@ -107,9 +107,9 @@ export interface ConsumeBatchOptions extends Pick<ConsumeOptions, 'maxHandleMs' 
   readonly waitMs?: number | undefined
   /**
    * Allows several blocks of a key in one batch of an ordered group, in their order, for a handler that processes them
-   * in sequence. The next batch arrives while this one is being acknowledged. If the acknowledgement fails, another
-   * member handles both batches again in the same order. This is many times faster when keys repeat often @default
-   * false
+   * in sequence. This is many times faster when keys repeat often. The next batch arrives while the previous one is
+   * being acknowledged. If that acknowledgement fails, another member handles both batches again in the same order.
+   * @default false
    */
   readonly repeatKeys?: boolean | undefined
   /**

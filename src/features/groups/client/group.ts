@@ -20,8 +20,8 @@ const MOVING = 'it is being moved'
 
 /**
  * The state of a group in all partitions. Numbers of blocks and bytes are sums, and `members` is the number of
- * consumers. If the partitions have different reasons, such as for a pause, the text names the first partition with
- * one.
+ * consumers. A text such as `paused` may differ between the partitions. It is then the text of the first partition that
+ * has one, with that partition's number.
  */
 export interface GroupInfo extends Omit<GroupReport, 'floor' | 'next' | 'end'> {
   /** the position below which all blocks are completed */
@@ -265,8 +265,8 @@ export class Group extends GroupConsumer {
       if (partitions.count === 1) {
         return [await work(new PartitionGroup(partitions.first, this.name), { signal }, 0)]
       }
-      // This call fails if the group doesn't exist at all. Otherwise the code below would create it, although that code
-      // is only meant for partitions that were added after the group.
+      // This call fails if the group doesn't exist at all. The code below creates the group in partitions that were
+      // added later, and without this check it would also create a group that never existed.
       await new PartitionGroup(partitions.first, this.name).members({ signal })
 
       return await partitions.each(async (stream, partition) => {

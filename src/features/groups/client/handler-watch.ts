@@ -40,7 +40,7 @@ export class HandlerWatch {
     const late = handedOut.filter(isLate)
     if (late.length > 0) {
       const reason = `it wasn't settled within maxHandleMs, ${maxHandleMs} ms, and working() wasn't called`
-      // A caller that has fetched several blocks may have stopped at any of them, so none of them is blamed.
+      // A caller that has fetched several blocks may have got stuck at any of them, so no failure is counted for them.
       const isAbandoned = late.length > 1 && late.every(({ isAtHandler }) => !isAtHandler)
       fail(late, isAbandoned ? ABANDONED : reason)
       for (const delivery of late) {

@@ -29,7 +29,7 @@ interface ReadFrame {
   readonly descriptorBytes: Uint8Array | undefined
 }
 
-/** The part of a frame that was leased together and isn't delivered yet. */
+/** Consecutive blocks of one frame and one lease, which have been read but not delivered yet. */
 interface Piece {
   readonly lease: Lease
   readonly segment: SegmentId
@@ -48,7 +48,9 @@ interface Piece {
 const ONE_KEY = 1
 /** If the gap between two leases has at most this many bytes, one read covers both, including the gap. */
 const GAP_BYTES = 256 * 1024
-/** the maximum size of the frames that are kept because later leases may need their other blocks */
+/**
+ * the maximum total size of the frames that are kept after a read, because later leases may be for their other blocks
+ */
 const KEPT_BYTES = 1024 * 1024
 /**
  * Beyond this number of kept frames, those that no lease needs are dropped. A limit in bytes isn't enough, because a
@@ -57,7 +59,10 @@ const KEPT_BYTES = 1024 * 1024
 const KEPT_FRAMES = 64
 /** After this many leases without a gap between them, the member expects to get the following blocks too. */
 const IN_A_ROW = 3
-/** The list of delivered blocks is cleared of settled ones when it has doubled, plus this many entries or bytes. */
+/**
+ * Settled deliveries are removed from `#handedOut` once it has grown to twice its size after the last removal, plus
+ * this many entries or `SLACK_BYTES` bytes.
+ */
 const SLACK = 1_024
 const SLACK_BYTES = 2 * 1024 * 1024
 
@@ -65,7 +70,9 @@ export class LeasedBlocks {
   /** true if a block is only delivered after the coordinator has decided about the previous block of its key */
   readonly waitsForKeys: boolean
   readonly #order: GroupOrder
-  /** the key of all blocks if the order doesn't depend on their own keys */
+  /**
+   * the key that every block gets unless its own key is used: `ONE_KEY` if blocks wait for each other, else `NO_KEY`
+   */
   readonly #sharedKey: number
   readonly #holder: Holder
   /** leased blocks still to be read, in order */
@@ -86,7 +93,7 @@ export class LeasedBlocks {
    */
   readonly #continuing = new Map<Height, Delivery>()
   #bytesPerBlock = Infinity
-  /** the frames that were read last, whose other blocks may be leased next */
+  /** the most recently read frames. They are kept because the next leases may be for their other blocks */
   #kept: ReadFrame[] = []
   /** height after the last leased block, and the number of consecutive leases without a gap */
   #end = 0
@@ -143,9 +150,9 @@ export class LeasedBlocks {
     }
     const { from } = lease.runs[0]!
     const { to } = lease.runs.at(-1)!
-    // A lease of the rest of a frame says nothing about other members, because the coordinator always gives that rest
-    // to the member that has begun the frame. So such a lease doesn't count. A frame that was only read ahead isn't
-    // begun.
+    // Consecutive leases suggest that no other member takes blocks. A lease for the rest of a frame doesn't count,
+    // because the coordinator gives that rest to the member that has the frame's first blocks in any case. A frame that
+    // was only read ahead, without any lease, is no such frame.
     if (!this.#kept.some(({ frame }) => frame.height < this.#end && frame.height <= from && to <= frame.end)) {
       this.#inARow = from === this.#end ? this.#inARow + 1 : 0
     }
@@ -159,13 +166,16 @@ export class LeasedBlocks {
     return this.#inARow >= IN_A_ROW
   }
 
-  /** true if frames may be read before they are leased */
+  /** true if there is enough memory to read more frames before they are leased */
   get hasRoomAhead (): boolean {
     return this.#kept.reduce((sum, { frame: { end, length } }) => end > this.#end ? sum + length : sum, 0) <
       KEPT_BYTES / 2
   }
 
-  /** Returns true if a read that has reached `at` should continue to `from`. */
+  /**
+   * Returns true if a read that has reached `at` should continue to `from`, because the gap is too small for a new
+   * read.
+   */
   isNear (at: Height, from: Height): boolean {
     return at === from || (at < from && (from - at) * this.#bytesPerBlock <= GAP_BYTES)
   }
@@ -261,8 +271,8 @@ export class LeasedBlocks {
   }
 
   /**
-   * Renews the lost deliveries in a new lease whose handlers are still working on them. Returns the lease's other
-   * blocks.
+   * A new lease may have blocks that this member had lost, but whose handlers are still working on them. This method
+   * renews their deliveries, and returns the lease's other blocks.
    */
   #continue (lease: Lease): readonly Run[] {
     const back: Delivery[] = []
@@ -416,8 +426,9 @@ export class LeasedBlocks {
   }
 
   /**
-   * Fills leases from the kept frames. In an ordered group, a frame is only used once all earlier leased blocks have
-   * been read, because its blocks would otherwise be delivered before them.
+   * Takes leased blocks from the frames in `#kept`, so that they needn't be read again. In an ordered group, a frame is
+   * only used once all earlier leased blocks have been read, because its blocks would otherwise be delivered before
+   * them.
    */
   #fillByKept (): void {
     // The frames are filtered before they are sorted. There may be thousands, because each survivor of a compaction has
@@ -471,8 +482,8 @@ export class LeasedBlocks {
   }
 
   /**
-   * Gives a delivery its key's turn, and returns true. If another block of the key has the turn, it queues the
-   * delivery, and returns false.
+   * Makes a delivery the current block of its key, and returns true. If the key already has a current block, it queues
+   * the delivery behind that block, and returns false.
    */
   #isFirst (delivery: Delivery): boolean {
     const { key } = delivery

@@ -26,7 +26,10 @@ import type { Partitions } from '../../../client/partitions/partitions.js'
 export const ASSIGN_EVERY_MS = 2_000
 /** A consumer that couldn't read the list of members for this long, in ms, serves all partitions. */
 const ALONE_AFTER_MS = 10_000
-/** ends the session id of every pool, so that pools ignore the members that only read partition 0 */
+/**
+ * The session id of every `MemberPool` ends with this suffix. Pools share the partitions only among such sessions,
+ * because other members of partition 0 read no other partition.
+ */
 const SESSION_SUFFIX = '706f6f6c'
 
 /** Returns the partitions that a consumer serves, given the sessions of all consumers. */
@@ -75,7 +78,10 @@ export class MemberPool implements Supply {
   /** number of callers that wait for blocks */
   #waiting = 0
   #takenMs: number
-  /** true if the last caller got no blocks. The next blocks are then kept longer for its next call */
+  /**
+   * True if the last caller got no blocks. Blocks that arrive then wait for its next call for `maxHandleMs` instead of
+   * `idleMs`, before they go back to the group.
+   */
   #isOwed = true
   /** true if the members have given their blocks back, because no caller took them */
   #wasStuck = false
@@ -254,13 +260,14 @@ export class MemberPool implements Supply {
         this.#tried(signal, async signal => partitions.refresh(signal))
       ])
       if (listed != null) {
-        // A consumer without credit is stuck. It is left out, so that other consumers serve its partitions meanwhile.
+        // A consumer that accepts no blocks (its credit is 0) is stuck. It is left out, so that other consumers serve
+        // its partitions meanwhile.
         sessions = listed.filter(({ session, credit }) => session.endsWith(SESSION_SUFFIX) && credit > 0)
           .map(({ session }) => session)
         listedMs = this.#clock.nowMs()
       }
-      // Without a recent list, this consumer serves all partitions. It also does so when its own share is complete,
-      // because it may only end after it has seen the end of every partition.
+      // Without a recent list of members, this consumer serves all partitions. It also does so when its own partitions
+      // have ended and all their blocks are done, because it may only end after it has seen the end of every partition.
       if (this.#clock.nowMs() - listedMs >= ALONE_AFTER_MS || this.#isShareComplete) {
         sessions = []
       }
@@ -331,7 +338,7 @@ export class MemberPool implements Supply {
     return seat
   }
 
-  /** Calls `onPause` when the first partition is paused, and when no partition is paused any longer. */
+  /** Calls `onPause` when a partition is paused while no other is, and when no partition is paused any longer. */
   #onPause (partition: number, pause: GroupPause | undefined): void {
     const { group, how: { onPause = pause => warnOfPause(group, pause) } } = this.#options
     const [before] = this.#pauses.values()

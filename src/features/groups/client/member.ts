@@ -27,11 +27,15 @@ const LOOK_EVERY_MS = 1_000
 const LOOK_IDLE_MS = 5_000
 const LEAVE_MS = 5_000
 /**
- * the longest random delay, in ms, that keeps abandoned blocks of different partitions from being delivered together
+ * When a consumer abandons blocks of several partitions, a block that is alone in its partition is delivered again
+ * after a random delay of up to this long, in ms. That makes it unlikely that the same blocks are delivered together
+ * again.
  */
 const SEPARATE_MS = 1_000
 /**
- * A member that holds more than this multiple of its credit gives the excess back, because other members may be free.
+ * A member's credit is the number of unsettled blocks that it accepts, and shrinks when its handler gets slower. If the
+ * member then holds more blocks than this multiple of its credit, it keeps only as many undelivered blocks as its
+ * credit. It gives the rest back, because other members may be free to handle them.
  */
 const SPARE = 2
 
@@ -46,7 +50,7 @@ export interface Patience {
   readonly signal?: AbortSignal
 }
 
-/** A consumer that takes the blocks of several members, with `poll`. */
+/** A consumer that has a member in each of several partitions, and takes their blocks with `Member.poll`. */
 export interface Pool {
   /** the member's session, 32 hex digits @default a random one */
   readonly session: string | undefined
@@ -119,7 +123,10 @@ export class Member implements Holder {
   #waiting = 0
   #awaited = 0
   #takenMs: number
-  /** true if the last caller got no blocks. The next blocks are then kept longer for its next call */
+  /**
+   * True if the last caller got no blocks. Blocks that arrive then wait for its next call for `maxHandleMs` instead of
+   * `idleMs`, before they go back to the group.
+   */
   #isOwed = true
   /** true if no caller has taken blocks for too long, so that the member has given its prefetched blocks back */
   #isStuck = false
@@ -206,7 +213,10 @@ export class Member implements Holder {
     return this.#options.context.options.clock.nowMs()
   }
 
-  /** Requests this many blocks in addition to the current ones, immediately if possible. */
+  /**
+   * Makes the member accept this many blocks in addition to those that it holds, or that callers already wait for. If
+   * that raises its credit, it tells the coordinator immediately.
+   */
   demand (blocks: number): void {
     if (this.#credit.require(this.#leased.count + this.#awaited + blocks)) {
       this.#link.heartbeatSoon()
@@ -321,7 +331,8 @@ export class Member implements Holder {
     { isAwaited = false, ...options }: SettleOptions = {}
   ): Promise<Decision> {
     const left = taken.every(({ isSettled }) => !isSettled) ? taken : taken.filter(({ isSettled }) => !isSettled)
-    // The deliveries are only kept until the decision if a caller or later blocks of their keys wait for it.
+    // The deliveries are only kept until the coordinator answers if something waits for that answer: a caller, or later
+    // blocks of the same keys.
     const settled = this.#settlements.settle(partsOf(left), how, {
       options,
       deliveries: isAwaited || this.#leased.waitsForKeys ? left : []
@@ -353,8 +364,9 @@ export class Member implements Holder {
   abandon (isAlone = true): void {
     const delivered = this.#leased.delivered().sort((a, b) => a.block.height - b.block.height)
     if (delivered.length === 1 && !isAlone) {
-      // The coordinator blames a block that is abandoned alone, but here a block of another partition may be the cause.
-      // So the block is only given back. The random delay makes it unlikely that it meets those other blocks again.
+      // The coordinator counts a failure for a block that is abandoned alone, but here a block of another partition may
+      // be the cause. So the block is only given back. The random delay makes it unlikely that it is delivered together
+      // with those other blocks again.
       const delayMs = Math.floor(this.#options.context.options.clock.random() * SEPARATE_MS)
       void this.settle(delivered, 'returned', { delayMs })
     } else {
@@ -409,7 +421,7 @@ export class Member implements Holder {
   #pause (pause: GroupPause | undefined): void {
     const isFull = pause?.reason === DEAD_LETTERS_FULL
     if (isFull || pause?.resumesItself === true) {
-      this.#handBack() // Otherwise the handler would be called in vain for the prefetched blocks.
+      this.#handBack() // Otherwise the handler would get the prefetched blocks, although the group is paused.
     }
     if (isFull && this.#options.onDeadLettersFull != null) {
       this.#options.onDeadLettersFull()
@@ -444,7 +456,7 @@ export class Member implements Holder {
       this.#watchHandlers()
     }
     if (taken.length > before || this.#leased.readyBytes < readyBytes) {
-      this.#notify() // There is memory for reading more blocks now.
+      this.#notify() // Delivered blocks no longer count towards the limit for reading ahead, so more can be read.
     }
     const erased = taken.slice(before).filter(({ block }) => block.isErased)
     if (erased.length > 0) {
@@ -458,8 +470,8 @@ export class Member implements Holder {
   }
 
   /**
-   * Acknowledges up to `most` blocks before they are delivered, and returns them. A crash at this point loses them, so
-   * `most` limits that loss. Blocks that another member has by now are left out.
+   * Acknowledges up to `most` blocks before they are delivered, and returns them. A crash between the acknowledgement
+   * and the handler loses these blocks, so `most` limits that loss. Blocks that another member has by now are left out.
    */
   async #doneFirst (most: number): Promise<Delivery[]> {
     while (true) {
@@ -542,7 +554,7 @@ export class Member implements Holder {
       if (this.#isStuck) {
         this.#handBack() // The caller has been busy with one block for too long, or needs no more blocks.
       } else if (group.order !== 'strict' && this.#leased.count > SPARE * this.#credit.blocks) {
-        // The handler has become slower, and other members may be free.
+        // The member holds far more blocks than it accepts now: its handler has become slower, and others may be free.
         this.#giveBack(this.#leased.giveUpBeyond(this.#credit.blocks))
       }
       try {

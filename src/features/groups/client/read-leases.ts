@@ -61,7 +61,8 @@ export async function readLeases (options: LeaseReadingOptions, signal: AbortSig
     if (reader == null || !leased.isNear(reader.at, from)) {
       isNew = true
       await reader?.end()
-      // Nodes send the survivors of a compaction in large parts, which the next leases will need as well.
+      // In a compacted stream, nodes send the remaining records in large batches, which the next leases will need as
+      // well. So the read continues to the end of the compacted part.
       const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
       reader = new SourceReader(options.read(from, until === Infinity ? undefined : until, signal, last), from, until)
     }

@@ -12,11 +12,14 @@ import type { Part } from './leased-blocks.js'
 
 /**
  * Each report costs a replicated write, so settlements are collected for this long, in ms. They are sent immediately if
- * a caller waits for them, or if they make up `GATHERED_PART` of the member's credit.
+ * a caller waits for them, or if they cover `GATHERED_PART` of the member's credit (the number of unsettled blocks that
+ * it accepts).
  */
 const GATHER_MS = 20
 const GATHERED_PART = 1 / 8
-/** maximum number of leases in one request, and maximum bytes of reasons */
+/**
+ * the maximum number of parts (ranges of leased blocks) in one request, and the maximum bytes of its failure reasons
+ */
 const ASKED_PARTS_MAX = 4_096
 const ASKED_REASONS_MAX = 256 * 1024
 
@@ -67,8 +70,8 @@ export class Settlements {
   }
 
   /**
-   * Settles blocks, and resolves once the settlement is committed. Before that, it marks the deliveries as refused
-   * whose blocks another member has by then.
+   * Settles blocks, and resolves once the settlement is committed. If another member has one of the blocks by then, the
+   * block's delivery is marked as refused before the promise resolves.
    */
   async settle (
     parts: readonly Part[],
@@ -95,7 +98,7 @@ export class Settlements {
     const answer = Promise.withResolvers<Decision>()
     this.#settling.push({ parts, deliveries, how, options, answer })
     if (this.#settling.length === 1) {
-      // The report waits for the end of this turn, so that it includes the turn's other settlements.
+      // The report is sent in a microtask, so that it includes the other settlements that are made synchronously.
       Promise.resolve().then(() => {
         this.#flush()
       }, () => {})
@@ -131,7 +134,7 @@ export class Settlements {
     }
   }
 
-  /** Stops batching. */
+  /** Cancels the timer that waits for more settlements. */
   close (): void {
     this.#gathering?.()
   }

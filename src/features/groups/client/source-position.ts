@@ -17,8 +17,8 @@ export const UNKNOWN_HASH = toHex(ZERO_HASH)
  * @throws {InvalidArgumentError} if the stream doesn't reach that height
  */
 export async function placeAt (stream: Partition, height: Height): Promise<SourcePosition> {
-  // The hash at the start of a stream is the stream's id. So no block is read, which might have to come from the
-  // archive.
+  // At the start of a stream, the previous hash is the stream's id. That saves reading a block, which might have to
+  // come from the archive.
   if (height === 0 && (await stream.provenDescriptor(new AbortController().signal)).firstKept == null) {
     return { height, hash: toHex(idToHash(stream.id)) }
   }

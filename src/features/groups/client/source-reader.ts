@@ -1,7 +1,9 @@
 import type { Height } from '../../../chain/index.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 
-/** One read of the group's source. A member keeps using it as long as it leads to the next leased blocks. */
+/**
+ * One read of the group's source. A member keeps using it as long as its next leased blocks are shortly ahead of it.
+ */
 export class SourceReader {
   readonly #batches: AsyncIterator<ReadBatch>
   readonly #until: Height
@@ -32,7 +34,7 @@ export class SourceReader {
 
   async end (): Promise<void> {
     if (this.at >= this.#until) {
-      // The read gets to receive its last message, so that its network stream can be reused.
+      // The read is allowed to receive its last message, because its libp2p stream can only be reused after that.
       await this.#batches.next().catch(() => {/* all blocks have arrived, so an error no longer matters */})
     }
     await this.#batches.return?.()

@@ -17,8 +17,8 @@ import type { MemberMessage } from './member-sessions.js'
 import type { SourceFeedOptions } from './source-feed.js'
 
 /**
- * After the rules have examined this many spans, which takes about a millisecond, the coordinator lets the node do
- * other work before it handles more messages.
+ * A turn is the work that the coordinator does before it lets the node do other work. It ends after the group's rules
+ * have examined this many spans (ranges of unfinished blocks), which takes about a millisecond.
  */
 const TURN_VISITS = 65_536
 /** the maximum number of runs (ranges of heights) that are settled in one turn, which takes some milliseconds */
@@ -36,7 +36,7 @@ const HELD_BLOCKS_PER_RUN = 128
 
 export interface CoordinatorOptions extends SourceFeedOptions {
   readonly log: GroupLog
-  /** time of the newest recovery of the group's own stream @default it has none */
+  /** the time of the newest recovery of the group's own stream @default the stream was never recovered */
   readonly recoveredAt?: Timestamp | undefined
   /** Is called when the coordinator ends. The next request then needs a new coordinator. */
   readonly onEnd: () => void
@@ -124,14 +124,14 @@ export class GroupCoordinator {
     return this.signal.aborted
   }
 
-  /** a description of what the group waits for after partitions were added; undefined if it doesn't wait */
+  /** after partitions were added, a description of the other partition that the group waits for; undefined if none */
   get barrier (): string | undefined {
     return this.#feed.barrier
   }
 
   /**
    * Restarts the read of the source if the source is the stream that was recovered. A group that has enough blocks
-   * reads nothing, so it would otherwise never learn that the recovery has cut some of them off.
+   * reads nothing, so it would otherwise never learn that the recovery has cut some of its blocks off.
    */
   onRecovery (stream: StreamId): void {
     if (stream === this.state.settings.source && this.#feed.isFollowing) {
@@ -249,7 +249,8 @@ export class GroupCoordinator {
   /**
    * Acknowledges the deliveries of a committed transaction.
    *
-   * @throws {BusyError} if a block is deferred, so that the call must be repeated later
+   * @throws {BusyError} if a block is deferred (not in the state until the earlier blocks of its key are done), so that
+   *   the call must be repeated later
    */
   async acknowledge (blocks: readonly HandledBlock[]): Promise<void> {
     this.#checkOpen()
@@ -324,7 +325,10 @@ export class GroupCoordinator {
     })
   }
 
-  /** Runs the work for a member's message. It waits in a queue if the group has used up its share of this turn. */
+  /**
+   * Runs the work for a member's message. If the coordinator has already done as much as it may in this turn of the
+   * event loop, the work waits in a queue.
+   */
   async #inTurn<T> (work: () => Promise<T>): Promise<T> {
     if (this.#queue.length === 0 && this.#hasTimeLeft) {
       return await work()

@@ -15,7 +15,10 @@ import type { FailedSourceBlock, SourceFeedOptions } from './source-feed.js'
 
 /** limit for reading the blocks of dead letters, in ms */
 const READ_TIMEOUT_MS = 5_000
-/** How long the keys of reasons are cached, in ms. A reason can be listed for this long after its block was trimmed. */
+/**
+ * How long the encryption keys of dead letters' reasons are cached, in ms. A key is derived from its block, so a reason
+ * can still be listed for this long after the block was trimmed.
+ */
 const CACHED_MS = 60_000
 
 /** what is listed instead of a reason that can't be decrypted */
@@ -92,7 +95,7 @@ export class DeadLetterBlocks {
     }))
   }
 
-  /** Forgets all keys. Call this when data is erased. */
+  /** Forgets the cached blocks, with the encryption keys of their reasons. Call this when data is erased. */
   forget (): void {
     this.#cache = new Map()
     this.#cachedUntilMs = this.#options.clock.nowMs() + CACHED_MS

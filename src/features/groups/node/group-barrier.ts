@@ -22,7 +22,10 @@ import type { CatalogStream } from '../../../node/components/catalog-stream.js'
 
 /** the interval at which a partition is checked again while its group hasn't reached the fence, in ms */
 const POLL_MS = 250
-/** how long the result is cached that a partition is done, in ms. The other coordinators on this node need it too */
+/**
+ * Once a partition's group is known to be done with the blocks before its fence, that result is cached for this long,
+ * in ms, because the other coordinators on this node need it too.
+ */
 const DONE_MS = 60_000
 const CHECK_TIMEOUT_MS = 10_000
 /** maximum number of remembered checks */
@@ -82,8 +85,8 @@ export class GroupBarrier {
   }
 
   /**
-   * Forgets which partitions are done. Call this when a group is moved or resumed, because it may be before a fence
-   * again.
+   * Forgets which partitions' groups are done with the blocks before their fences. Call this when a group is moved or
+   * resumed, because it may be before a fence again.
    */
   forget (): void {
     this.#checks.clear()
@@ -115,7 +118,8 @@ export class GroupBarrier {
   }
 
   /**
-   * Returns true if a partition has written its fence or is locked, and its group is done with all blocks before that.
+   * Returns true if a partition has written its fence or is locked, and its group is done with all blocks before the
+   * fence or the lock.
    */
   async #isDone (partition: NamedStream, group: StreamId | undefined, partitions: number): Promise<boolean> {
     const { client, clock } = this.#options

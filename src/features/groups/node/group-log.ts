@@ -10,15 +10,18 @@ import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { GroupAnswer, GroupCommand } from '../rules/types.js'
 
 /**
- * A snapshot is written after this many bytes of commands. After a larger snapshot, the commands must reach that
- * snapshot's size. The next coordinator reads only the last snapshot and the commands after it.
+ * A snapshot is written after this many bytes of commands. If the previous snapshot was larger than that, the next one
+ * waits for as many bytes of commands as that snapshot had. The next coordinator reads only the last snapshot and the
+ * commands after it.
  */
 const SNAPSHOT_EVERY_BYTES = 256 * 1024
 /** the maximum size of a block with a snapshot, which has to fit into one frame */
 const SNAPSHOT_BLOCK_BYTES_MAX = 900 * 1024
 /** the maximum number of commands in a block, which is below the limit of the decoder */
 const COMMANDS_MAX = 8_192
-/** maximum size of an encoded run, and of the runs, keys and reasons of all commands in a block */
+/**
+ * the maximum size of an encoded run (a range of heights), and of the runs, keys and reasons of all commands in a block
+ */
 const RUN_BYTES_MAX = 18
 const COMMANDS_BYTES_MAX = 512 * 1024
 
@@ -188,8 +191,8 @@ export class GroupLogWriter {
   }
 
   /**
-   * Returns true unless another writer has appended. During a write it doesn't compare, because the write itself would
-   * fail.
+   * Returns true if no other writer has appended to the stream. While this writer is writing, it doesn't check that,
+   * because its conditional append would fail in that case anyway.
    */
   async isCurrent (signal: AbortSignal): Promise<boolean> {
     const last = await this.#options.log.last(signal).catch(() => undefined)
@@ -210,7 +213,8 @@ export class GroupLogWriter {
   /**
    * Resolves once everything that was added is committed.
    *
-   * @param isProven - a block is written in any case, which proves that no other coordinator has written before
+   * @param isProven - if true, a block is written even without commands, which proves that no other coordinator has
+   *   written before
    * @throws the reason if the writer ends before that
    */
   async committed (isProven = false): Promise<void> {

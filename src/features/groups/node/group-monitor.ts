@@ -22,8 +22,8 @@ import type { NodeObserveService } from '../../../node/services/observe-service.
 
 const EVERY_MS = 15_000
 /**
- * The maximum number of groups that a node reports, because each adds four series to the metrics. The groups that are
- * longest behind come first.
+ * The maximum number of groups that a node reports, because each adds four series to the metrics. If there are more,
+ * the node reports those whose first unfinished blocks are the oldest.
  */
 export const GROUPS_REPORTED_MAX = 256
 /** the number of groups without members whose states are cached. A state takes up to about 100 KiB */
@@ -128,8 +128,8 @@ export class GroupMonitor extends Job {
       try {
         measured.set(group.stream, await this.#measure(group, sources, signal))
       } catch (err) {
-        // The group is being created, or its source can't be read now. Its last lag is kept, and continues to grow with
-        // time.
+        // The group is being created, or its source can't be read now. Its last measurement is kept, so its lag in
+        // seconds continues to grow.
         this.#log('could not measure the lag of %s: %e', group.name, err)
         const before = this.#measured.get(group.stream)
         if (before != null) {

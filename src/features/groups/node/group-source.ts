@@ -29,12 +29,13 @@ import type { Run } from '../../../chain/heights.js'
 import type { Partition } from '../../../client/partition.js'
 
 /**
- * While more of the source is available, frames are combined into one event up to this many bytes. The rules take the
- * same time for an event with one frame as for an event with many.
+ * While more of the source is available, frames of up to this many bytes in total are passed to the group's rules as
+ * one event. That saves time, because the rules take as long for an event with one frame as for an event with many.
  */
 const GATHERED_BYTES = 2 * 1024 * 1024
 /**
- * A search for deferred blocks stops after this many found blocks, or this many bytes, so that its result is committed.
+ * A search for deferred blocks, which the group has to read again, stops once it has found this many blocks, or has
+ * read `SEARCHED_BYTES`. The group can then commit the result so far.
  */
 const FOUND_BLOCKS = 4_096
 const SEARCHED_BYTES = 64 * 1024 * 1024
@@ -49,7 +50,7 @@ export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSourc
   return {
     failedBlocks: async (heights, signal) => {
       const blocks = await failedBlocksOf(await node.client.openPartition(id, { signal }), heights, signal)
-      // The node that sent the blocks may not know of an erasure yet.
+      // The blocks may come from a node that doesn't know of an erasure yet, so erased blocks are also removed here.
       const erased = node.catalog.dueErasures(id) ?? []
       return new Map([...blocks].filter(([height]) => !isIn(erased, height)))
     },
@@ -69,7 +70,10 @@ async function searchSource (
   const stream = await node.client.openPartition(id, { signal })
   const found: Array<{ readonly height: Height, readonly key: number }> = []
   const recoveries = await stream.recoveries({ signal })
-  /** Moves a height in the gap of a recovery to the end of the gap, after which there may be no block yet. */
+  /**
+   * A recovery leaves a gap in the heights. This moves a height in such a gap to the gap's end, because a read might
+   * otherwise wait for a block that doesn't exist yet.
+   */
   const skipped = (height: Height): Height =>
     recoveries.reduce((at, each) => recoveryThatLost([each], at)?.resumeAt ?? at, height)
   let at = skipped(range.from)
@@ -117,7 +121,10 @@ async function* followSource (
   await checkNotCut(stream, at.height, signal)
   let blocks: SourceBlocks[] = []
   let bytes = 0
-  /** Tombstones that were dropped below this height don't concern the group, or were already reported as missed. */
+  /**
+   * The group needn't report tombstones that compactions have dropped below this height, because they don't concern it,
+   * or it has already reported them as missed.
+   */
   let accountedTo: Height | undefined
   try {
     for await (const part of localFrames(node, id, { from: at.height, signal })) {
@@ -146,8 +153,9 @@ async function* followSource (
         }
         const fence = order === 'any' ? undefined : fenceAt(frame, part)
         if (fence != null && at.height === frame.height) {
-          // The blocks before the fence are yielded separately. The group's position then stays before the fence, so
-          // that the next coordinator would wait here too.
+          // The fence marks where the stream got more partitions, and the group has to wait there. The blocks before it
+          // are yielded separately. The group's position then stays before the fence, so that the next coordinator
+          // would wait here too.
           yield { blocks, hasMore: false, fence }
           blocks = []
         }
@@ -229,8 +237,8 @@ export function missedDeletes (meter: Meter): Counter {
 }
 
 /**
- * Converts a batch of survivors into runs of data blocks, and runs without data for the gaps that the compaction has
- * left between them.
+ * Converts a batch of survivors (the records that a compaction has kept) into ranges of data blocks, and ranges without
+ * data for the gaps between them.
  */
 function survivorRuns (batch: SurvivorBatch, from: SourcePosition, order: GroupOrder): SourceBlocks[] {
   const { survivors, to: end, horizon, descriptorBytes } = batch

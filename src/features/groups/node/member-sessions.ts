@@ -10,8 +10,8 @@ import type { Listen } from '../../../protocols/wire/streaming-rpc.js'
 /** how long a disconnected member keeps its blocks, in ms. It has to subscribe again within this time */
 const REJOIN_MS = 500
 /**
- * The maximum number of runs in the messages that a member hasn't read yet. The same limit applies to the member's own
- * messages that the group hasn't processed yet.
+ * The maximum number of runs (ranges of heights) in the messages that a member hasn't read yet. The same limit applies
+ * to the member's own messages that the group hasn't processed yet.
  */
 const TOLD_RUNS_MAX = 200_000
 

@@ -1,6 +1,7 @@
 /**
- * Encrypts the reason of a dead letter with a key that only its block contains. A handler's error often quotes the
- * data. Once the block is erased or trimmed, no copy of the reason can be read, in the group's stream or in a backup.
+ * Encrypts the reason of a dead letter, because a handler's error often quotes the block's data. The key is derived
+ * from that data. So once the block is erased or trimmed, no copy of the reason can be read, in the group's stream or
+ * in a backup.
  */
 import { createCipheriv, createDecipheriv } from 'node:crypto'
 import { concat, fromText, sha256, toText } from '../../../chain/index.js'

@@ -18,7 +18,7 @@ export interface SourcePart {
   readonly blocks: readonly SourceBlocks[]
   /** the next blocks are already available */
   readonly hasMore: boolean
-  /** Is set if a fence follows these blocks: the number of partitions that the stream has from there on. */
+  /** Is set if the stream got more partitions directly after these blocks (a fence): the new number of partitions. */
   readonly fence?: number
 }
 
@@ -34,7 +34,7 @@ export interface FoundBlocks {
 /** What a dead letter needs of its block. */
 export interface FailedSourceBlock {
   readonly token: string
-  /** see `reasonKeyOf` */
+  /** the key that encrypts the dead letter's reason, from `reasonKeyOf` */
   readonly reasonKey: Uint8Array
 }
 
@@ -100,12 +100,12 @@ export class SourceFeed {
     this.#owner = owner
   }
 
-  /** false after an error that a repetition won't fix */
+  /** false after the read has failed with an error that a retry won't fix */
   get isFollowing (): boolean {
     return this.#following != null
   }
 
-  /** a description of what the group waits for after partitions were added; undefined if it doesn't wait */
+  /** after partitions were added, a description of the other partition that the group waits for; undefined if none */
   get barrier (): string | undefined {
     return this.#barrier
   }
@@ -152,7 +152,8 @@ export class SourceFeed {
         this.#owner.happen({ type: 'trim', to: { height: err.height, hash: toHex(idToHash(err.segment)) } })
         this.follow()
       } else if (err instanceof CatenaryError && (err.retryable || err instanceof StreamNotFoundError)) {
-        // The group's source exists, so a node that doesn't find it has only just started.
+        // `StreamNotFoundError` is retried too. The group's source exists, so a node that doesn't find it has only just
+        // started.
         this.#options.logger('group %s could not read its source, will retry: %e', this.#options.stream, err)
         this.#options.clock.delay(SOURCE_PAUSE_MS, this.#owner.signal).then(() => {
           if (!following.signal.aborted) {
@@ -193,7 +194,7 @@ export class SourceFeed {
     }
   }
 
-  /** Waits at a fence, because the earlier blocks of a key may be in another partition. */
+  /** Waits where the stream got more partitions, because a key's earlier blocks may be in another partition. */
   async #pass (partitions: number, signal: AbortSignal): Promise<void> {
     await this.#options.barrier?.(this.#owner.state.settings.source, partitions, partition => {
       if (!signal.aborted) {
@@ -206,7 +207,7 @@ export class SourceFeed {
     }
   }
 
-  /** Reads deferred blocks from the source again, as long as some key has no other blocks left. */
+  /** Reads deferred blocks from the source again, as long as some key has nothing but deferred blocks left. */
   async #recall (): Promise<void> {
     const { source, clock, logger, stream } = this.#options
     for (

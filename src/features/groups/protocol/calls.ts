@@ -64,7 +64,7 @@ export const SUBSCRIBE: BidiStream<CreditRequest, SubscriptionEvent, SubscriberM
   encodeClientMessage: SubscriberMessage.encode,
   decodeClientMessage: SubscriberMessage.decode,
   encodeEvent: event => [CoordinatorMessage.encode({ [event.type]: event } as unknown as CoordinatorMessage)],
-  // Events don't count against the memory limit, because a member's credit already limits them.
+  // Events don't count against the memory limit, because a member only gets leases for as many blocks as it accepts.
   bytesOf: () => 0,
   decodeAnswer: bytes => {
     const message = CoordinatorMessage.decode(bytes)

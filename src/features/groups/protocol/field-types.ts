@@ -12,7 +12,8 @@ export type { SettledLease }
 /** the maximum number of blocks that one list of runs may name */
 const BLOCKS_MAX = 524_288
 /**
- * The maximum number of runs in a list. It is reached if a member with the highest credit settles every second block.
+ * The maximum number of runs (ranges of heights) in a list. It is reached if a member that holds the most blocks
+ * possible, `CREDIT_MAX`, settles every second block.
  */
 const RUNS_MAX = CREDIT_MAX / 2
 

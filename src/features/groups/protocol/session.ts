@@ -1,6 +1,6 @@
 import { fromText, sha256, toHex } from '../../../chain/index.js'
 
-/** the number of bytes of a listed session id that are a hash with the peer id */
+/** the number of bytes at the start of a listed session id that are a hash of the member's session and its peer id */
 const HASHED_BYTES = 12
 
 /**

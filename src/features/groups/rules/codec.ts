@@ -35,7 +35,7 @@ import type {
 
 const ORDERS: readonly GroupOrder[] = ['any', 'key', 'strict']
 const KEY_BYTES = 4
-/** the maximum number of blocks in one command, which is more than a group holds at a time */
+/** the maximum number of blocks in one command. A group never tracks so many unfinished blocks at a time */
 const BLOCKS_MAX = 2_097_152
 
 export interface GroupBlock {

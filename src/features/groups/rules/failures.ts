@@ -29,7 +29,10 @@ import type { Work } from './work.js'
 
 const FAILURE_DELAY_MS = 1_000
 const FAILURE_DELAY_MS_MAX = 5 * 60_000
-/** The pause before a suspended group tries a single block, in ms. It doubles with each failure, up to the maximum. */
+/**
+ * A suspended group waits this long, in ms, before it leases a single block as a test (the probe). The pause doubles
+ * with each probe that fails, up to `PROBE_DELAY_MS_MAX`.
+ */
 const PROBE_DELAY_MS = 1_000
 const PROBE_DELAY_MS_MAX = 10_000
 
@@ -51,8 +54,9 @@ export function giveBackAsTheyAre (work: Work, spans: readonly Span[], delayMs: 
 }
 
 /**
- * Counts a failure of each block, and turns those that have failed `maxDeliveries` times into dead letters. While the
- * group is suspended, all blocks fail, so failures don't count. The exception is a probe that may hold up its key.
+ * Counts a failure of each block, and turns those that have failed `maxDeliveries` times into dead letters. A suspended
+ * group assumes an outage, which makes every block fail, so failures don't count then. The exception is a probe (the
+ * single block that a suspended group tries) that may keep the later blocks of its key waiting.
  */
 export function fail (
   work: Work,
@@ -74,7 +78,7 @@ export function fail (
       moveToDeadLetters(work, from, failures, reason, true)
       return
     }
-    // The blocks are delayed until the next probe, so that the next probe is a block that has waited longer.
+    // The blocks are delayed until the next probe is due. That probe is then another block, which has waited longer.
     giveBack(work, spans, {
       failed: isSingle && state.suspension.setAside == null && mayHoldUpKey(state, spans[0]!),
       delayMs: delayMs ?? (isSingle ? nextDelayMs(state) : state.suspension.delayMs),
@@ -103,9 +107,9 @@ export function fail (
 }
 
 /**
- * Returns true for a block in order `key` that failed before the group was suspended, and wasn't set aside yet. If the
- * first block of every key is bad, nothing can succeed until one of them is set aside. So the failures of such a block
- * still count during the suspension.
+ * Returns true if the group has order `key`, and the block failed before the group was suspended, but hasn't been a
+ * dead letter yet. If the first block of every key is bad, nothing can succeed until one of them becomes a dead letter.
+ * So the failures of such a block still count during the suspension.
  */
 export function mayHoldUpKey ({ settings: { order, maxDeliveries } }: GroupState, { failures }: Span): boolean {
   return order === 'key' && failures > 0 && failures <= maxDeliveries
@@ -146,8 +150,8 @@ export function isProbe ({ suspension }: GroupState, spans: readonly Span[]): bo
 }
 
 /**
- * Continues the suspension after the probe has failed. If the previous probe was set aside as a dead letter, it wasn't
- * the cause of the failures, so it comes back.
+ * Continues the suspension after the probe has failed. The probe before it may have been set aside as a dead letter.
+ * The failures continue without that block, so it wasn't their cause, and it is delivered again.
  */
 export function suspendLonger (work: Work, reason: string): void {
   const { suspension, deadLetters } = work.state
@@ -172,8 +176,8 @@ function nextDelayMs ({ suspension, settings, isProbeNew }: GroupState): number 
 
 /**
  * Turns blocks that have failed too often into dead letters, and returns the blocks that remain. It stops when the
- * group has no room for more dead letters. It also stops at a block whose failure completes a row of
- * `FAILED_IN_ROW_MAX`, because the group is about to be suspended.
+ * group has no room for more dead letters. It also stops at the block with which `FAILED_IN_ROW_MAX` different blocks
+ * have failed in a row, because the group is then about to assume an outage.
  */
 function giveUp (work: Work, spans: readonly Span[], reason: string): Span[] {
   const { state: { failedInRow, settings: { maxDeliveries } } } = work

@@ -33,17 +33,18 @@ import type {
 
 /**
  * The window: the group reads no more blocks while this many aren't done, give or take a frame. That limits the size of
- * a snapshot, and the coordinator's memory. An ordered group has a smaller window, because it tracks the key of each
- * block.
+ * a snapshot, and the coordinator's memory. An ordered group has the smaller window `KEYED_WINDOW_BLOCKS`, because it
+ * tracks the key of each block.
  */
 const WINDOW_BLOCKS = 1_048_576
 const KEYED_WINDOW_BLOCKS = 65_536
 /**
- * The maximum number of spans. No new blocks are read once half as many exist, so that members can still settle their
- * blocks one by one. A settlement that would exceed the limit is refused, and its blocks are given back together.
+ * The maximum number of spans (ranges of unfinished blocks with the same properties). Settling a block in the middle of
+ * a span splits the span. So the group reads no new blocks once it has half this number, which leaves room for such
+ * splits. A settlement that would exceed the limit is refused, and its blocks are given back together.
  */
 export const SPANS_MAX = 131_072
-/** the maximum number of keys that have deferred blocks */
+/** the maximum number of keys whose later blocks are deferred: removed from the state, to be read again later */
 const DEFERRED_MAX = 16_384
 
 /** After this many different blocks have failed in a row, the group assumes an outage, and is suspended. */
@@ -68,22 +69,24 @@ export class GroupState {
   next: SourcePosition
   leases = 0
   /**
-   * The number of the last lease before the group was moved, or before the snapshot from which this state was restored.
-   * An acknowledgement for such an old lease only counts if it is still the block's latest lease.
+   * The number of the last lease before the group was moved to another position, or before the snapshot from which this
+   * state was restored. An acknowledgement for a lease up to this number only counts if it is still the block's latest
+   * lease.
    */
   leasesBeforeMove = 0
   /**
-   * The number of the last lease before the group was moved. Transactions can't acknowledge blocks of leases up to it.
+   * The number of the last lease before the group was moved to another position. Transactions can't acknowledge blocks
+   * of leases up to this number.
    */
   leasesAtMove = 0
   /**
-   * The streams that transactions may have written to while they acknowledged this group's blocks. An erasure can't
-   * find copies in these streams, so it only names them.
+   * The streams that transactions may have written to while they acknowledged this group's blocks. They may have copies
+   * of the source's data. An erasure in the source can't find such copies, so its report only names these streams.
    */
   readonly targets = new Set<StreamId>()
   /**
    * The blocks that have failed since the last acknowledgement, at most `FAILED_IN_ROW_MAX`. Each height maps to the
-   * number of failures that the block had before this row.
+   * number of failures that the block had before that acknowledgement.
    */
   readonly failedInRow = new Map<Height, number>()
   /** is set while the group only tries single blocks, because all blocks fail */
@@ -93,7 +96,7 @@ export class GroupState {
    * stored.
    */
   failureReason = ''
-  /** the earliest time of the next probe while the group is suspended */
+  /** while the group is suspended, the earliest time at which it leases the next single block as a test (the probe) */
   probeAtMs = 0
   /** true if the last probe was a block that no member had held before */
   isProbeNew = false
@@ -102,7 +105,7 @@ export class GroupState {
   lost = 0
   /** the dead letters by height, in the order in which they were added */
   readonly deadLetters = new Map<Height, KeyedDeadLetter>()
-  /** true if the source has ended, so that no blocks follow those in the backlog */
+  /** true if the source has ended, so that no blocks follow those in `backlog` */
   sourceEnded = false
   readonly spans = new SpanList()
   /** the number of blocks in all spans */
@@ -112,19 +115,26 @@ export class GroupState {
   /** the number of free blocks that a session has held before */
   cameBack = 0
   readonly sessions = new Map<string, Session>()
-  /** false if every free block that was never leased is known to be reserved for a session, which saves a search */
+  /**
+   * False if each block that was never leased is known to be reserved for some session (see `Session.claim`). The
+   * search for unreserved blocks is then skipped.
+   */
   hasStrays = true
   /** blocks of the source that weren't added to the state yet */
   backlog: SourceBlocks[] = []
   /** true if the source already has more blocks after the backlog */
   hasMore = false
   /**
-   * The sessions that test suspects: blocks that a member held when it crashed. A tester gets no other blocks, so that
-   * another crash narrows down the cause. It gets the suspects once it has settled everything else.
+   * The sessions that test suspects: blocks that a member held when it crashed. Such a session only gets the suspects
+   * once it has settled all its other blocks, and gets nothing else meanwhile. If it crashes too, the cause is
+   * therefore among the suspects.
    */
   readonly testers = new Set<string>()
   nowMs: number
-  /** For each key with deferred blocks: the height from which they have to be read again, and their number. */
+  /**
+   * For each key with deferred blocks, which have left the state to make room for other keys: the height from which
+   * these blocks have to be read again, and their number.
+   */
   readonly deferred = new Map<number, { from: Height, blocks: number }>()
   /** the deferred keys that have no other blocks left, so that their deferred blocks are read again next */
   readonly recalls = new Set<number>()
@@ -176,7 +186,7 @@ export class GroupState {
         }
   }
 
-  /** Returns up to where the source is known, including the backlog. */
+  /** the position up to which the source is known, including the blocks in `backlog` */
   get knownEnd (): SourcePosition {
     const last = this.backlog.at(-1)
 
@@ -317,7 +327,10 @@ export class GroupState {
     return this.#keys.get(key)?.held ?? 0
   }
 
-  /** Returns how many blocks would be added to the state if these were taken. Blocks of deferred keys don't count. */
+  /**
+   * Returns how many of these blocks of the source would be added to the state if the group took them. Blocks of
+   * deferred keys don't count, because they stay outside the state.
+   */
   sizeOf ({ from, to, isData, keys }: SourceBlocks): number {
     if (!isData) {
       return 0
@@ -329,8 +342,8 @@ export class GroupState {
   }
 
   /**
-   * Returns the keys that have more than their share of half the window, each with the height from which its blocks can
-   * be deferred.
+   * Returns the keys that have too many blocks in the state, each with the height from which its blocks can be
+   * deferred. A key has too many if it has more than half of `windowBlocks`, divided by the number of keys.
    */
   deferrable (): KeyFrom[] {
     const most = Math.max(1, Math.floor(this.windowBlocks / 2 / Math.max(1, this.#keys.size)))
@@ -357,8 +370,9 @@ export class GroupState {
   }
 
   /**
-   * the dead letters that have failed since the last success, and so may be victims of an outage. A letter that already
-   * had an extra delivery is left out, because several bad blocks can follow each other, and would come back forever
+   * The dead letters that have failed since the last success, and so may be victims of an outage. Such letters are
+   * delivered once more. A letter that has already had this extra delivery is left out. Otherwise, several bad blocks
+   * in a row would look like an outage each time, and would be delivered again forever.
    */
   get doubtfulDeadLetters (): KeyedDeadLetter[] {
     return [...this.failedInRow.keys()].flatMap(height => this.deadLetters.get(height) ?? []).filter(({ deliveries }) =>
@@ -511,8 +525,8 @@ export class GroupState {
       this.#count(span)
       this.spans.add(entry.isLeased ? this.#lease(span, entry.session, entry.lease) : span)
       if (entry.lease > 0) {
-        // A snapshot doesn't say which blocks are done. Blocks of the key before these may be, so they must not be
-        // deferred.
+        // A snapshot doesn't say which blocks are done. These blocks have been leased, so some blocks of their keys
+        // below their end may be done. Deferring would read those again, so it may only begin after this span.
         this.#keys.each(span, (key, _, to) => {
           this.#keys.get(key)!.doneTo = to
         })
@@ -585,7 +599,7 @@ export class GroupState {
     this.#unstick(span)
   }
 
-  /** Drops the cache `stuck` if it covers this span. Call this when free blocks appear or disappear. */
+  /** Drops the cache `stuck` if it covers this span. Call this when blocks become free, or stop being free. */
   #unstick ({ from }: Span): void {
     if (from < (this.stuck?.to ?? 0)) {
       this.stuck = undefined

@@ -25,27 +25,34 @@ import type { GroupAnswer, Suspension } from './types.js'
 import type { Work } from './work.js'
 
 /**
- * A member with at least this credit counts as fast. It only gets a new lease when `LEASE_PART` of its credit is free,
- * so that it can read long ranges of whole frames.
+ * A member's credit is the number of unsettled blocks that it accepts. With at least this credit, a member counts as
+ * fast. A fast member only gets a new lease when `LEASE_PART` of its credit is unused, so that it can read long ranges
+ * of whole frames.
  */
 const FAST_CREDIT = 1_024
 const LEASE_PART = 1 / 4
-/** how long the rest of a partly assigned frame is reserved for its member, while other frames are available */
+/**
+ * When a member gets some blocks of a frame, the rest of the frame is reserved for it for this long, in ms. Other
+ * members only get these blocks earlier if there are no others.
+ */
 const CLAIM_MS = 5_000
 
-/** the pause before the next attempt to defer keys, in ms, after an attempt has freed too little of the window */
+/** the pause before the next attempt to defer blocks, in ms, after an attempt has made too little room in the state */
 const DEFER_PAUSE_MS = 1_000
-/** Deferring has to free at least this part of the window to count as a success. */
+/** An attempt to defer blocks only counts as a success if it removes at least this fraction of `windowBlocks`. */
 const DEFERRED_PART = 1 / 8
 
-/** How far the search for one session's blocks has got in an ordered group. Each free block below `at` has to wait. */
+/**
+ * How far the search for one session's blocks has got in an ordered group. The free blocks below `at` are already
+ * chosen, or can't go to this session.
+ */
 interface Cursor {
   at: Height
   /** the keys that this session must not get, because an earlier block of the key isn't available to it */
   readonly waiting: Set<number>
 }
 
-/** Leases blocks to all members that have credit. A member that gets blocks moves to the end of the line. */
+/** Leases blocks to all members that accept more. A member that gets blocks is served last the next time. */
 export function handOut (work: Work): void {
   const { state } = work
   if (state.paused !== '') {
@@ -58,9 +65,11 @@ export function handOut (work: Work): void {
   const isAny = state.settings.order === 'any'
   // No member gets more than its share of the window, so that a few members can't fill it while others get nothing.
   const share = Math.ceil(state.windowBlocks / Math.max(1, state.sessions.size))
-  // `isDry` becomes true once a member still has credit after it could take every free block, including claimed ones.
+  // `isDry` becomes true once a member still accepts more blocks, although it could take every free block, even those
+  // that were reserved for others.
   let isDry = false
-  // Claims only get newer in this loop. So once one member finds no old claim, the others needn't look for one.
+  // A claim reserves blocks for one member, and others may take half of an old claim. No claim becomes old during this
+  // loop. So once one member finds no old claim, the others needn't look for one.
   let hasOldClaims = isAny
   for (const [id, session] of [...state.sessions]) {
     const { isAttached, held } = session
@@ -88,7 +97,7 @@ export function handOut (work: Work): void {
           continue
         }
         if (!isShort(credit, session.held) || (state.hasMore && !isFull(state))) {
-          break // The member has enough for now, or more of the source is about to arrive.
+          break // The member has enough blocks for now, or more blocks of the source are about to arrive.
         }
         sharesClaims = !isFull(state) || !halve(state, session, 0)
       }
@@ -121,8 +130,8 @@ function probe (work: Work, { lease: before }: Suspension): void {
       continue
     }
     let free = available(work, id, undefined, Infinity, true)
-    // A block that wasn't tried yet is the best test. If no such block is first in its key, more of the source is
-    // taken.
+    // A block that wasn't tried yet is the best probe, but it must be the first of its key. If there is no such block,
+    // the group takes more blocks from the source.
     const hasUntried = firstOfKeys(state, free).some(isUntried)
     if (!hasUntried && (!isFull(state) || defer(work)) && take(work, session, session.held + 1)) {
       free = available(work, id, undefined, Infinity, true)
@@ -139,9 +148,10 @@ function probe (work: Work, { lease: before }: Suspension): void {
 }
 
 /**
- * Chooses the probe. A block that wasn't tried yet comes first. If a block was set aside, the next block of its key
- * comes second, and otherwise the block that is closest to being set aside. The last choice is the block that has
- * waited longest, so that a different block is tried each time.
+ * Chooses the probe: the single block that a suspended group tries. The first choice is a block that wasn't tried yet.
+ * The second is the next block with the key of the probe that was set aside as a dead letter or, if none was, the block
+ * that is closest to becoming a dead letter. The last choice is the block that has waited longest, so that a different
+ * block is tried each time.
  */
 function bestProbe (state: GroupState, spans: readonly Span[]): Span {
   const oldest = spans.find(isUntried) ??
@@ -158,8 +168,8 @@ function bestProbe (state: GroupState, spans: readonly Span[]): Span {
 }
 
 /**
- * Returns true if the blocks were never tried. A dead letter that has come back has no delay either, but it has
- * failures.
+ * Returns true if the blocks were never tried. The missing delay doesn't prove that, because a dead letter that is
+ * delivered again has no delay either. So the failures are checked too.
  */
 function isUntried ({ notBeforeMs, failures }: Span): boolean {
   return notBeforeMs === 0 && failures === 0
@@ -182,19 +192,19 @@ function firstOfKeys (state: GroupState, spans: readonly Span[]): readonly Span[
   )
 }
 
-/** Returns true if there is credit for a lease of useful size. */
+/** Returns true if a member that accepts `credit` blocks, and holds `held`, has room for a lease of useful size. */
 function hasRoom (credit: number, held: number): boolean {
   return credit - held >= (credit < FAST_CREDIT ? 1 : credit * LEASE_PART)
 }
 
-/** Returns true if a member holds so few blocks that it should get a part of another member's claim. */
+/** Returns true if a member holds so few blocks that it should get some that are reserved for another member. */
 function isShort (credit: number, held: number): boolean {
   return held < (credit < FAST_CREDIT ? credit : credit * LEASE_PART)
 }
 
 /**
- * Returns true if no new blocks may be read, because too many aren't done, or they form too many spans. Returned blocks
- * are always accepted.
+ * Returns true if no new blocks may be read, because too many aren't done, or they form too many spans. Blocks that
+ * members give back are accepted even then.
  */
 export function isFull ({ blocks, windowBlocks, spans }: GroupState): boolean {
   return blocks >= windowBlocks || spans.length >= SPANS_MAX / 2
@@ -213,8 +223,8 @@ export function whyFull (state: GroupState): string {
 }
 
 /**
- * Makes space for other keys by deferring later blocks of the keys that have the most. Returns false if the group is
- * still full.
+ * Makes room for other keys: the keys with the most blocks have their later blocks deferred, which removes them from
+ * the state until they are read again. Returns false if the group is still full.
  */
 function defer (work: Work): boolean {
   const { state } = work
@@ -280,8 +290,9 @@ function pick (
   }
 
   const hasSuspects = state.cameBack > 0 && state.spans.hasSuspects()
-  // Usually only one session at a time is kept idle for the suspects. A session without blocks can test them
-  // immediately.
+  // Suspects are blocks that a member held when it crashed, and only a session without other blocks gets them. Usually
+  // only one session at a time gets no new blocks for that purpose. A session that holds nothing needn't wait, so it
+  // can test suspects in any case.
   if (hasSuspects && (held === 0 || state.testers.size === 0 || state.testers.has(id))) {
     const suspects = available(work, id, true, credit, true)
     if (suspects.length > 0) {
@@ -432,8 +443,9 @@ function unclaimed (state: GroupState, spans: readonly Span[]): Span[] {
 }
 
 /**
- * Gives a session the first half of what is left of the oldest claim of another session. Only claims that are at least
- * `leastMs` old count. Returns false if there is no such claim.
+ * A claim reserves blocks for one session. This function moves the first half of the remaining blocks of the oldest
+ * other claim to this session. Only claims that are at least `leastMs` old count. Returns false if there is no such
+ * claim.
  */
 function halve (state: GroupState, session: Session, leastMs: number): boolean {
   let oldest: Session | undefined
@@ -477,7 +489,7 @@ function firstOf (spans: readonly Span[], count: number): Span[] {
 }
 
 /**
- * Moves frames from the backlog into the state, and claims them for a session. It takes as many whole frames as the
+ * Moves frames from the backlog into the state, and reserves them for a session. It takes as many whole frames as the
  * session has credit for, and usually at least one. Returns false if it has taken no data block.
  */
 function take (work: Work, session: Session, credit: number): boolean {

@@ -12,10 +12,13 @@ export const NO_KEY = 0
 /** The blocks of a key that are in the state. */
 interface KeyBlocks {
   blocks: number
-  /** number of held blocks, all by one session */
+  /** the number of the key's blocks that are leased. They are all leased to the same session */
   held: number
   session: string
-  /** Blocks of the key below this height may be done, so they must not be deferred and read again. */
+  /**
+   * Blocks of the key below this height may be done. They must not be deferred, because deferred blocks are read from
+   * the source and delivered later.
+   */
   doneTo: Height
 }
 
@@ -99,7 +102,7 @@ export class KeyIndex {
     })
   }
 
-  /** Calls `call` once for each sequence of blocks with the same key. */
+  /** Calls `call` once for each range of consecutive blocks with the same key. Blocks without a key are left out. */
   each ({ from, to, keys }: Run & Pick<Span, 'keys'>, call: (key: number, from: Height, to: Height) => void): void {
     if (this.#order === 'strict') {
       call(ONE_KEY, from, to)

@@ -14,8 +14,8 @@ export interface Session {
   /** the pause of which the member was last notified */
   toldPause?: GroupPause
   /**
-   * The frames that the member has begun to read. Their other blocks are reserved for it for a while, so that not every
-   * member has to read every frame.
+   * The frames that the member has begun to read. Their remaining blocks are reserved for the member for a while, so
+   * that not every member has to read every frame.
    */
   claim?: FrameClaim
 }

@@ -17,7 +17,7 @@ import type { GroupRule, Work } from './work.js'
 /** The blocks that a session has reported, divided by whether it may still settle them. */
 interface Spoken {
   readonly own: readonly Span[]
-  /** blocks that another session has, or has had since */
+  /** the reported blocks that the session may no longer settle, usually because another session has got them since */
   readonly lost: readonly Run[]
 }
 
@@ -26,9 +26,9 @@ interface Spoken {
  * block that no other session has held since. A block that is no longer in the state is in neither list, because the
  * report is then a repetition.
  *
- * @param isDone - true for an acknowledgement, which is accepted more often, because the work has been done. It also
- *   counts if the session holds the block under a newer lease. In an ordered group, a block that the session no longer
- *   holds must be the next block of its key
+ * @param isDone - true for an acknowledgement. Its work has been done, so it also counts if the session holds the block
+ *   under a newer lease than the reported one. In an ordered group, a block that the session no longer holds can only
+ *   be acknowledged if it is the next block of its key
  */
 function sort (
   state: GroupState,
@@ -55,7 +55,8 @@ function sort (
 }
 
 /**
- * Returns the given blocks that may be acknowledged: those that are leased, and free ones that are first in their key.
+ * Returns the given blocks that may be acknowledged: those that are leased, and free blocks that don't have to wait for
+ * an earlier block of their key.
  */
 function nextOfTheirKeys (state: GroupState, spans: readonly Span[]): Span[] {
   const runs = joined(spans)
@@ -135,8 +136,8 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
 export function acknowledge (work: Work, done: readonly Span[]): void {
   const { failedInRow, doubtfulDeadLetters, settings } = work.state
   // This success suggests that an outage has ended, so the dead letters that only failed since the previous success get
-  // one more delivery. A letter that had also failed before that success is really bad. With `maxDeliveries` 1, no
-  // block is ever tried twice.
+  // one more delivery. A letter that had also failed before the previous success is really bad. With `maxDeliveries` 1,
+  // no letter gets another delivery, because that setting allows only one.
   const isDoubtful = ({ height }: KeyedDeadLetter): boolean =>
     settings.maxDeliveries > 1 && failedInRow.get(height) === 0
   restore(work, failedInRow.size === 0 ? [] : doubtfulDeadLetters.filter(isDoubtful))
@@ -198,8 +199,8 @@ function inOrder<T extends Run> (runs: readonly T[]): T[] {
 }
 
 /**
- * Returns the session's blocks that follow one of the `given` blocks in the same key. The session is giving those
- * blocks back, and they have to be handled first, so it can't keep the later ones.
+ * Returns the session's blocks that come after one of the `given` blocks, and have the same key. The session is giving
+ * the `given` blocks back, and they have to be handled first, so it can't keep the later blocks.
  */
 function laterOfTheirKeys ({ state, broken }: Work, session: string, given: readonly Span[]): Span[] {
   if (state.settings.order === 'any' || given.length === 0 || broken === 'key-order') {
@@ -235,8 +236,9 @@ function hearAgain (state: GroupState, id: string): void {
 }
 
 /**
- * Takes back the blocks that a consumer held when it crashed or gave up. A single block counts as failed. Among several
- * blocks the cause is unknown, so they become suspects, and are delivered again in halves.
+ * Takes back the blocks that a consumer held when it crashed or gave up. A single block counts as failed. With several
+ * blocks, it is unknown which of them was the cause. So they become suspects, and are delivered again in halves, until
+ * the cause is alone.
  */
 export function suspect (work: Work, held: readonly Span[], reason: string): void {
   const { state, broken } = work

@@ -27,7 +27,8 @@ interface Summary {
   /** true if the chunk has free blocks that a member held when it crashed */
   readonly hasSuspects: boolean
   /**
-   * the earliest and the latest end of a delay among the free blocks that came back; Infinity and -Infinity without any
+   * The earliest and the latest end of a delay among the chunk's free blocks that a member has held before. Without
+   * such blocks, they are Infinity and -Infinity.
    */
   readonly firstDueMs: number
   readonly lastDueMs: number
@@ -96,7 +97,7 @@ export class SpanList {
       const first = indexIn(spans, at)
       const changed: Span[] = []
       let next = first
-      /** the rest of the span at `next` */
+      /** the part of the span at index `next` that hasn't been processed yet */
       let left = spans[next]
       for (; index < runs.length && at < end; at = at < runs[index]!.to ? at : runs[++index]?.from ?? at) {
         while (left != null && left.to <= at) {
@@ -170,7 +171,9 @@ export class SpanList {
     return found
   }
 
-  /** Returns the spans that a session holds. @param blocks - their number of blocks, after which the search stops */
+  /**
+   * Returns the spans that a session holds. @param blocks - how many blocks it holds, so that the search can stop early
+   */
   heldBy (session: string, blocks: number): Span[] {
     const held: Span[] = []
     let left = blocks
@@ -199,7 +202,10 @@ export class SpanList {
     return splits
   }
 
-  /** Returns the first wanted spans, up to a total number of blocks. Skips chunks by their summaries. */
+  /**
+   * Returns the first wanted spans, until they have at least `blocks` blocks in total. Skips the chunks for whose
+   * summary `mayHave` returns false.
+   */
   find (blocks: number, mayHave: (chunk: Summary) => boolean, isWanted: (span: Span) => boolean): Span[] {
     const found: Span[] = []
     let left = blocks
@@ -319,8 +325,8 @@ export function partOf (span: Span, from: Height, to: Height): Span {
   }
   const { from: start, keys, lease, session, isLeased, failures, most, notBeforeMs } = span
 
-  // The fields are copied one by one, which is faster than a spread. One message can split a span into tens of
-  // thousands.
+  // The fields are copied one by one, which is faster than a spread. Speed matters, because one message of a member can
+  // split a span into tens of thousands of parts.
   return {
     from: first,
     to: end,

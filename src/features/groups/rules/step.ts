@@ -141,15 +141,16 @@ export function whyNotUnhandled (state: GroupState, block: HandledBlock): string
     return 'it was already handled, or the group has taken it back'
   }
 
-  // An ordered group needs the very same lease, because earlier blocks of the key may have been taken back with this
-  // one.
+  // In an ordered group, the block must still be held under the lease of this delivery. If it was taken back meanwhile,
+  // earlier blocks of its key may have been taken back too, and these have to be handled first.
   return state.settings.order !== 'any' && (!span.isLeased || span.lease !== fence - state.settings.fenceBase)
     ? 'the group has taken it back'
     : undefined
 }
 
 /**
- * Returns true if a block may be deferred. It then isn't in the state, and can't be acknowledged until it is recalled.
+ * Returns true if the block may be one of its key's deferred blocks. A deferred block isn't in the state, and can't be
+ * acknowledged until it has been read from the source again.
  */
 export function mayBeDeferred (state: GroupState, block: HandledBlock): boolean {
   return isSinceMove(state, block) && (state.deferred.get(block.key | 0)?.from ?? Infinity) <= block.height
@@ -216,8 +217,8 @@ export function holdings (state: GroupState, session: string): Array<Extract<Gro
 }
 
 /**
- * Returns true if more of the source should be read: some member has more credit than the backlog has blocks, and the
- * window has room.
+ * Returns true if more of the source should be read: some member accepts more blocks than the backlog has, and the
+ * group doesn't have too many unfinished blocks.
  */
 export function needsSource (state: GroupState): boolean {
   const ahead = state.knownEnd.height - state.next.height
@@ -260,7 +261,8 @@ function setCredit (
     session.toldPause = state.pause // The coordinator sends the current pause at the start of each subscription.
   }
   if (session.credit === 0) {
-    // The member accepts no blocks, so other members take over its claim, and its test of suspects.
+    // The member accepts no blocks. So other members may get the blocks that were reserved for it, and the suspects of
+    // a crash that it was going to test.
     session.claim = undefined
     state.hasStrays = true
     state.testers.delete(id)
@@ -297,7 +299,7 @@ function end (work: Work, id: string, how: 'left' | 'crashed'): void {
   }
 }
 
-/** @throws {InvariantError} for blocks that aren't in the state: the caller has checked that */
+/** @throws {InvariantError} for blocks that aren't in the state. The caller has to rule these out */
 function skip (work: Work, heights: readonly Height[]): void {
   const runs = runsOf(heights)
   notifyLost(work, work.state.within(runs))
@@ -343,7 +345,8 @@ function move (work: Work, { to }: Extract<GroupEvent, { type: 'move' }>): void 
 }
 
 /**
- * Call this when a group gets new work after its source has ended. Members are notified of the end again afterwards.
+ * Call this when a group may get new work after its source has ended. Members are notified of the end again once that
+ * work is done.
  */
 function goOn ({ sessions }: GroupState): void {
   for (const session of sessions.values()) {

@@ -21,8 +21,8 @@ export interface GroupSettings {
   /** after so many failures a block becomes a dead letter; 0: never */
   readonly maxDeliveries: number
   /**
-   * Is added to a lease's number to get its fencing token. It is a time, so it is larger in a group that was created
-   * again or recovered.
+   * This number is added to a lease's number to get the lease's fencing token. It is a timestamp, so tokens still grow
+   * after a group was created again, or its stream was recovered.
    */
   readonly fenceBase: number
 }
@@ -36,8 +36,8 @@ export interface SourcePosition {
   /** 64 hex digits */
   readonly hash: string
   /**
-   * Is only set in the compacted part of a source. Tombstones that were dropped below this height don't concern the
-   * group, or were already reported as missed.
+   * Is only set in the compacted part of a source. The group needn't report tombstones that compactions have dropped
+   * below this height, because they don't concern it, or it has already reported them as missed.
    */
   readonly horizon?: Height | undefined
 }
@@ -53,8 +53,8 @@ export type GroupCommand =
   | { readonly type: 'leased', readonly session: string, readonly runs: readonly Run[] }
   | { readonly type: 'acked', readonly runs: readonly Run[] }
   /**
-   * Blocks are free again. `most` limits how many of them their next lease may have; 0 means any number. `isPostponed`
-   * is true if a handler chose the delay, so that the failure is no sign of an outage.
+   * These blocks are no longer leased to any member. `most` limits how many of them their next lease may have; 0 means
+   * any number. `isPostponed` is true if a handler chose the delay, so that the failure is no sign of an outage.
    */
   | {
     readonly type: 'released',
@@ -114,7 +114,7 @@ export type GroupCommand =
   | { readonly type: 'suspended', readonly reason?: string, readonly delayMs: number }
   /** These dead letters may be victims of an outage, so each is delivered once more. */
   | { readonly type: 'restored', readonly runs: readonly Run[] }
-  /** transactions that acknowledge blocks may write to these streams too */
+  /** Transactions that acknowledge the group's blocks may write to these streams, in addition to those known so far. */
   | { readonly type: 'targets', readonly targets: readonly StreamId[] }
   | { readonly type: 'snapshot', readonly snapshot: GroupSnapshot }
 
@@ -148,7 +148,7 @@ export interface AlikeRun extends Run {
 }
 
 export interface EntryRun extends AlikeRun {
-  /** remaining delay, counted from when this was written */
+  /** the remaining delay before the blocks are delivered again, counted from when the snapshot was written */
   readonly delayMs: number
 }
 
@@ -162,7 +162,9 @@ export interface KeyedDeadLetter {
   /** when the block became a dead letter, which distinguishes this letter from an earlier one of the same block */
   readonly timestamp: Timestamp
   readonly deliveries: number
-  /** see `encryptReason`; undefined if the block couldn't be read */
+  /**
+   * why the block failed, as `encryptReason` encrypts it; undefined if the block, which yields the key, was unreadable
+   */
   readonly encryptedReason?: Uint8Array
 }
 
@@ -173,16 +175,19 @@ export interface FailedBlock {
   readonly failuresBefore: number
 }
 
-/** The state of a group that delivers a single block at a time, until one is acknowledged. */
+/**
+ * The state of a group that assumes an outage. It delivers a single block at a time, the probe, until one is
+ * acknowledged.
+ */
 export interface Suspension {
-  /** pause before the next block */
+  /** the pause before the next probe */
   readonly delayMs: number
   /** the number of the last lease before this pause. A lease with a higher number is that of the probe */
   readonly lease: number
   /**
    * The height of a probe that became a dead letter, because it had failed `maxDeliveries` times. The next probe is
-   * tried immediately. If that succeeds, the dead letter was the cause of the failures. Otherwise the dead letter comes
-   * back.
+   * tried immediately. If that succeeds, the dead letter was the cause of the failures. Otherwise the dead letter is
+   * delivered again.
    */
   readonly setAside?: Height
 }
@@ -216,7 +221,10 @@ export interface SettledLease {
   readonly lease: number
   readonly runs: readonly Run[]
   readonly how: Settlement
-  /** how long they wait before they are delivered again @default increases with each failure; 0 if they didn't fail */
+  /**
+   * how long the blocks wait before they are delivered again @default increases with each failure; 0 if they didn't
+   * fail
+   */
   readonly delayMs?: number
   readonly reason: string
 }
@@ -265,7 +273,7 @@ export type GroupEvent =
   | Omit<Extract<GroupCommand, { type: 'recalled' }>, 'type'> & { readonly type: 'recall' }
   /** a transaction that is committed has handled these blocks */
   | { readonly type: 'handled', readonly blocks: readonly HandledBlock[] }
-  /** a transaction that writes to these streams is about to be decided */
+  /** A transaction that acknowledges blocks of this group, and writes to these streams, is about to be decided. */
   | { readonly type: 'writing', readonly targets: readonly StreamId[] }
   | { readonly type: 'move', readonly to: SourcePosition }
   /** dead letters are redelivered, or any block is skipped */
@@ -291,8 +299,8 @@ export type GroupAnswer =
   /** The group's pause has begun or changed. If `pause` is undefined, it has ended. */
   | { readonly type: 'paused', readonly session: string, readonly pause: GroupPause | undefined }
   /**
-   * A report is committed. `lost` has its blocks that another session holds, or has held since. The others were
-   * settled.
+   * A member's report of results is committed. `lost` lists the reported blocks that another session holds, or has held
+   * since. The other reported blocks were settled.
    */
   | { readonly type: 'settled', readonly id: number, readonly lost: readonly Run[] }
 

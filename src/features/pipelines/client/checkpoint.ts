@@ -24,15 +24,15 @@ export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
   readonly target: StreamId
   /** the height in the source at which the pipeline began */
   readonly begun: Height
-  /** the horizon that a compacted source had when the pipeline began */
+  /** the height below which the source was compacted when the pipeline began; undefined if it wasn't compacted */
   readonly horizon?: Height | undefined
   /** how many times an instance has started the pipeline or taken it over */
   readonly runs: number
   /** true if no instance is working */
   readonly released: boolean
   /**
-   * True if the position and the start may be wrong, and haven't been compared with the target yet. That is the case if
-   * they come from another peer's checkpoint, or from before a recovery of the target.
+   * True if `upTo`, `targets` and `begun` may be wrong, and haven't been compared with the target yet. That is the case
+   * if they come from another peer's checkpoint, or from before a recovery of the target.
    */
   readonly doubted: boolean
 }
@@ -42,7 +42,10 @@ export interface SignedCheckpoint extends PipelineCheckpoint {
   readonly signature: Uint8Array
 }
 
-/** Returns the height after the source block of this sequence: a sequence is that block's height plus one. */
+/**
+ * Returns the height after the source block whose result has this sequence. The two numbers are equal, because a
+ * result's sequence is the height of its source block plus one.
+ */
 export function heightBehind (sequence: Sequence): Height {
   return Number(sequence)
 }

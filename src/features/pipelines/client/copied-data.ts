@@ -30,7 +30,8 @@ export function routeInto (source: Described, target: Described, count: number, 
     if (count === 1) {
       return 0
     }
-    // The count in the block decides, so that a later growth of the source doesn't change where the result belongs.
+    // A plain copy keeps its partition if both streams have equally many. The source's count is the one from when the
+    // block was written, so that adding partitions to the source later doesn't change where the result belongs.
     if (map == null && block.partitions === count) {
       return (placedKeys ? partitionOfRecord(data, count) : undefined) ?? block.partition
     }

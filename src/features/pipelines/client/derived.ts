@@ -6,9 +6,9 @@ import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 
 /**
- * A dead-letter stream is written by a series of producers, because the letters come in any order. The search looks for
- * this many producers beyond the last one that it has seen, because the blocks of the first producers may have been
- * trimmed.
+ * A dead-letter stream is written by a numbered series of producers, because each producer has to write in the order of
+ * heights, and dead letters come in any order. The search looks for this many producers beyond the last one that it has
+ * seen, because the blocks of the first producers may have been trimmed.
  */
 const PRODUCERS_AHEAD = 64
 
@@ -36,7 +36,8 @@ export interface DerivedBlock {
 }
 
 /**
- * Returns the name of one of the producers that write a dead-letter stream. The producer in row 0 has the name `first`.
+ * Returns the name of a producer in the series that writes a dead-letter stream. `row` is its number in the series, and
+ * number 0 has the name `first`.
  */
 export function producerNameInSeries (first: string, row: number): string {
   return row === 0 ? first : `${first}\0${row}`
@@ -48,7 +49,7 @@ export async function derivedFrom (
   target: Pick<Partition, 'batches'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
-  /** for each producer id: the name of the first producer in its series, and its own row */
+  /** for each producer id: the name of the first producer in its series, and its own number in that series */
   const producers = new Map<string, { readonly first: string, readonly row: number }>()
   const ends = new Map<string, number>()
   const lookAhead = (first: string, from: number): void => {

@@ -26,7 +26,9 @@ export const LOOK_EVERY_MS = 10_000
  * target.
  */
 const REFUSED_MS = 10 * 60_000
-/** the maximum number of blocks in one request, well below the 10,000 per day that the permission `erase` allows */
+/**
+ * the maximum number of blocks in one erasure request, well below the 10,000 per day that the permission `erase` allows
+ */
 const BLOCKS_AT_ONCE = 2_048
 const SEARCHED_AT_ONCE = 4
 
@@ -107,8 +109,8 @@ export class ErasureForwarder {
       return
     }
 
-    // This is asked after the erasures were listed. A block that the pipeline reads later has no data, so it gets no
-    // copy.
+    // The unwritten copies are looked up after the erasures were listed. That covers all copies with erased data,
+    // because an erased block that the pipeline reads later has no data, and so gets no copy.
     const coming = await unwritten(signal)
     const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
     const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
@@ -181,7 +183,8 @@ export class ErasureForwarder {
     }
     const due = await source.erasures.confirmedDue(signal)
     if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
-      // The source's nodes were restored from older disks, so their catalog uses the same heights again.
+      // The last forwarded erasure is gone, so the source's nodes were restored from older disks. Their catalog then
+      // uses the same heights again, so all erasures are forwarded again.
       this.#erasedTo = 0
     }
 

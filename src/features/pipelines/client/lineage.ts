@@ -60,8 +60,8 @@ export async function checkLineage (
   let ofLostBlocks = 0
   let erased = 0
   /**
-   * false while source blocks can't be checked for omissions, because their results may have been trimmed from the
-   * target
+   * False until the first verified block if the target was trimmed or compacted. The source's blocks before that can't
+   * be checked for omissions, because their results may have been removed from the target.
    */
   let isWhole = await firstUncompacted(target, signal) === 0
   let last: Sequence = 0

@@ -39,7 +39,9 @@ export interface PartitionPipelineOptions {
   readonly source: Partition
   /** the partitions of the target */
   readonly targets: readonly Partition[]
-  /** the target's first partition, which has the pipeline's own stream */
+  /**
+   * the target's first partition. The pipeline's own stream, which has its checkpoints, is named after this partition
+   */
   readonly firstTarget: Partition
   /** Returns the only partition of the target that this pipeline writes to; undefined if it may write to several. */
   readonly onlyTarget: () => number | undefined
@@ -62,8 +64,9 @@ const ASKED_AT_ONCE = 8
 /** minimum time between two checkpoints, in ms */
 const CHECKPOINT_PAUSE_MS = 1_000
 /**
- * After this many pauses between checkpoints, the pipeline checks that the target's new blocks are all from other
- * writers. It must do so regularly, because the check is no longer possible once these blocks are trimmed.
+ * After this many times `CHECKPOINT_PAUSE_MS`, the pipeline checks that the target's blocks after its own last known
+ * block are all from other writers. A later search for its last block can then skip them. The check has to be regular,
+ * because it is no longer possible once these blocks are trimmed.
  */
 const LOOK_PAUSES = 60
 /** how long a pipeline that is stopped waits for its blocks in flight, in ms */
@@ -167,8 +170,8 @@ class Run {
   readonly #stopping: AbortSignal
   readonly #ending: AnySignal
   /**
-   * The lanes by the target's partition. A lane is opened when it gets its first block. The lanes that determine where
-   * the run continues are opened at the start.
+   * The lanes, each of which writes to one partition of the target, by the partition's number. A lane is opened when it
+   * gets its first block. The lanes that determine where the run continues are opened at the start.
    */
   readonly #lanes = new Map<number, TargetLane>()
   /** all blocks of the source below this height were left out, or given to a lane */
@@ -213,9 +216,10 @@ class Run {
   }
 
   /**
-   * Returns the height from which the run continues. A checkpoint of another peer isn't trusted, because any block that
-   * it wrongly reports as done would be missing in the target. In that case the run continues after the pipeline's last
-   * block in each target partition, and maps the blocks again that were left out since.
+   * Returns the height from which the run continues. Usually that is the height in the checkpoint. A checkpoint of
+   * another peer is doubted, because any block that it wrongly reports as done would be missing in the target. In that
+   * case the run continues after the pipeline's last block in each target partition. It then maps the later blocks
+   * again, even those that were left out before.
    */
   async #findPlace (begin: () => Promise<Height>): Promise<Height> {
     const { source, targets } = this.#options
@@ -226,7 +230,7 @@ class Run {
     )
     const lanes = await inParallel(deciding, ASKED_AT_ONCE, async index => ({ index, lane: await this.#open(index) }))
     const first = doubted ? Math.min(begun, await begin()) : begun
-    // Trimmed blocks can't be mapped again, so even a doubted checkpoint is believed for them.
+    // Trimmed blocks can't be mapped again, so for them the checkpoint is believed even if it may be wrong.
     const floor = doubted ? Math.max(first, Math.min(upTo, await firstKept(source, this.#ending.signal))) : first
     if (doubted) {
       this.#lock.endDoubt(first)
@@ -396,8 +400,8 @@ class Run {
       await pause(clock, CHECKPOINT_PAUSE_MS, signal)
       this.#flush() // Buffered results are sent now, because the source's next batch may take long.
       if (pauses % LOOK_PAUSES === 0) {
-        // The check runs in the background. It may have much to read, and an instance that writes no checkpoints loses
-        // its lock.
+        // The check runs in the background, because it may have much to read. Waiting for it would delay the
+        // checkpoints, and an instance that writes no checkpoints loses its lock.
         looking ??= inParallel([...this.#lanes.values()], 1, async lane => {
           await lane.look(signal).catch((err: unknown) => {
             // Other errors are ignored, because the check is repeated soon.

@@ -132,7 +132,7 @@ export class PipelineHandle {
 
   /**
    * Deletes the pipeline's checkpoints. The blocks that it has written stay in the target. Stop the pipeline first,
-   * because a running pipeline would continue after its last block.
+   * because a running pipeline would write new checkpoints, and continue after its last block.
    */
   async delete (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.delete.of(options)

@@ -25,8 +25,8 @@ export interface Instance {
   readonly source: StreamId
   readonly target: StreamId
   /**
-   * Returns true if the target has had a recovery since a checkpoint, which may have cut off blocks that it counts as
-   * written.
+   * Returns true if the target has had a recovery since a checkpoint. The recovery may have cut off blocks that the
+   * checkpoint counts as written.
    */
   readonly isOvertaken: (place: PipelinePlace) => Promise<boolean>
   /** returns the positions in source and target where a new pipeline begins */
@@ -93,8 +93,8 @@ export class PipelineLock {
           runs: place.runs + 1,
           released: false,
           doubted,
-          // A doubted checkpoint may wrongly claim that erasures were forwarded, which would keep erased data in the
-          // target.
+          // A doubted checkpoint, such as one of another peer, may wrongly claim that erasures were forwarded. That
+          // would keep erased data in the target, so they are all forwarded again.
           erasedTo: place === last && !doubted ? last.erasedTo : 0,
           openErasures: place === last ? last.openErasures : 0
         }
@@ -123,7 +123,7 @@ export class PipelineLock {
     return this.#checkpoint
   }
 
-  /** Records the horizon at which the pipeline begins to read a compacted source. */
+  /** Records the height below which the source is compacted (its horizon) when the pipeline begins; 0 if it isn't. */
   beginAt (horizon: Height): void {
     this.#checkpoint = { ...this.#checkpoint, horizon: horizon === 0 ? undefined : horizon }
   }
@@ -143,8 +143,8 @@ export class PipelineLock {
     place: PipelinePlace & Partial<ForwardedErasures>,
     { released = false, signal }: { readonly released?: boolean, readonly signal: AbortSignal }
   ): Promise<void> {
-    // Writes are queued. If the instance is stopped during a write, that write may still succeed, so the last
-    // checkpoint has to wait for its token.
+    // Writes are queued, because each append is conditional on the token of the previous checkpoint. If the instance is
+    // stopped during a write, that write may still succeed, so the last checkpoint has to wait for its token.
     const writing = this.#writing.then(async () => {
       const checkpoint = { ...this.#checkpoint, ...place, released }
       this.#token = (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {

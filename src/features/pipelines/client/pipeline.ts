@@ -21,7 +21,10 @@ import type { From } from '../../../client/validators.js'
 
 /** how often a pipeline looks for added partitions, in ms */
 const LOOK_EVERY_MS = 2_000
-/** how often a partition that waits at a fence reads the checkpoints of the others, in ms */
+/**
+ * A fence marks where the source got more partitions, and a partition waits there until the others have reached theirs.
+ * It reads their checkpoints this often, in ms.
+ */
 const FENCE_LOOK_MS = 500
 
 export interface PipeOptions {
@@ -58,7 +61,10 @@ export class Pipeline {
   readonly #options: ReturnType<typeof PIPE_OPTIONS.of>
   /** the position of each partition that was started */
   readonly #places: Array<Height | undefined> = []
-  /** the waits at the source's fences, by the number of partitions after the fence. All partitions share each wait */
+  /**
+   * The waits at the source's fences (the points at which it got more partitions), by the new number of partitions. All
+   * partitions share each wait.
+   */
   readonly #barriers = new Map<number, Promise<void>>()
   /** the number of partitions that the source had when the pipeline began */
   #firstCount = 1
@@ -202,8 +208,9 @@ export class Pipeline {
   }
 
   /**
-   * Returns the end of each partition of the target. Concurrent callers share one answer. That is safe, because a
-   * height that is too low only makes a later search longer.
+   * Returns the end of each partition of the target. Concurrent callers share one answer, which may be slightly
+   * outdated. That is safe, because a height that is too low only makes a later search for the pipeline's last block
+   * longer.
    */
   async #endsOfTarget (signal: AbortSignal): Promise<Height[]> {
     this.#targetEnds ??= this.#target.each(async partition => (await partition.tail({ signal })).end).finally(() => {

@@ -66,7 +66,7 @@ export class TargetLane {
 
   /**
    * Checks that the pipeline has written nothing after its last known block, and moves `place.end` forward. A later
-   * search then has less to read, and doesn't depend on blocks that may be trimmed.
+   * search for the pipeline's last block then has less to read, and doesn't depend on blocks that may be trimmed.
    *
    * @throws {LostBlocksError} if a recovery may have cut off the pipeline's last block. An idle pipeline wouldn't
    *   notice that otherwise

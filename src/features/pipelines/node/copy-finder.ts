@@ -74,8 +74,8 @@ export class CopyFinder {
       const { token } = await own.tail({ signal })
       return token == null ? undefined : decodePipelineCheckpoint((await own.fetch(token, { signal })).data).source
     } catch (err) {
-      // A stream without a valid checkpoint counts as no pipeline. Otherwise any client that may write to it could make
-      // every search incomplete.
+      // A stream without a valid checkpoint isn't counted as a pipeline that couldn't be read. Otherwise any client
+      // that may write to such a stream could make every search for copies incomplete.
       if ([InvalidArgumentError, StreamRemovedError, UpgradeNeededError].some(kind => err instanceof kind)) {
         return undefined
       }

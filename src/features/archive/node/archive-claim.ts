@@ -14,16 +14,16 @@ import type { ArchiveRuntime } from './archive-runtime.js'
 
 const CLAIMS = 'claims/'
 const RENEW_EVERY_MS = 60 * 60_000
-/** how long a listing of the claims is used, in ms */
+/** how long a valid result of listing the claims is reused before they are listed again, in ms */
 const LISTED_FOR_MS = 10_000
 /**
  * how long the bucket's lifecycle rules are cached, in ms. That is safe, because a bucket applies new rules only after
  * hours
  */
 const RULES_FOR_MS = 10 * 60_000
-/** the maximum number of claims that are listed. A cluster leaves one or two, so further files aren't claims */
+/** The maximum number of claims that are listed. A cluster only has one or two, so a longer list is of other files. */
 const LISTED_MAX = 256
-/** `status` waits for the store at most this long, in ms */
+/** how long `keepsVersions` waits for the store, in ms. It is short, because a status request waits for the result */
 const VERSIONS_TIMEOUT_MS = 1_000
 
 /** What a node has found under `claims/`. */
@@ -55,8 +55,8 @@ export class ArchiveClaim {
     const { catalog, catalogStream, clock, log } = this.#runtime
     const atMs = clock.nowMs()
     const ids = await this.#list(signal)
-    // The catalog is read after the listing. A claim enters the catalog before the store, so the catalog then has every
-    // own claim.
+    // The catalog is read after the listing. A claim enters the catalog before the store, so the catalog then knows
+    // every listed claim that is this cluster's.
     await unlessAborted(catalogStream.catchUp(), signal)
     const unknown = ids.find(id => !catalog.archive.claims.includes(id))
     let problem: string | undefined
@@ -108,8 +108,9 @@ export class ArchiveClaim {
   }
 
   /**
-   * Returns false if nodes can destroy objects permanently. Nodes have deleted claims before, so a store that protects
-   * versions still has an earlier version of one. If the store doesn't answer promptly, the result is true.
+   * Returns true if the store keeps earlier versions, so that nodes can't destroy objects permanently. As a test, it
+   * looks for an earlier version under `claims/`, where nodes have deleted objects before. If the store doesn't answer
+   * promptly, the result is true.
    */
   async keepsVersions (signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#runtime
@@ -152,8 +153,8 @@ export class ArchiveClaim {
     if (ids.length > 0 && problem != null && !takeOver) {
       throw new InvalidArgumentError(`The archive ${location} can't be enabled: ${problem}`)
     }
-    // An object is written and deleted here, so that `keepsVersions` has a version to look for before the first
-    // renewal.
+    // An object is written and deleted here, so that `keepsVersions` has a deleted version to look for even before the
+    // claim is first replaced.
     const probe = `${CLAIMS}probe.${clock.randomHex(6)}.tmp`
     await this.#store.put(probe, new Uint8Array(0), { signal })
     await this.#store.remove(probe, { signal })

@@ -24,26 +24,28 @@ const LOOK_EVERY_MS = 1_000
 /** number of streams that a node checks concurrently */
 const STREAMS_MAX = 4
 /**
- * The pauses between attempts grow long, because an object lock can keep data for years, and each attempt reads a whole
- * object.
+ * The pauses between attempts to erase grow long, because a bucket's object lock can prevent the deletion for years,
+ * and each attempt reads a whole object.
  */
 const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
-/** maximum pause while the store fails, or other nodes have their turn, in ms */
+/**
+ * the maximum pause between attempts while the store fails, or this node waits for another to rewrite an object, in ms
+ */
 const WAIT_MAX_MS = 15_000
 /** the maximum number of a stream's objects that are reported as still having erased data */
 const NAMED_MAX = 16
 
-/** An unfinished check of a stream. */
+/** An unfinished check that the archived objects of a stream no longer have erased data. */
 interface Check {
   /** the height in the catalog at which the stream's last erasure became due */
   readonly lastDue: Height
-  /** the segments whose objects are known to lack the data */
+  /** the numbers of the segments whose objects are known to lack the erased data */
   readonly clean: Set<number>
-  /** the keys that still had data in the last attempt */
+  /** the keys of the objects that still had erased data in the last attempt */
   left: readonly string[]
   /** the keys of the objects that a recovery has cut off, in all partitions of the stream */
   cutOff?: readonly string[]
-  /** when a segment was last found clean */
+  /** when the check began, or last found a segment without erased data while it was another node's turn */
   progressMs: number
   /** true if erased data remained after the last attempt, although this node has done all that it can */
   isStuck?: boolean
@@ -98,8 +100,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   /**
-   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with `<stream
-   * id>/`.
+   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with
+   * `<stream id>/`.
    */
   async left (): Promise<string[]> {
     return (await this.#unchecked()).flatMap(([stream]) => {
@@ -213,7 +215,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
       : await this.#checkSegments(stream, check)
     check.left = left.slice(0, NAMED_MAX)
     check.isStuck ||= check.cutOff.length > 0 && left.length === 0
-    // The journal is wiped too, because it may still have data of archived segments whose files this node has deleted.
+    // The node's journal is wiped too, because it may still have erased data of archived segments whose files this node
+    // has deleted.
     if (left.length + check.cutOff.length > 0 || this.#isOpenHere(stream, check) || !await storage.wipeJournal()) {
       return 'unfinished'
     }
@@ -229,9 +232,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   /**
-   * Returns the keys of the cut-off objects in all partitions of a stream. To save listings, a partition is only listed
-   * if it was recovered, or if erased data has remained in it. The latter finds a history that was cut off without a
-   * recovery, by restoring the nodes from a snapshot.
+   * Returns the keys of the objects that a recovery or a restore has cut off, in all partitions of a stream. To save
+   * listings, a partition is only listed if it was recovered, or if erased data has remained in it after the last
+   * attempt. The latter finds a history that was cut off without a recovery, by restoring the nodes from a snapshot.
    */
   async #cutOffKeys (stream: StreamId, wasStuck: boolean, signal: AbortSignal): Promise<string[]> {
     const keys: string[][] = []
@@ -257,8 +260,8 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   }
 
   /**
-   * Checks the affected segments, and rewrites their objects if it is this node's turn. Returns the keys that still
-   * have data.
+   * Checks the segments that have erased blocks, and rewrites their objects if it is this node's turn. Returns the keys
+   * of the objects that still have erased data.
    */
   async #checkSegments (stream: StreamId, check: Check): Promise<string[]> {
     const { catalog, segments, clock, clockCheck } = this.#runtime
@@ -298,7 +301,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /** Returns the keys under a segment's prefix that may have data that is due, including those of earlier versions. */
+  /**
+   * Returns the keys of a segment's objects that may have data whose erasure is due, including their earlier versions.
+   */
   async leftOf (segment: CertifiedSegment): Promise<string[]> {
     const { stream, number, certificate } = segment
     const { objects, others } = await listSegment(this.#store, stream, number, { versions: true, signal: this.signal })
@@ -325,7 +330,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     return [...objects.filter(object => !isClean(object)), ...others].map(({ key }) => key)
   }
 
-  /** Yields the numbers of the sealed segments with data that became due since the last complete check. */
+  /** Yields the numbers of the sealed segments with data whose erasure has become due since the last complete check. */
   async *#affected (stream: StreamId): AsyncGenerator<number, void, undefined> {
     const { catalog, sealHistory } = this.#runtime
     const end = sealedBelow(this.#runtime, stream)

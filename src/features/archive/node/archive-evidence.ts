@@ -59,8 +59,8 @@ export class ArchiveEvidence {
   }
 
   /**
-   * Makes sure that the archive has this node's statement of all due erasures, and deletes the node's earlier
-   * statements.
+   * Makes sure that the archive has this node's signed statement of all due erasures of a stream, and deletes the
+   * node's earlier statements.
    */
   async ensureStatement (stream: StreamId, signal: AbortSignal): Promise<void> {
     const { self, catalog, services, verify, clock } = this.#runtime

@@ -20,11 +20,17 @@ import type { SegmentObjects } from './segment-objects.js'
 
 const LOOK_EVERY_MS = 5_000
 const SWEEP_EVERY_MS = 24 * 60 * 60_000
-/** interval between checks of the claim, so that an idle node reports an invalid one too, in ms */
+/**
+ * interval between checks that the store still belongs to this cluster, so that an idle node notices a change too, in
+ * ms
+ */
 const CLAIM_EVERY_MS = 60_000
 /** age at which a temporary file no longer belongs to an upload in progress, in ms */
 const ABANDONED_MS = 60 * 60_000
-/** Up to this many segments or purged streams are listed one by one. For more, one long listing is cheaper. */
+/**
+ * The objects of up to this many segments or purged streams are listed with one request each. For more, one long
+ * listing is cheaper.
+ */
 const LISTINGS_MAX = 32
 const RETRY = { firstMs: 1_000, maxMs: 60 * 60_000 }
 /** maximum pause after the store has failed, in ms */
@@ -41,7 +47,9 @@ export interface Inspection {
 
 /** What this node knows of a stream's objects. */
 interface Swept {
-  /** the number of the last sweep period in which this node has checked whose turn it is */
+  /**
+   * the number of the last sweep period (by default a day) in which this node has checked if it should sweep the stream
+   */
   period: number
   /**
    * The trims whose objects may still have to be deleted: the number of the first kept segment, and when this node
@@ -139,8 +147,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
   }
 
   /**
-   * Returns the number of a stream's current sweep period. Each stream's periods begin at another time, to spread the
-   * load.
+   * Returns the number of a stream's current sweep period. A stream's objects are checked once in each period. Each
+   * stream's periods begin at a different time, to spread the load.
    */
   #periodOf (stream: StreamId): number {
     const share = parseInt(tieOf(stream, '').slice(0, 8), 16) / 2 ** 32
@@ -263,10 +271,11 @@ export class ArchiveSweeper extends KeyedJob<string> {
     for (const { key } of [...own.values()].flat().filter(({ number }) => number < trimmedBelow)) {
       await this.#objects.remove(key)
     }
-    // Writing the seals also replaces lost pages, and deletes duplicates of pages that two nodes have written.
+    // This also replaces lost pages of seals (the objects that store a stream's seals), and deletes duplicates of pages
+    // that two nodes have written.
     await this.#objects.writeSeals(stream, Math.min(catalog.archivedBelow(stream), segments.newest(stream)!.number))
-    // The newest sealed segment isn't recorded in the catalog until the next one is sealed, which can take long. So a
-    // lost object of that segment is only noticed here.
+    // The catalog only records the newest sealed segment as archived once the next one is sealed, which can take long.
+    // The check above only covers recorded segments, so a lost object of this segment is only noticed here.
     const last = segments.numbered(stream, sealedBelow(this.#runtime, stream) - 1)
     if (
       last != null && !own.has(last.number) && sealedSegments.serves(last.segment) &&
@@ -276,8 +285,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
     }
     const kept = [...own.keys()].filter(number => !segments.isTrimmed(stream, number))
     const chosen = kept[Math.floor(clock.random() * kept.length)]
-    // Objects that aren't recorded yet are verified if the stream has erasures. A node that has since left the cluster
-    // may have uploaded erased data, and no other check would find it.
+    // If the stream has erasures, the objects that the catalog hasn't recorded as archived are verified too. A node
+    // that has since left the cluster may have uploaded erased data, and no other check would find it.
     const isUnchecked = (number: number): boolean =>
       number >= catalog.archivedBelow(stream) && catalog.lastDue.has(stream)
     for (
@@ -324,8 +333,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
   }
 
   /**
-   * Deletes the objects of newly purged streams. Once in each period, it also deletes objects that were uploaded after
-   * a purge.
+   * Deletes the objects of newly purged streams. Once in each sweep period, it also deletes objects that were uploaded
+   * after their stream was purged.
    */
   async #removePurged (): Promise<void> {
     const { cluster, catalog } = this.#runtime

@@ -25,7 +25,10 @@ export class ArchiveWitness extends Job {
   readonly #runtime: ArchiveRuntime
   readonly #objects: SegmentObjects
   readonly #retries: Backoffs<StreamId>
-  /** for each stream that waits for a witness: its `archivedBelow`, and since when that number hasn't changed */
+  /**
+   * for each stream whose archived segments a second node has yet to confirm: its `archivedBelow`, and since when that
+   * number hasn't changed
+   */
   #waiting = new Map<StreamId, { readonly archivedBelow: number, readonly sinceMs: number }>()
 
   constructor (runtime: ArchiveRuntime, objects: SegmentObjects) {
@@ -47,8 +50,9 @@ export class ArchiveWitness extends Job {
   }
 
   /**
-   * Returns the streams that this node should verify now. The node that follows the proposer in the order of peer ids
-   * starts immediately. Each further node starts after another period without progress.
+   * Returns the streams that this node should verify now. The nodes take turns in the order of their peer ids,
+   * beginning after the node that has recorded the segments as archived. The first starts immediately. Each further
+   * node starts after another `takeoverMsOf` without progress.
    */
   #due (): StreamId[] {
     const { catalog, peers, self, clock } = this.#runtime
@@ -78,8 +82,8 @@ export class ArchiveWitness extends Job {
   }
 
   /**
-   * Returns true if a stream is archived at all. Verifying a segment uploads it if it has no object, so without this
-   * check a false record could make nodes upload any stream.
+   * Returns true if a stream is archived at all. Verifying a segment uploads it if it has no object. Without this
+   * check, a node that falsely records segments as archived could therefore make other nodes upload any stream.
    */
   #isOn (stream: StreamId): boolean {
     return this.#runtime.catalog.whyGone(stream) == null && policyOf(this.#runtime, stream).mode === 'on'
@@ -94,7 +98,7 @@ export class ArchiveWitness extends Job {
     try {
       const partition = await client.openPartition(stream, { signal })
       const newest = await partition.provenSegment(signal)
-      // As in `Archiver`, the newest sealed segment is never recorded, so that it stays on the nodes.
+      // As in `Archiver`, the newest sealed segment is never recorded as archived, so that it stays on the nodes.
       const below = Math.min(proposed?.below ?? 0, newest.descriptor.number - (await partition.refresh(signal) ? 0 : 1))
       number = Math.max(number, Math.min(below, firstKeptBy(newest.descriptor, newest.segment)?.number ?? 0))
       const seals = await partition.seals(number, Math.min(below, number + SEGMENTS_MAX), signal)

@@ -1,7 +1,7 @@
 /**
  * Uploads sealed segments. Once the following segment is sealed too, it verifies a segment's object, and records in the
- * catalog that the segment is archived. The first of a segment's holders starts immediately. Each further holder takes
- * over after another period without progress.
+ * catalog that the segment is archived. The first of a segment's holders (the nodes that store it) starts immediately.
+ * Each further holder takes over after another `takeoverMsOf` without progress.
  */
 import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { unlessAborted } from '../../../base/abort.js'
@@ -24,27 +24,30 @@ const RETRY = { firstMs: 500, maxMs: 60_000 }
 /** maximum pause after a failure on a node that is short of room, in ms */
 const SHORT_RETRY_MAX_MS = 2_000
 /**
- * A node that is short of room takes over sooner: after this time for each holder before it, in ms, plus the time that
- * two transfers of its segments take.
+ * A node that is short of disk space takes an upload over from other nodes sooner than usual. For each node that ranks
+ * before it, it waits this long, in ms, plus the time to upload and read back `SEGMENTS_MAX` segments.
  */
 const SHORT_TAKEOVER_MS = 10_000
 /**
- * Limits the rate of records, because the catalog keeps them forever. A node that is short of room ignores this limit.
+ * Limits the rate of the commands that record segments as archived, because the catalog keeps them forever. A node that
+ * is short of disk space ignores this limit.
  */
 const RECORDS = { perSecond: 1 / 60, most: 16 }
 /**
- * The pause between two records of a node, in ms. It grows with the number of nodes, so that each node and the whole
- * cluster stay below the catalog's limits for commands.
+ * The pause between two commands with which a node records segments as archived, in ms. It grows with the number of
+ * nodes, so that each node and the whole cluster stay below the catalog's limits for commands.
  */
 const RECORD_PAUSE_MS = { least: 700, perMember: 200 }
-/** the maximum number of streams in one record, so that the record fits into a command */
+/**
+ * the maximum number of streams in one command that records segments as archived, so that the command isn't too large
+ */
 export const RECORD_STREAMS_MAX = 1_024
-/** how long a node hurries after an operator has asked for its progress, in ms */
+/** how long a node archives with shorter pauses after an operator has asked for the progress of a flush, in ms */
 const HURRY_MS = 30_000
 
 /** This node's work on a stream. It is only a cache: after a restart, the node finds the objects and verifies them. */
 interface Progress {
-  /** the stream's last recovery, which the numbers refer to */
+  /** the stream's last recovery. The segment numbers below refer to the history after this recovery */
   readonly recovery: SegmentId | undefined
   /** Each segment below this number is archived or trimmed, or this node has verified its object. */
   verifiedBelow: number
@@ -62,7 +65,7 @@ export class Archiver extends KeyedJob<StreamId> {
   readonly #progress = new Map<StreamId, Progress>()
   readonly #recordRetries: Backoffs<StreamId>
   readonly #records: RateLimiter
-  /** the earliest time of the next record; Infinity while one is in progress */
+  /** the earliest time at which this node may record segments as archived again; Infinity while it is doing so */
   #recordAtMs = 0
   #hurriedUntilMs = 0
 
@@ -151,8 +154,8 @@ export class Archiver extends KeyedJob<StreamId> {
       progress.waiting = undefined
       return []
     }
-    // The wait only starts again if another node has made progress. So a node keeps its turn while the progress is its
-    // own.
+    // The node waits before it takes work over from others. That wait only starts again if another node has made
+    // progress, so a node keeps its turn while the progress is its own.
     const { waiting } = progress
     if (
       waiting == null ||
@@ -169,8 +172,8 @@ export class Archiver extends KeyedJob<StreamId> {
         rankOf(this.#runtime, listed) * takeoverMs <= clock.nowMs() - progress.waiting!.sinceMs
     }
 
-    // The holders of a segment may never learn that the next segment is sealed. So the holders of that next segment may
-    // verify it too.
+    // A segment is only verified once the next one is sealed, which the nodes that store it may never learn. So the
+    // nodes that store the next segment may verify it too.
     const numbers: number[] = []
     for (let number = first; number < first + SEGMENTS_MAX && (isTurnAt(number) || isTurnAt(number + 1)); number++) {
       numbers.push(number)
@@ -199,8 +202,8 @@ export class Archiver extends KeyedJob<StreamId> {
           ? this.#objects.settle(segment)
           : this.#objects.ensureUploaded(segment))
         if (isRecovered) {
-          // The seal of a recovery is written immediately. Until then, older pages lead readers into the history that
-          // was cut off.
+          // The seal of a recovery is uploaded immediately. Until it is, the older pages of seals in the archive lead
+          // readers into the history that was cut off.
           await this.#objects.writeSeals(stream, number + 1)
         } else if (number === segments.firstKept(stream)?.number) {
           // The earlier segments are trimmed, so readers need their seals to get from the genesis to this segment.
@@ -221,7 +224,7 @@ export class Archiver extends KeyedJob<StreamId> {
     return 'more'
   }
 
-  /** Writes the seals of the verified segments, and then records them. */
+  /** Uploads the seals of the verified segments, and then records in the catalog that these segments are archived. */
   async #record (verified: ReadonlyArray<readonly [StreamId, Progress]>): Promise<void> {
     const { catalogStream, peers, clock, log } = this.#runtime
     const { signal } = this

@@ -31,7 +31,7 @@ export class ColdArchive implements ColdStorage {
         }
         return notDue()
       },
-      // The location's marker is checked first, so that a wrong location isn't reported as a lost segment.
+      // The location's `catenary.json` is checked first, so that a wrong location isn't reported as a lost segment.
       explainMissing: async (_, signal) => {
         await checkMarker(store, { format: 'archive', cluster, signal }).catch((err: unknown) => {
           throw err instanceof InvalidArgumentError ? new ArchiveUnavailableError(store.location, err.message) : err

@@ -25,8 +25,8 @@ export class CutOffObjects {
   readonly #objects: SegmentObjects
   readonly #sweeper: Pick<ArchiveSweeper, 'own'>
   /**
-   * The archived streams that the catalog doesn't name, each with the id of its partition 0. They are listed only once,
-   * because only a former history of the cluster can have written them.
+   * The archived streams that the catalog doesn't know, each with the id of its partition 0. They are listed only once.
+   * That is enough, because only a former history of the cluster can have written them, so no more are added.
    */
   #unnamed: Map<StreamId, StreamId | undefined> | undefined
 
@@ -85,8 +85,8 @@ export class CutOffObjects {
   }
 
   /**
-   * Returns true if an object is from before the stream's last recovery. It is for segments whose seals this node
-   * doesn't know, and whose objects may therefore also belong to the current history.
+   * Returns true if an object is from before the stream's last recovery. Call this for a segment whose seal this node
+   * doesn't know, so that comparing the seals can't tell whether the object belongs to the current history.
    */
   async #isBeforeRecovery (object: SegmentObject, signal: AbortSignal): Promise<boolean> {
     const last = this.#runtime.catalog.lastRecoveryOf(object.stream)
@@ -118,7 +118,8 @@ export class CutOffObjects {
           }
         }
       }
-      // The listing may include a partition that was just added, which the catalog here must know.
+      // The listing may include a partition that was just added. The catalog catches up, so that this partition isn't
+      // mistaken for a lost one.
       await catalogStream.catchUp()
       this.#unnamed = unnamed
     }

@@ -16,7 +16,7 @@ import type { ArchiveRuntime } from './archive-runtime.js'
 import type { SegmentObjects } from './segment-objects.js'
 
 const LOOK_EVERY_MS = 1_000
-/** interval between searches through all copies if nothing was archived and there is room, in ms */
+/** the interval between searches for copies to delete, in ms, unless more was archived or the node is short of space */
 const SEARCH_EVERY_MS = 10_000
 const RETRY = { firstMs: 500, maxMs: 10 * 60_000 }
 /** maximum pause after the store has failed, in ms */
@@ -24,8 +24,8 @@ const STORE_RETRY_MAX_MS = 30_000
 /** the maximum pause after the store has failed, in ms, on a node that is short of room */
 const SHORT_RETRY_MAX_MS = 2_000
 /**
- * A copy is only deleted within this time after the check of its object, in ms. The process may have been suspended in
- * between.
+ * A copy is only deleted within this time after the check of its object, in ms. A longer delay means that the process
+ * was suspended, and the result of the check may be outdated.
  */
 const CHECKED_FOR_MS = 60_000
 /** how long an incomplete shard of an archived segment gets to catch up, in ms, before it is deleted */
@@ -86,8 +86,8 @@ export class LocalCopyRemover extends Job {
           this.#retries.fail('store', isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : STORE_RETRY_MAX_MS)
           this.#searchAtMs = 0
         }
-        // This segment waits longer than the store, so that other segments come first next time. Perhaps only its
-        // object is unreadable.
+        // The retry of this segment is delayed longer than that of the store, so that other segments come first next
+        // time. Perhaps the store works, and only this segment's object is unreadable.
         this.#retries.fail(record.segment, err instanceof ArchiveUnavailableError ? 2 * STORE_RETRY_MAX_MS : undefined)
         if (!this.#retries.isDue('store')) {
           return
@@ -151,8 +151,8 @@ export class LocalCopyRemover extends Job {
     if (rule != null) {
       throw new ArchiveUnavailableError(archiveStore!.location, `a lifecycle rule would destroy its objects: ${rule}`)
     }
-    // The next segment must be sealed, because until then this segment may be needed to open it. `fill` fails
-    // otherwise.
+    // The next segment must be sealed, because until then this segment may be needed to open it. `fill` throws if the
+    // next segment has no seal.
     const next = await sealHistory.segment(stream, number + 1, signal)
     if (!sealedSegments.serves(next.segment)) {
       await sealHistory.fill(stream, number + 2, signal)

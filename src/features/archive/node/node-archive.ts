@@ -31,14 +31,17 @@ const STORE_TIMEOUT_MS = 20_000
 /** A page of a report ends after this time, in ms. */
 const PAGE_MS = 3_000
 
-/** The figures for a node's metrics. They cost no request. */
+/** The figures for a node's metrics. Computing them takes no request to the store. */
 export interface ArchiveFigures {
   /** number of segments that could be archived and aren't, and how long the oldest one has waited, in ms */
   readonly waiting: number
   readonly oldestWaitingMs: number
   /** number of segments that this node has found missing or damaged */
   readonly damaged: number
-  /** true if the archive is enabled, but this node has no store, or found the claim invalid at its last check */
+  /**
+   * True if the archive is enabled, but this node has no store, or its last check found that the store isn't claimed by
+   * this cluster.
+   */
   readonly hasInvalidClaim: boolean
 }
 
@@ -102,8 +105,8 @@ export class NodeArchive {
   }
 
   /**
-   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with `<stream
-   * id>/`.
+   * Returns the names of the objects that may still have data whose erasure is due. Each name begins with
+   * `<stream id>/`.
    */
   async left (): Promise<readonly string[]> {
     return await this.#parts?.eraser.left() ?? this.#unreachable()
@@ -157,14 +160,17 @@ export class NodeArchive {
       return left
     }
 
-    // Only the newest sealed segment is left. The catalog never records that one, so its object is checked directly.
+    // Only the newest sealed segment is left. The catalog never records that one as archived, so its object is checked
+    // directly.
     return await this.#limited(async () => {
       const last = await objects.certified(stream, end - 1)
       return await objects.isUploaded(last) ? await objects.confirmArchived(last).then(() => 0) : 1
     })
   }
 
-  /** Deletes up to `LEFT_MAX` cut-off objects of a stream or partition, and returns their keys. */
+  /**
+   * Deletes up to `LEFT_MAX` objects of a partition that a recovery or a restore has cut off, and returns their keys.
+   */
   async discard ({ stream, dryRun }: DiscardCutOffRequest): Promise<string[]> {
     const { claim, cutOff, eraser } = this.#neededParts
     const { signal } = this.#stop

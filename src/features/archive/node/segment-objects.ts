@@ -178,7 +178,8 @@ export class SegmentObjects {
     }
 
     // A new object is uploaded if none is valid, or if the best one still has erased data. It is also uploaded if an
-    // invalid object has the same form, because readers would try that object first, and it may hold erased data.
+    // invalid object has the same form (number of erased blocks) as the best one. Readers would try that invalid object
+    // first, and it may hold erased data.
     if (
       best == null || best.notErased(this.#due(segment)).length > 0 ||
       invalid.some(({ object }) => object.form === best!.object.form)
@@ -249,7 +250,7 @@ export class SegmentObjects {
     await this.settle(segment)
   }
 
-  /** Makes the pages of seals cover the stream's segments before a number. */
+  /** Makes sure that the archive's pages of seals have the seals of all of the stream's segments before a number. */
   async writeSeals (stream: StreamId, before: number): Promise<void> {
     const { sealHistory, clock } = this.#runtime
     if (before > 0) {

@@ -25,15 +25,21 @@ const CHUNK_BYTES = 1024 * 1024
 /** the maximum number of concurrent requests to the store: for all readers together, and for one peer */
 const REQUESTS_MAX = 8
 const PEER_REQUESTS_MAX = 4
-/** requests of one peer that wait for their turn: enough for one fetch of a Kafka consumer with many partitions */
+/**
+ * The maximum number of one peer's requests that wait for their turn. It is enough for one fetch of a Kafka consumer
+ * with many partitions.
+ */
 const PEER_QUEUE_MAX = 256
 /** the number of a segment's objects that one load tries, including those that are replaced meanwhile */
 const ATTEMPTS_MAX = 8
-/** how long the failure of a load is repeated to readers, instead of asking the store again */
+/** after a load has failed, readers get the same error for this long, in ms, without a new request to the store */
 const FAILURE_MS = 1_000
-/** A sequential reader keeps its share of the memory for reading ahead for this long after its last read, in ms. */
+/**
+ * The memory for reading ahead is divided among the readers that read an object in order. Such a reader keeps its share
+ * for this long after its last read, in ms.
+ */
 const SEQUENTIAL_MS = 1_000
-/** the number of failures, and of results for tokens, that are remembered */
+/** the maximum number of cached failures, and of cached results of looking up a block by its hash */
 const REMEMBERED_MAX = 4096
 
 export interface ArchiveCacheOptions {
@@ -69,14 +75,20 @@ export class ArchiveCache {
     maxSize: CHUNKS_BYTES_MAX,
     sizeCalculation: ({ bytes, leaves }) => ENTRY_BYTES + bytes.length + leaves.length
   })
-  /** the heights of tokens by the hashes of the seal and the block; -1 if the segment has no such block */
+  /**
+   * the heights of blocks that were looked up, by the hashes of the segment's seal and the block; -1 if the segment has
+   * no such block
+   */
   readonly #heights = lruCache<string, Height>(REMEMBERED_MAX)
   readonly #failures = lruCache<string, { readonly err: Error, readonly untilMs: number }>(REMEMBERED_MAX)
   /** the loads of footers, chunks and whole objects, by the keys of their results */
   readonly #loading = new Map<string, Promise<unknown>>()
   /** when each object was last read in order */
   readonly #sequentialMs = new Map<string, number>()
-  /** the buffers of finished requests, which later requests reuse. Touching new memory would delay appends */
+  /**
+   * The buffers of finished requests, which later requests reuse. The first use of new memory is slow, and would delay
+   * the node's appends.
+   */
   #scratch: Uint8Array[] = []
   readonly #requests = new PQueue({ concurrency: REQUESTS_MAX })
   readonly #peers = new Map<string, PQueue>()
@@ -299,8 +311,8 @@ export class ArchiveCache {
       return verified.map(({ index, bytes, leaves }) => ({ index, bytes, leaves }))
     }
 
-    // The list is taken now. If `clear` is called meanwhile, the buffer returns to the old list, and is dropped with
-    // it.
+    // The list of buffers is read before the request. If `clear` is called meanwhile, the buffer returns to the old
+    // list, and is dropped with it, so that no erased data stays in memory.
     const unused = this.#scratch
     const scratch = unused.pop() ?? new Uint8Array(REQUEST_BYTES_MAX)
     const chunks: ProvenChunk[] = []
@@ -319,9 +331,10 @@ export class ArchiveCache {
   }
 
   /**
-   * Looks up a block by its hash, and remembers the result for `knownHeightOf`. The segment's certificate doesn't cover
-   * the object's token table, so the table could hide a block. Before a block is reported as missing, the whole object
-   * is therefore verified, once for each loaded footer.
+   * Looks up a block by its hash, and remembers the result for `knownHeightOf`. The lookup uses the object's token
+   * table, which maps hashes to chunks. The segment's certificate doesn't cover that table, so a forged table could
+   * hide a block. Before a block is reported as missing, the whole object is therefore verified, once for each loaded
+   * footer.
    */
   async findBlock (sealed: SealedSegment, hash: Uint8Array, reader: ColdReader): Promise<void> {
     const { clock } = this.#options

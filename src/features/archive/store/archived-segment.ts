@@ -60,12 +60,16 @@ import type { ByteRange, GetOptions, ObjectStore, StoreOptions } from './object-
 /** Sequential reads request this many chunks at a time. */
 export const REQUEST_CHUNKS_MAX = 8
 export const REQUEST_BYTES_MAX = REQUEST_CHUNKS_MAX * FRAME_BYTES_MAX
-/** The first request for a footer has this size, plus a share of the object that covers its chunks' anchors. */
+/**
+ * A footer's size is unknown before it is read. The first request for it asks for this many bytes, plus one for every
+ * `OBJECT_BYTES_PER_FOOTER_BYTE` bytes of the object, because the footer has an entry for each chunk.
+ */
 const FOOTER_GUESS_BYTES = 16 * 1024
 const OBJECT_BYTES_PER_FOOTER_BYTE = 400
 /**
- * The maximum number of chunks that the token table may name for one hash. Few blocks share the bits that the table
- * stores, so a table that names more chunks is forged.
+ * The maximum number of chunks that an object's token table, which maps block hashes to chunks, may name for one hash.
+ * The table stores only some bits of each hash, but few blocks share these, so a table that names more chunks is
+ * forged.
  */
 const CANDIDATE_CHUNKS_MAX = 8
 
@@ -83,14 +87,14 @@ export interface ProvenChunk {
 
 export interface VerifiedChunk extends ProvenChunk {
   readonly frames: readonly Frame[]
-  /** its packs and frames, as they are stored */
+  /** its frames as they are stored: either compressed together in packs, or singly */
   readonly parts: ReadonlyArray<Pack | Frame>
 }
 
 export interface VerifyObjectOptions extends StoreOptions {
   /** the stream's blocks that may lack their data, ascending @default any that the footer names */
   readonly due?: readonly HeightRange[] | undefined
-  /** is called with the size in bytes of each chunk; the next one waits for it */
+  /** is called with the size in bytes of each chunk. The next chunk is only processed once the promise resolves */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
   /** @default the system's clock */
   readonly clock?: Clock | undefined
@@ -204,7 +208,7 @@ export class ArchivedSegment {
     return this.#footer.seal
   }
 
-  /** the id in its key */
+  /** the id in the object's key */
   get id (): string {
     return this.object.id
   }
@@ -232,12 +236,19 @@ export class ArchivedSegment {
     return this.#footer.erased
   }
 
-  /** Returns the blocks that lack their data although its erasure isn't due. It doesn't apply to companions. */
+  /**
+   * Returns the blocks that lack their data although its erasure isn't due. The result is meaningless for a companion
+   * (the stream with the survivors of a compaction), because erasures name the heights of the compacted stream.
+   */
   notDue (due: readonly HeightRange[]): HeightRange[] {
     return without(this.erased, due)
   }
 
-  /** Returns the blocks that still have their data although its erasure is due. It doesn't apply to companions. */
+  /**
+   * Returns the blocks that still have their data although its erasure is due. The result is meaningless for a
+   * companion (the stream with the survivors of a compaction), because erasures name the heights of the compacted
+   * stream.
+   */
   notErased (due: readonly HeightRange[]): HeightRange[] {
     return without(clipped(due, this.segment.descriptor.baseHeight, this.#footer.dataEnd), this.erased)
   }
@@ -489,8 +500,8 @@ export class ArchivedSegment {
       const { pageOffsets, offset: footerOffset } = this.#footer
       if (
         offset + rest.length !== this.object.bytes ||
-        // The footer that was read when the object was opened is compared too, because the store may have returned
-        // other bytes then.
+        // The footer that `open` has read is compared too, because the store may have returned other bytes then than it
+        // does now.
         !bytesEqual(sha256(rest.subarray(footerOffset - offset, -TRAILER_BYTES)), this.#footerDigest)
       ) {
         throw new InvalidProofError("its footer doesn't match its blocks")

@@ -7,7 +7,10 @@ import type { ArchiveCache } from './archive-cache.js'
 import type { ArchivedSegment } from './archived-segment.js'
 import type { ColdReader, ColdStore, SealedSegment } from '../../../actors/sealed/cold-storage.js'
 
-/** How long a read waits for the archive, in ms. Clients treat a node that is silent for much longer as stalled. */
+/**
+ * How long a read waits for the archive, in ms, before it fails with `ArchiveSlowError`. The limit is needed because
+ * clients treat a node that is silent for much longer as stalled.
+ */
 const WAIT_MS = 2_000
 
 /** A reader has waited long enough for the archive. The load continues, and `loading` settles when it has ended. */
@@ -60,7 +63,7 @@ export class ArchivedStore implements ColdStore {
     return [framesWithin(this.#framesWith(from).bytes, from, to, maxBytes)].filter(({ length }) => length > 0)
   }
 
-  /** Returns the place of the frame with a height; undefined if there is no such frame, or its chunk isn't loaded. */
+  /** Returns the place of the frame that contains a height; undefined if there is none, or its chunk isn't loaded. */
   frameAt (height: Height): Omit<FramePlace, 'offset'> | undefined {
     const bytes = height === this.end - 1
       ? this.header.seal.frameBytes
@@ -108,7 +111,10 @@ export class ArchivedStore implements ColdStore {
     })
   }
 
-  /** Returns the path of the anchor of the block below `end`, to the seal's certificate or an earlier receipt. */
+  /**
+   * Returns the path in the hash tree that proves the block below `end`, to the root in the seal's certificate or in an
+   * earlier receipt.
+   */
   async pathOf (end: Height, receipt: Certificate): Promise<Uint8Array[]> {
     return anchorEndOf(end, receipt) === receipt.end
       ? []
@@ -156,8 +162,8 @@ export class ArchivedStore implements ColdStore {
   }
 
   /**
-   * Throws because other readers have evicted what this reader had loaded. That can only happen if it awaits something
-   * between its load and its read.
+   * Throws because other readers have evicted from the cache what this reader had loaded. That can only happen if this
+   * reader awaits something between its load and its read.
    */
   #notLoaded (): never {
     throw new BusyError(`Segment ${this.header.descriptor.number} has to be loaded from the archive again`)

@@ -45,7 +45,10 @@ export interface HttpResponse {
 
 /** Sends requests without following redirects. */
 export interface HttpSender {
-  /** Resolves with the head of the response. The signal also ends its body, and aborts after every request. */
+  /**
+   * Resolves once the response's headers have arrived. The signal also ends the response's body. The caller aborts it
+   * after every request.
+   */
   send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse>
   close(): void
 }
@@ -198,8 +201,8 @@ async function readRange (
   { from, to }: ByteRange,
   into?: Uint8Array
 ): Promise<Uint8Array> {
-  // The range is checked by the header if there is one, because rclone answers a range request with status 200. A
-  // browser may hide the header, and then the status has to do.
+  // The range is checked by the header `content-range` if there is one, because rclone's S3 server answers a range
+  // request with status 200. A browser may hide the header, and then only the status is checked.
   const sent = header('content-range')
   const wrong = (): Error => new WrongAnswer(`the server sent other bytes than ${from} to ${to - 1}`)
   if (sent == null ? status !== 206 && from > 0 : !sent.startsWith(`bytes ${from}-${to - 1}/`)) {

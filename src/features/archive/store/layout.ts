@@ -11,15 +11,15 @@ import type { ListedObject, ListOptions, ObjectStore, StoreOptions } from './obj
 export const MARKER_KEY = 'catenary.json'
 const LAYOUT_VERSION = 2
 /**
- * The maximum number of objects of one segment. Each attempt to upload leaves at most one, and nodes stop after a few
- * attempts, so more objects mean an attack.
+ * The maximum number of objects of one segment. Each attempt to upload leaves at most one object, and nodes stop after
+ * a few attempts, so more objects mean an attack.
  */
 const SEGMENT_OBJECTS_MAX = 64
 const SEGMENT_KEY = /^streams\/(\w+)\/(\d{10})-([0-9a-f]{16})-(0|[1-9]\d{0,9})-([0-9a-f]{30})\.segment$/
 const PAGE_KEY = /^streams\/(\w+)\/seals\/(\d{10})-([1-9]\d{0,2})-([0-9a-f]{30})\.json$/
 const EVIDENCE_KEY = /^streams\/\w+\/(erasures|links)\/[\w-]+\.json$/
 
-/** Erasure files, or the files that tie a partition to its stream. */
+/** The two kinds of files for auditors: statements of erasures, and links that tie a partition to its stream. */
 export type EvidenceKind = 'erasures' | 'links'
 
 /** The contents of `catenary.json`. */
@@ -36,8 +36,8 @@ export interface SegmentObject extends ListedObject {
   /** the first 16 hex digits of its seal's hash */
   readonly seal: string
   /**
-   * the number of the object's blocks whose data is erased. Of two objects of a segment, the higher form is the better
-   * one
+   * The number of the object's blocks whose data is erased. Of two objects of a segment, the one with the higher number
+   * is better, because it reflects more erasures.
    */
   readonly form: number
   readonly id: string
@@ -55,13 +55,13 @@ export interface SealPage extends ListedObject {
 /** The objects under a prefix, by their kinds. */
 export interface Listing {
   /**
-   * Ordered by segment number, and for each number the best first: the highest form, then the newest id. Their seals
-   * may differ.
+   * Ordered by segment number, and for each number the best first: the one with the most erased blocks, then the
+   * newest. Objects with the same number may have different seals, if they are from different histories.
    */
   readonly objects: SegmentObject[]
   /** ordered by their first numbers, and for each number the longest first */
   readonly pages: SealPage[]
-  /** objects with other names, such as evidence and temporary files */
+  /** objects with other names, such as statements of erasures, links of partitions, and temporary files */
   readonly others: ListedObject[]
 }
 
@@ -146,8 +146,8 @@ export async function createMarker (
 ): Promise<void> {
   if (await readMarker(store, { signal }) == null) {
     for await (const { key } of store.list('', { signal })) {
-      // The marker is read again, because another process may be creating the same location, and may have written this
-      // file.
+      // The marker is read again, because another process may be creating the same location, and may have written both
+      // the marker and the listed file meanwhile.
       if (
         !key.startsWith(MARKER_KEY) && !key.startsWith('lost+found/') && await readMarker(store, { signal }) == null
       ) {

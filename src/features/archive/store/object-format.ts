@@ -45,7 +45,10 @@ import type {
   Timestamp
 } from '../../../chain/index.js'
 
-/** the maximum size of a chunk's frames. A single pack or frame may be larger, and then is a chunk of its own */
+/**
+ * The maximum size of the frames in one chunk. A single frame, or a pack of compressed frames, may be larger, and is
+ * then a chunk of its own.
+ */
 const CHUNK_BYTES_MAX = FRAME_BYTES_MAX
 /** the maximum size of a footer. The entries for the chunks of the largest segment take at most 3.5 MiB */
 export const FOOTER_BYTES_MAX = 4 * 1024 * 1024
@@ -189,8 +192,8 @@ export class ObjectEnding {
   readonly #chunks: Array<{ length: number, framesBytes: number, height: Height, timestamp: Timestamp, end: Height }> =
     []
   /**
-   * the encoded blocks of all anchors, by height. They are shared, because the anchors of chunks with few blocks
-   * overlap
+   * The encoded blocks of all anchors, by height. An anchor leads from a chunk's last block to the certificate, through
+   * the following blocks. Anchors share this map, because those of chunks with few blocks overlap.
    */
   readonly #anchorBlocks = new Map<Height, Uint8Array>()
   #anchorEnd = 0

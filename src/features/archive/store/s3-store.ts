@@ -160,7 +160,7 @@ function bucketUrlOf (bucket: string, region: string, env: Environment): string 
   const endpoint = env.AWS_ENDPOINT_URL_S3 || env.AWS_ENDPOINT_URL || undefined
   if (endpoint == null) {
     const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`
-    // the certificate of AWS doesn't cover a name with dots
+    // AWS's TLS certificate doesn't cover a bucket name with dots in the host, so such a name goes into the path.
     return /^[a-z0-9-]+$/.test(bucket) ? `https://${bucket}.${host}` : `https://${host}/${bucket}`
   }
   if (!/^https?:\/\/[^@?#]+$/.test(endpoint) || !URL.canParse(endpoint)) {

@@ -23,7 +23,10 @@ export interface StoredSeal {
 }
 
 export interface ForkOptions extends StoreOptions {
-  /** is called with the number of a segment that has different seals in two histories, possibly more than once */
+  /**
+   * is called with the number of a segment that has different seals in two histories. It may be called again for that
+   * number
+   */
   readonly onFork?: ((number: number) => void) | undefined
 }
 
@@ -57,7 +60,8 @@ export async function readSealPage (
     if (seals.length !== page.count || !isLinked) {
       return undefined
     }
-    // This throws if the last seal is malformed, so that readers couldn't continue after the page.
+    // This throws if the last seal is malformed. Such a page counts as damaged, because readers couldn't continue after
+    // it.
     namedBySeal(page.stream, seals.at(-1)!.frameBytes)
 
     return seals
@@ -85,7 +89,8 @@ export async function* readSealPages (
   const choose = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
     const index = number % PAGE_SEALS
     const found = { seals: [] as CertifiedSeal[], id: '', isComplete: true }
-    // The newest page comes first, so that each history is dated by its newest page.
+    // The newest page comes first. Where two histories diverge, `prevails` then compares the time of each one's newest
+    // page.
     for (const page of pages.get(number - index)?.toSorted(newestFirst) ?? []) {
       const seals = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
       found.isComplete &&= seals != null
@@ -170,7 +175,7 @@ export async function writeSealPages (store: ObjectStore, options: WriteSealPage
 }
 
 /**
- * Chooses between two different seals of one segment, and returns true if `a` counts. The seal of a recovery wins.
+ * Chooses between two different seals of one segment, and returns true if `a` wins. The seal of a recovery wins.
  * Otherwise the seal that was written later wins. The length of the history can't decide, because a cluster that was
  * set back to a snapshot has a shorter history than the one that it has abandoned.
  */

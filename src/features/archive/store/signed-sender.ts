@@ -9,8 +9,8 @@ import { onAbort, unlessAborted } from '../../../base/abort.js'
 import type { HttpRequest, HttpResponse, HttpSender } from './bucket-client.js'
 
 /**
- * How long an idle connection is kept, in ms. Servers wait longer, so an upload never uses a connection that they have
- * closed.
+ * How long an idle connection is kept, in ms. Servers keep idle connections for longer, so an upload never uses a
+ * connection that the server has closed.
  */
 const IDLE_MS = 4_000
 

@@ -27,7 +27,9 @@ export interface WriteSegmentOptions extends StoreOptions {
   /** the stream's blocks whose data is left out, ascending @default none */
   readonly due?: readonly HeightRange[] | undefined
   readonly clock: Clock
-  /** is called with the size in bytes of each piece that was sent; the next one waits for it */
+  /**
+   * is called with the size in bytes of each piece that was sent. The next piece is only sent once the promise resolves
+   */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
   /** like `pace`, but is called for each piece that was verified, before anything is sent */
   readonly paceCheck?: ((bytes: number) => Promise<void>) | undefined
@@ -109,7 +111,8 @@ export async function* framesOfStore (
   for (let next = store.header.descriptor.baseHeight; next < store.end; store = await open()) {
     const parts = await store.readPacks(next, store.end, 4 * PIECE_BYTES)
     if (parts != null) {
-      // The next read can start here even if an erasure replaces the file meanwhile, because erasures only split packs.
+      // The next read can start at this height even if an erasure replaces the file meanwhile. An erasure may split
+      // packs (frames that are compressed together), but never joins them, so this height stays a boundary.
       next = parts.at(-1)?.end ?? next
       yield bytesOfParts(parts)
       continue

@@ -60,8 +60,8 @@ export class ArchiveSource implements RecoverySource {
   /** the height after the segments that are left out because of transactions; 0 if there are none */
   cutOffEnd: Height = 0
   /**
-   * the blocks that the backup has of the first left-out segment, and whose data the archive lacks because of a later
-   * erasure
+   * If segments are left out because of transactions: the blocks of the first such segment that the backup has, but
+   * whose data the archive lacks because of a later erasure.
    */
   #erasedBeforeCut: HeightRange[] = []
   readonly #options: ArchiveReaderOptions
@@ -70,11 +70,15 @@ export class ArchiveSource implements RecoverySource {
   /** the stream's seals: first those in the backup, and then those in the archive */
   readonly #seals: CertifiedSeal[] = []
   readonly #numbers = new Map<SegmentId, number>()
-  /** undefined until all objects are listed; until then, each segment's are listed when they are needed */
+  /**
+   * The stream's objects by segment number; undefined until `list` is called. Until then, the objects of a segment are
+   * listed when they are needed.
+   */
   #objects: Map<number, SegmentObject[]> | undefined
   /**
-   * The segments below this number have a page of seals, which nodes only write after they have verified the objects.
-   * Later objects may be damaged.
+   * The seals of the segments below this number are in the archive's pages of seals, which nodes only write after they
+   * have verified the segments' objects. No node may have verified the objects of later segments, so these may be
+   * damaged.
    */
   #verifiedBelow = 0
   readonly #verified = new Map<number, ArchivedSegment | undefined>()
@@ -167,8 +171,8 @@ export class ArchiveSource implements RecoverySource {
     }
 
     return {
-      // A bare open proof is enough for all but the last segment, because only that one needs the producers of its
-      // predecessor.
+      // An open proof lets a node open a segment. Only that of the last segment needs the producers that its
+      // predecessor hands over, so the other segments get a bare proof without them.
       openProof: opened.next == null ? this.newest ?? this.#bareOpenProof(number) : this.#bareOpenProof(number),
       certificate: opened.seal.certificate,
       end: opened.end,
@@ -285,8 +289,8 @@ export class ArchiveSource implements RecoverySource {
       }
     }
 
-    // Other segments end with the table of known producers. A locked segment has no such list, so its predecessor is
-    // checked.
+    // A segment usually ends with the table of all known producers, which covers earlier segments too. The last segment
+    // of a locked stream has no such table, so its predecessor is checked as well.
     return opened.next == null && number > backedUp && await this.#hasTransaction(number - 1, end, backedUp)
   }
 
@@ -308,7 +312,8 @@ export class ArchiveSource implements RecoverySource {
   }
 
   /**
-   * Derives a segment's open proof from the object before it; undefined if that is missing or damaged.
+   * Derives the proof with which a node opens a segment (its open proof) from the object of the previous segment.
+   * Returns undefined if that object is missing or damaged.
    *
    * @param known - the open proof of the segment with the number `backedUp`
    */

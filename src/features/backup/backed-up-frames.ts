@@ -21,7 +21,7 @@ import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 import type { StreamFiles } from './stream-files.js'
 
-/** A segment of a backed-up stream, with the part that the run contains. */
+/** A segment of a backed-up stream, with the part that one run (one execution of `catenary backup`) contains. */
 export interface BackedUpSegment extends DescribedSegment {
   /** the next segment's first height, or the stream's end in this run */
   readonly end: Height

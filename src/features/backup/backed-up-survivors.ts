@@ -1,4 +1,7 @@
-/** Reads the survivors of a compacted stream from its companion in a backup. */
+/**
+ * Reads the survivors of a compacted stream (the records that its compaction has kept) from a backup. They are in a
+ * separate stream, the companion.
+ */
 import { InvalidBackupError } from '../../base/errors.js'
 import {
   BlockKind,
@@ -16,19 +19,22 @@ import type { Compacted, Frame, Height, StreamId, Survivor } from '../../chain/i
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 
-/** The generation of a stream in one run. */
+/** The generation of a stream in one run of a backup: the records that the stream's last compaction has kept. */
 export interface BackedUpGeneration {
   readonly horizon: Height
   readonly compacted: Compacted
   readonly companion: BackedUpStream
 }
 
-/** Returns the id of the stream that a companion belongs to; undefined for other streams. */
+/**
+ * For a companion, which stores the records that compactions have kept, returns the id of the compacted stream. Returns
+ * undefined for other streams.
+ */
 export function companionOf ({ name, genesis }: BackedUpStream): StreamId | undefined {
   return kindOf(name).holds === 'survivors' ? decodeGenesis(fromBase64(genesis)).companionOf : undefined
 }
 
-/** Returns true if the copy of a companion has all heights of a generation. */
+/** Returns true if the backup of a companion has all blocks of a generation: the survivors of one compaction. */
 export function hasGeneration (
   companion: BackedUpStream | undefined,
   { planHeight, manifestHeight }: Compacted

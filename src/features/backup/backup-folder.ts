@@ -132,7 +132,8 @@ export class BackupFolder {
   /** Returns the files of a stream that no kept run needs. @param kept - the stream as each kept run has it */
   async #unneeded (id: StreamId, kept: readonly BackedUpStream[]): Promise<Array<{ readonly key: string }>> {
     const files = await this.files(id)
-    // The seals are only needed after a recovery, because only then can two segments have the same number.
+    // The seals tell to which history an object belongs. They are only needed after a recovery, because only then can
+    // two segments have the same number.
     const seals = kept.some(({ recoveries }) => recoveries != null) ? await this.seals(id) : undefined
     const needs = kept.map(stream => {
       const last = lastSegmentOf(stream)
@@ -182,8 +183,8 @@ export class BackupFolder {
   }
 
   /**
-   * Stores a segment's open proof: what it takes over from its predecessor. The segment can then be restored without
-   * the predecessor's file.
+   * Stores a segment's open proof: the seal and the producers that the segment takes over from its predecessor. The
+   * segment can then be restored without the predecessor's file.
    */
   async writeOpenProof (stream: StreamId, place: SegmentPlace, openProof: OpenProof): Promise<void> {
     const content = encodeOpenProof(openProof)

@@ -19,7 +19,8 @@ import type { SegmentEnd } from './segment-end.js'
 import type { StreamFiles } from './stream-files.js'
 
 /**
- * Returns the source of a stream, or of the catalog, as a run has it. It reads the stream's last two files.
+ * Returns a source that serves the seals and segments of a stream, or of the catalog, as one run of the backup has
+ * them. It reads the stream's last two files.
  *
  * @throws {InvalidBackupError} naming a damaged or missing file; so do the source's methods
  */
@@ -30,7 +31,10 @@ export async function backupSource (folder: BackupFolder, stream: BackedUpStream
   return source
 }
 
-/** Like `backupSource`, but reads no frames before they are asked for, and therefore has no open proofs. */
+/**
+ * Like `backupSource`, but reads no frames before they are asked for. It therefore lacks the proofs with which nodes
+ * open segments, which are derived from frames.
+ */
 export async function backupToRead (folder: BackupFolder, stream: BackedUpStream): Promise<StreamSource<SegmentCopy>> {
   const source = await BackupSource.open(folder, stream)
   await source.readLastSeal()
@@ -66,8 +70,8 @@ class BackupSource implements RecoverySource {
   readonly #seals: CertifiedSeal[]
   readonly #receipt: Certificate | undefined
   /**
-   * Caches the ends of segments by their index in `#segments`, because every node that gets a segment asks for its open
-   * proof.
+   * Caches what each segment hands over to its successor, by the segment's index in `#segments`. The successor's open
+   * proof is derived from that, and every node that gets the successor asks for the proof.
    */
   readonly #ends = new Map<number, Promise<SegmentEnd>>()
 
@@ -137,8 +141,8 @@ class BackupSource implements RecoverySource {
         if (!(err instanceof InvalidBackupError) || before == null || index === this.#segments.length - 1) {
           throw err
         }
-        // The backup has no open proof, because the segment was archived and no node had one. A proof without producers
-        // is enough, because only a stream's last segment needs them.
+        // The backup has no open proof, because the segment was archived and no node had one. A proof that lacks the
+        // producers of the previous segment is enough, because only a stream's last segment needs them.
         return { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
       })
     }
@@ -166,8 +170,9 @@ class BackupSource implements RecoverySource {
   }
 
   /**
-   * Returns a segment's open proof. It derives the proof from the verified blocks if it can. The stored proof is only
-   * the fallback, because a part of it rests on the word of a single node.
+   * Returns a segment's open proof: what it takes over from its predecessor. The proof is derived from the verified
+   * blocks if possible. The stored proof is only the fallback, because a single node has supplied it, and a part of it
+   * can't be verified.
    */
   async #openProofAt (index: number): Promise<OpenProof> {
     try {

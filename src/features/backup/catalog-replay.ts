@@ -27,7 +27,7 @@ import type { NamedStream } from '../../cluster/state/streams.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 
-/** gets each valid command after it was applied */
+/** is called with each valid command after the command was applied */
 type OnApplied = (command: CatalogCommand) => void
 
 /**
@@ -140,7 +140,7 @@ export function namedStreams (state: CatalogState): NamedStream[] {
   return [...partOf(state, streams).byName.values()].filter(({ stream }) => stream !== state.cluster)
 }
 
-/** Returns the number before which a stream's segments are archived. */
+/** Returns the segment number below which all of a stream's segments are archived. */
 export function archivedBelowIn (state: CatalogState, stream: StreamId): number {
   return partOf(state, streams).byId.get(stream)?.archiving?.archivedBelow ?? 0
 }

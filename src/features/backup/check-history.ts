@@ -1,6 +1,6 @@
 /**
- * Makes sure that a backup's directory only gets runs of one history of the cluster. After a restore, the old nodes, a
- * second restore or a drill may each continue the same catalog differently.
+ * Makes sure that a backup's directory only gets runs of one history of the cluster. After a restore, several clusters
+ * may each continue the same catalog differently: the old nodes, a second restore, or a drill (a test of the restore).
  */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { firstSegment, namedBySeal } from '../../chain/index.js'

@@ -1,4 +1,7 @@
-/** Copies a compacted stream together with the generation that its last descriptor in the run names. */
+/**
+ * Copies a compacted stream together with its generation: the records that its last compaction has kept. They are in a
+ * separate stream, the companion, and the compacted stream's last descriptor in the run names them.
+ */
 import { systemClock } from '../../base/clock.js'
 import { StreamLockedError } from '../../base/errors.js'
 import { inParallel } from '../../base/in-parallel.js'
@@ -10,7 +13,7 @@ import type { Partition } from '../../client/partition.js'
 import type { StreamEnd } from './stream-cut.js'
 import type { BackedUpStream } from './manifest.js'
 
-/** how often the master's hold on compaction is renewed, in ms */
+/** how often the request that keeps a master from compacting a stream (a hold) is renewed, in ms */
 const RENEW_MS = 60_000
 const HOLDS_AT_ONCE = 16
 
@@ -61,8 +64,9 @@ export class CompactionHolds {
 }
 
 /**
- * Copies a stream and, if it is compacted, its companion. Returns undefined if the stream was compacted again after its
- * descriptor was proven, or if the companion lacks the generation.
+ * Copies a stream and, if it is compacted, its companion, which has the records that the compaction has kept. Returns
+ * undefined if the stream was compacted again after its descriptor was proven, or if the companion lacks some of these
+ * records.
  */
 export async function copyWithCompanion (
   end: DescribedEnd,

@@ -25,7 +25,9 @@ import type { Pace } from './pace.js'
 import type { OpenPart, StreamFiles } from './stream-files.js'
 import type { StreamCut, StreamEnd, StreamStart } from './stream-cut.js'
 
-/** open proofs of one stream that are requested concurrently */
+/**
+ * the number of a stream's open proofs (what a segment takes over from its predecessor) that are requested concurrently
+ */
 const PROOFS_AT_ONCE = 2
 
 /** A stream's part of the manifest, without what the catalog decides. */
@@ -34,7 +36,7 @@ export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> 
 export interface CopyContext {
   readonly folder: BackupFolder
   readonly pace: Pace
-  /** returns undefined if no node has the segment's blocks */
+  /** Asks the nodes for the proof that opens a segment. Returns undefined if no node has the segment's blocks. */
   readonly openProofOf: (wanted: WantedSegment) => Promise<OpenProof | undefined>
   /**
    * Returns the number below which a stream's segments are archived: as of the run's start or, with `now`, at present.
@@ -46,8 +48,8 @@ export interface CopyContext {
 
 /**
  * Copies the blocks that the backup lacks, and returns the stream's part of the manifest. If the stream is trimmed
- * meanwhile, only the start of the cut moves. Its end must stay, because a later end could include parts of
- * transactions.
+ * meanwhile, the copy begins later. Its end must stay, because a later end could include only some records of a
+ * transaction.
  *
  * @throws {InvalidBackupError} if the stream doesn't continue the previous run
  */
@@ -144,8 +146,8 @@ async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Prom
 }
 
 /**
- * Heights whose blocks the backup lacks, with the stored parts that have the beginning of the first segment in this
- * range.
+ * A range of heights whose blocks the backup lacks. `parts` are the files in which the backup already has the beginning
+ * of the range's first segment.
  */
 interface MissingRange extends HeightRange {
   readonly parts: readonly OpenPart[]
@@ -261,7 +263,8 @@ async function findIncomplete (
 /**
  * Returns the heights that have to be copied, and the heights that neither a node nor the archive has.
  *
- * @throws {StreamUnavailableError} if no node has the newest segment or one of the catalog, or the stream was trimmed
+ * @throws {StreamUnavailableError} if no node has the stream's newest segment, or any one segment of the catalog, or if
+ *   the stream was trimmed
  */
 async function findMissing (
   cut: StreamCut,
@@ -318,7 +321,7 @@ async function keepSuccessor (cut: StreamCut, number: number, { folder, openProo
   return openProof != null
 }
 
-/** Heights to copy, and the end of the file that they continue. */
+/** The heights to copy. If they continue a file of the backup, `after` has its path and the hash of its last block. */
 interface CopiedRange {
   readonly from: Height
   readonly until: Height

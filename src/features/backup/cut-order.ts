@@ -13,24 +13,30 @@ import { flawOf, touchedIn } from './judge-round.js'
 import type { Decisions } from '../transactions/protocol/transaction.pb.js'
 import type { Answers, Listed, Round } from './judge-round.js'
 
-/** Many streams are cut concurrently, because these small requests mostly wait for signatures. */
+/**
+ * A stream is cut by determining where it ends in this run. Many streams are cut concurrently, because these small
+ * requests mostly wait for signatures.
+ */
 const CUTS_CONCURRENTLY = 32
 const COPIES_CONCURRENTLY = 4
 const ROUNDS_MAX = 5
-/** From this round on, every stream counts as busy, and is cut while commits are paused. */
+/** From this round on, every stream is cut while commits are paused, not only those that transactions write to. */
 const ROUND_OF_ALL = 3
 
-/** `prepare` and `copy` return nothing for a stream that is left out. */
+/** The steps of one run of a backup. `prepare` and `copy` return an empty list for a stream that is left out. */
 export interface RunSteps<Cut, Copy, Catalog> {
-  /** Returns the streams in the current catalog, including those of coordinators. */
+  /** Returns the streams in the current catalog, including those of the coordinators of transactions. */
   list(): Promise<readonly Listed[]>
   /** Pauses a coordinator's commits, or ends the pause. Returns the error if the coordinator doesn't answer. */
   pauseCommits(coordinator: Listed, isPause: boolean, since: number | undefined): Promise<Decisions | Error>
   /** Called before each round cuts these streams. */
   onRound?(streams: readonly Listed[]): void
-  /** Does all that can precede a cut. Returns the function that determines where the stream ends in this run. */
+  /**
+   * Does as much as possible in advance, while commits aren't paused. Returns the function that determines where the
+   * stream ends in this run (its cut).
+   */
   prepare(stream: Listed): Promise<Array<() => Promise<Cut[]>>>
-  /** Returns `overtaken` if a compaction or a trim has made the cut useless. */
+  /** Copies a stream up to its cut. Returns `overtaken` if a compaction or a trim has made the cut useless. */
   copy(cut: Cut): Promise<Copy[] | 'overtaken'>
   /** Cuts and copies the catalog. */
   catalog(): Promise<Catalog>
@@ -39,7 +45,7 @@ export interface RunSteps<Cut, Copy, Catalog> {
 export interface CopiedRun<Copy, Catalog> {
   readonly streams: Copy[]
   readonly catalog: Catalog
-  /** why the run may have parts of transactions; undefined if it is one consistent cut */
+  /** why the run may have only some records of a transaction; undefined if it has each one completely or not at all */
   readonly torn: string | undefined
   /** the streams that transactions have written to recently */
   readonly touched: readonly Listed[]
@@ -47,7 +53,8 @@ export interface CopiedRun<Copy, Catalog> {
 
 /**
  * Cuts the streams in rounds until a round is consistent, and copies them. The catalog is cut last, after the copying.
- * It then has every recovery of the other streams, and the erasure of all data that the nodes no longer served.
+ * It then has every recovery of the other streams, and an erasure for each block that the nodes have served without its
+ * data.
  */
 export async function inCutOrder<Cut, Copy, Catalog> (
   steps: RunSteps<Cut, Copy, Catalog>
@@ -75,10 +82,12 @@ export async function inCutOrder<Cut, Copy, Catalog> (
 }
 
 /**
- * Cuts the streams of groups and pipelines first, so that their sources contain all blocks that they have processed.
- * Commits are paused only while the streams that transactions have touched are cut.
+ * Cuts all streams once. The streams of groups and pipelines come first, so that the run has all blocks of their
+ * sources that they have processed. Commits are paused only while the streams that transactions have written to are
+ * cut.
  *
- * @param touched - collects the ids and names that the coordinators report
+ * @param touched - collects the ids and names of the streams that transactions have written to, as their coordinators
+ *   report them
  */
 async function cutRound<Cut> (
   steps: RunSteps<Cut, unknown, unknown>,
@@ -98,7 +107,8 @@ async function cutRound<Cut> (
       return answer
     }))
   const first = await ask(false)
-  // Companions are left out here, because each is copied together with its stream.
+  // Companions, which have the survivors of compactions, are left out here, because each is copied together with its
+  // compacted stream.
   const streams = (await steps.list())
     .filter(({ name }) => kindOf(name).backup !== 'omit' && kindOf(name).holds !== 'survivors')
   steps.onRound?.(streams)
@@ -112,8 +122,8 @@ async function cutRound<Cut> (
     streams.filter(one => (kindOf(one.name).backup !== 'copy') === isInternal && busy.has(one) === isBusy)
   const cutIdle = async (isInternal: boolean): Promise<Cut[]> =>
     await each(chosen(isInternal, false), async stream => await (await steps.prepare(stream))[0]?.() ?? [])
-  // Each busy stream is cut once as a rehearsal. That opens the connections, and keeps a stream that is stuck from
-  // prolonging the pause.
+  // Each stream that will be cut during the pause of commits is first cut once as a rehearsal. That opens the
+  // connections, and leaves out a stream that is stuck, so that it doesn't prolong the pause.
   const prepareBusy = async (isInternal: boolean): Promise<Array<() => Promise<Cut[]>>> =>
     await each(chosen(isInternal, true), async stream => {
       const [end] = await steps.prepare(stream)

@@ -1,4 +1,4 @@
-/** Offers what the data directory of a stopped node has of a stream to a recovery. */
+/** Provides a recovery with the segments of a stream that are in the data directory of a stopped node. */
 import { successorOpenProof } from '../../actors/lifecycle/open-proof.js'
 import { readLog } from '../../actors/lifecycle/read-log.js'
 import { CorruptSegmentError } from '../../base/errors.js'

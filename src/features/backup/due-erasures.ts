@@ -1,6 +1,6 @@
 /**
- * Destroys erased data in a backup, but only data whose erasure is due in the backup's own catalog. After a restore,
- * the nodes would reject a segment that lacks any other data.
+ * Destroys erased data in a backup, but only data whose erasure is due in the backup's own catalog. The reason is that,
+ * after a restore, the nodes would reject a segment that lacks any other data.
  */
 import { without } from '../../chain/heights.js'
 import { decodeState, encodeState, foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
@@ -18,7 +18,7 @@ import type { BackedUpStream } from './manifest.js'
 export interface DueErasures {
   /** the state at the end of the backed-up catalog */
   readonly state: CatalogState
-  /** includes the streams that were purged after the saved state */
+  /** the heights whose erasure is due, by stream. It includes the streams that were purged after the saved state */
   readonly due: ReadonlyMap<StreamId, readonly HeightRange[]>
 }
 
@@ -50,7 +50,8 @@ export async function dueErasures (
   signal: AbortSignal
 ): Promise<DueErasures> {
   const state = copyOf(saved)
-  // The erasures are collected separately, because the state forgets those of a stream that is purged.
+  // The erasures are collected during the replay, because the catalog's state forgets those of a stream once it is
+  // purged.
   const due = new Map(partOf(state, erasures).due)
   await replayCatalog(folder, catalog, state, signal, ({ change }) => {
     if (change.erasureRequested != null || change.erasuresDue != null) {
@@ -62,8 +63,8 @@ export async function dueErasures (
 }
 
 /**
- * Destroys the data that became due after the saved state, also of streams that only earlier runs have. Then saves the
- * new state.
+ * Destroys the data whose erasure became due after the saved state, also in streams that only earlier runs have. Then
+ * saves the new state.
  *
  * @throws {InvalidBackupError} naming a damaged file of a stream that exists
  */

@@ -20,7 +20,8 @@ import type { OpenPart } from './stream-files.js'
  *
  * @param damaged - what happens to a file that is too damaged to be rewritten: if no run will copy the stream again,
  *   deleting the file is the only remedy
- * @param isCompanion - true if the files are those of a companion. `runs` are then heights in the compacted stream
+ * @param isCompanion - true if the files are those of a companion, which has the survivors of another stream's
+ *   compaction. `runs` are then heights in that compacted stream
  * @throws {InvalidBackupError} naming a damaged file
  */
 export async function eraseInFiles (

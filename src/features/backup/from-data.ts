@@ -57,7 +57,7 @@ export interface FromDataReport {
   readonly archived: readonly string[]
   /** true if a node had applied more of the catalog than the run could get from the data directories and the backup */
   readonly isCatalogBehind: boolean
-  /** true if the cluster has used transactions, of which the run may have parts */
+  /** true if the cluster has used transactions, so that the run may have only some records of a transaction */
   readonly isTorn: boolean
 }
 

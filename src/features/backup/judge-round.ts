@@ -1,6 +1,7 @@
 /**
- * Decides whether a round of cuts has each transaction either completely or not at all. It compares the coordinators'
- * counts of decisions, so it needs no clock.
+ * A round of cuts determines where each stream ends in a run of the backup. This file decides whether the streams up to
+ * these ends have each transaction either completely or not at all. It compares how many transactions the coordinators
+ * have decided at several moments, so it needs no clock.
  */
 import { kindOf } from '../../chain/index.js'
 import type { StreamId } from '../../chain/index.js'
@@ -11,20 +12,20 @@ export interface Listed {
   readonly stream: StreamId
 }
 
-/** A coordinator's answers: before all cuts, at the start and the end of the pause, and after all cuts. */
+/** A coordinator's answers: before all cuts, at the start and the end of the pause of commits, and after all cuts. */
 export interface Answers extends Readonly<Record<'first' | 'paused' | 'resumed' | 'last', Decisions | Error>> {
   readonly coordinator: Listed
 }
 
 export interface Round {
   readonly answers: readonly Answers[]
-  /** the streams that were cut during the pause */
+  /** the streams whose ends were determined while commits were paused */
   readonly busy: readonly Listed[]
   /** the catalog's streams after the last answers */
   readonly listed: readonly Listed[]
 }
 
-/** Returns why a round doesn't count; undefined if it does. */
+/** Returns why a round of cuts may have split a transaction; undefined if it hasn't. */
 export function flawOf ({ answers, busy, listed }: Round): string | undefined {
   const touched = new Set<string>()
   for (const { coordinator: { name }, first, paused, resumed, last } of answers) {
@@ -53,7 +54,7 @@ export function flawOf ({ answers, busy, listed }: Round): string | undefined {
 /**
  * Returns the streams that transactions have written to.
  *
- * @param touched - ids of streams, and names for Kafka's groups
+ * @param touched - the streams that the coordinators report: by id, but by name for the streams of Kafka's groups
  */
 export function touchedIn (streams: readonly Listed[], touched: ReadonlySet<string>): Listed[] {
   return streams.filter(({ name, stream }) => touched.has(stream) || touched.has(name))

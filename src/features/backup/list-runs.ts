@@ -12,7 +12,7 @@ export type BackupRun =
     readonly groups: number,
     /** names of the streams that were unavailable, and aren't in this run */
     readonly missing: readonly string[],
-    /** why it may have parts of transactions; absent if it is one consistent cut */
+    /** why the run may have only some records of a transaction; absent if it has each one completely or not at all */
     readonly torn?: string
   }
   | { readonly run: number, readonly error: string }

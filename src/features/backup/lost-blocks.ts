@@ -2,7 +2,8 @@ import { InvalidBackupError } from '../../base/errors.js'
 import type { BackedUpStream } from './manifest.js'
 
 /**
- * Returns the error for a stream that no longer has what its backup contains, as after a return from older disks.
+ * Returns the error for a stream that no longer has what its backup contains, as after its nodes were restored from
+ * older disks.
  *
  * @param before - the stream in the run whose last block is missing
  */

@@ -41,8 +41,8 @@ export interface BackedUpStream {
    */
   readonly unsigned?: { readonly segment: SegmentId, readonly hash: HashId }
   /**
-   * The encoded open proof of the first segment, in base64. It is absent if that is segment 0, or if the segment is
-   * lost or archived.
+   * The encoded open proof of the first segment, in base64: what that segment takes over from its trimmed predecessor.
+   * It is absent for segment 0, and if the segment is lost or archived.
    */
   readonly openProof?: string
   /** the recoveries in its chain, the oldest first; absent if there are none */
@@ -61,13 +61,13 @@ export interface Manifest {
   /** everything that was acknowledged before this time is included, ISO 8601 */
   readonly moment: string
   readonly finished: string
-  /** includes those of groups and pipelines */
+  /** the backed-up streams, including those in which groups and pipelines keep their state */
   readonly streams: readonly BackedUpStream[]
-  /** the catalog, which was cut after all other streams were copied */
+  /** the catalog, whose end was determined after all other streams were copied */
   readonly catalog: BackedUpStream
   /** names of the streams that were unavailable; absent if there were none */
   readonly missing?: readonly string[]
-  /** why the run may have parts of transactions; absent if it is one consistent cut */
+  /** why the run may have only some records of a transaction; absent if it has each one completely or not at all */
   readonly torn?: string
 }
 

@@ -30,8 +30,9 @@ import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { CopiedRun, RunSteps } from './cut-order.js'
 
 /**
- * Shards sign their end for readers once a second, and have just done so for the rehearsal of the cut. The pause of
- * commits begins this many ms later, so that it doesn't have to include the wait for the next signatures.
+ * Shards sign their end for readers at most once a second. They have just done so, because the backup determines each
+ * stream's end once as a rehearsal before it pauses commits. The pause begins this many ms later, so that it doesn't
+ * have to include the wait for the next signatures.
  */
 const AFTER_REHEARSAL_MS = 1_000
 
@@ -52,7 +53,10 @@ export interface RunCopierOptions {
 
 type Steps = RunSteps<DescribedEnd, BackedUpStream, BackedUpStream>
 
-/** Cuts and copies the streams of a running cluster for one run. It performs the steps that `inCutOrder` schedules. */
+/**
+ * Determines the ends of a running cluster's streams, and copies the streams, for one run of a backup. It performs the
+ * steps that `inCutOrder` schedules.
+ */
 export class RunCopier {
   /** the errors of the streams that the last round couldn't copy, by the streams' names */
   readonly unavailable = new Map<string, Error>()
@@ -147,7 +151,10 @@ export class RunCopier {
     )
   }
 
-  /** Does all that can precede the cut of a stream. Returns the function that determines where the stream ends. */
+  /**
+   * Does as much as possible in advance, while commits aren't paused. Returns the function that determines where the
+   * stream ends in this run.
+   */
   async #prepare (id: StreamId): Promise<() => Promise<DescribedEnd>> {
     const { client, known, holds, signal } = this.#options
     const stream = await client.openPartition(id, { signal })
@@ -172,7 +179,8 @@ export class RunCopier {
     }
     const [streams = []] = await this.#unlessMissing(name, id, async () => {
       const streams = await copyWithCompanion(end, steps, this.#options.signal)
-      // If the stream of a group or a pipeline was trimmed after its cut, the rest may lack the snapshot of its state.
+      // If the stream of a group or a pipeline was trimmed after its end was determined, the copied part may lack the
+      // last snapshot of its state. The copy is then useless.
       return streams == null || (kindOf(name).backup !== 'copy' && streams[0]!.from > from) ? 'overtaken' : streams
     })
     if (streams === 'overtaken') {
@@ -189,7 +197,8 @@ export class RunCopier {
     const { state, known } = this.#options
     const { stream: { name: ownName }, descriptor: { recoveryKeys = [] } } = end
     const stream = await copyStream(end, known.get(end.stream.id), this.#context)
-    // The catalog's state may not have a companion yet that was created during the run.
+    // The stream's own settings are the fallback, because the catalog's state may not know a companion (the stream with
+    // the survivors of a compaction) that was created during the run.
     const { name, writers, readers, admins } = partOf(state, access).lists.get(stream.id) ?? end.stream.settings
     const isOutdated = !stream.isLocked && !areSameKeys(recoveryKeys, this.recoveryKeys)
     if (isOutdated && this.outdated.every(other => other.name !== ownName)) {

@@ -41,7 +41,8 @@ export interface SalvageContext {
 }
 
 /**
- * Chooses the cut as a recovery would, and copies the blocks below it that the backup lacks.
+ * Chooses where the stream ends (its cut) as a recovery would, and copies the blocks below that height that the backup
+ * lacks.
  *
  * @param before - the stream in the previous run
  * @throws {InvalidBackupError} if the nodes have other blocks than the backup; and as `chooseCut`
@@ -70,8 +71,8 @@ export async function salvageStream (
   const files = await folder.files(id)
   const isEmpty = cut.height === descriptor.baseHeight
   const last = descriptor.number - Number(isEmpty)
-  // A run must end with a segment that it has. If no source has the last segment with blocks, the run gets no blocks at
-  // all.
+  // The stream's last block in a run must be in a segment that the run has. So if no source has the last segment with
+  // blocks, the run gets no blocks of this stream at all.
   const first = last >= kept && copies.get(last) == null ? descriptor.number : kept
   const endOf = (number: number): Height => seals[number]?.certificate.end ?? cut.height
   let lastHash: Uint8Array | undefined

@@ -1,4 +1,7 @@
-/** Derives the open proof of a segment from the stored frames of the previous segment. */
+/**
+ * Derives the open proof of a segment, which is what it takes over from its predecessor, from the predecessor's stored
+ * frames.
+ */
 import { BlockKind } from '../../chain/index.js'
 import type { Frame, SegmentId } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'

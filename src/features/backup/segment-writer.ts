@@ -14,7 +14,7 @@ import type { OpenPart, SegmentPlace, StreamFiles } from './stream-files.js'
  */
 const BUFFER_BYTES = 64 * 1024 * 1024
 const PIECE_BYTES = 1024 * 1024
-/** Each run adds one part to an open segment. Once it has this many parts, they are merged into one. */
+/** Each run adds one file (a part) to a segment that is still open. Once it has this many parts, they are merged. */
 const PARTS_MAX = 64
 
 export interface SegmentWriterOptions {
@@ -23,7 +23,7 @@ export interface SegmentWriterOptions {
   readonly timeline: string | undefined
   readonly genesisBytes: Uint8Array
   readonly signal: AbortSignal
-  /** more frames than this go to temporary parts @default 64 MiB */
+  /** the maximum bytes of frames in memory. Further frames are written to temporary files @default 64 MiB */
   readonly bufferBytes?: number
 }
 
@@ -46,7 +46,7 @@ export class SegmentWriter {
   #bufferedBytes = 0
   #framesBytes = 0
   #isSealed = false
-  /** the codecs with which the data frames arrived; undefined stands for frames that weren't packed */
+  /** the compression codecs with which the data frames arrived; undefined stands for frames that weren't packed */
   readonly #codecs = new Set<Codec | undefined>()
 
   constructor (folder: BackupFolder, options: SegmentWriterOptions) {
@@ -114,7 +114,7 @@ export class SegmentWriter {
     return (this.#temporary.at(-1) ?? this.#existing.at(-1))?.end ?? this.#options.segment.descriptor.baseHeight
   }
 
-  /** Writes one part with the frames of the last parts, and those in memory. */
+  /** Writes one new part with the frames of `parts`, followed by the frames in memory. */
   async #writePart (parts: readonly OpenPart[], kind: 'frames' | 'part'): Promise<OpenPart> {
     const heights = { ...this.#place, from: parts[0]?.from ?? this.#endOfParts, end: this.end }
 
@@ -130,7 +130,7 @@ export class SegmentWriter {
     yield* this.#pieces
   }
 
-  /** Packs the frames of a segment again if they were packed on the nodes. */
+  /** Packs (compresses) the frames of a segment again if they were packed on the nodes. */
   async *#packed (pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void, undefined> {
     const { settings } = this.#options.segment.descriptor
     const [first, ...others] = settings.compression === 'zstd' ? [Codec.zstd] : this.#codecs

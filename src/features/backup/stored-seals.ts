@@ -1,4 +1,7 @@
-/** The seals of a stream in a backup. After recoveries they form a tree, in which each run has its own path. */
+/**
+ * The seals of a stream in a backup. A recovery lets the chain of seals branch, so they form a tree. Each run of the
+ * backup uses one path from its root.
+ */
 import { listSealPages } from '../archive/store/layout.js'
 import { readSealPage } from '../archive/store/seal-pages.js'
 import { inParallel } from '../../base/in-parallel.js'

@@ -29,7 +29,7 @@ export interface StreamStart {
   readonly settings: SegmentSettings
 }
 
-/** What is known of a stream's cut before its end is determined. */
+/** What is known of a stream in this run of the backup before its end is determined. */
 export interface BegunCut extends StreamStart {
   readonly stream: Partition
   readonly genesis: Uint8Array
@@ -48,7 +48,7 @@ export interface StreamEnd extends BegunCut {
   readonly lastSeal?: CertifiedSeal | undefined
 }
 
-/** An end that is known to continue the previous run. */
+/** The start and the end of a stream in this run, after it was verified that the stream continues the previous run. */
 export interface StreamCut extends StreamEnd {
   readonly isLocked: boolean
   /** all seals up to the receipt's segment; absent if the backup has them already */
@@ -78,7 +78,7 @@ export async function beginCut (
   const known = before == null
     ? startIn(decodeGenesis(genesis).descriptor)
     : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
-  // The start is only proven if it has changed since the previous run, because a proof has to read all seals.
+  // The reported start is only proven if it has changed since the previous run, because a proof has to read all seals.
   const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
 
   return { ...start, stream, genesis, reported: { number, baseHeight } }
@@ -87,7 +87,7 @@ export async function beginCut (
 /**
  * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
  * shards has signed it. A single node can't shorten the stream. Commits of transactions may be paused during this call,
- * so it requests nothing else.
+ * so it makes no requests that could be made before or afterwards.
  *
  * @throws {InvalidBackupError} if the cluster has lost blocks of the previous run, and no recovery has cut them off
  */
@@ -118,7 +118,7 @@ export async function endCut (
     return { ...begun, recoveries, end: receipt.end, receipt, lastSeal }
   } catch (err) {
     if (err instanceof TrimmedError && (await provenStart(stream, signal)).from > from) {
-      // The stream was trimmed meanwhile, so the cut starts again.
+      // The stream was trimmed meanwhile, so its start and its end are determined again.
       return await endCut(await beginCut(stream, before, signal), before, signal)
     }
     throw err
@@ -195,7 +195,7 @@ export async function hasLastBlock (
 
 /**
  * Returns the height after the stream's last block. If nothing was written since a recovery, that is the height before
- * the gap.
+ * the gap that the recovery has left in the heights.
  */
 async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pick<StreamCut, 'end' | 'recoveries'>> {
   const end = Math.max(...await Promise.all([stream.witnessedEnd(signal), stream.heightOf('end', { signal })]))
@@ -207,8 +207,8 @@ async function endOfBlocks (stream: Partition, signal: AbortSignal): Promise<Pic
 }
 
 /**
- * Returns all seals before a receipt's segment. A proof would skip some seals, but the backup needs the seal of every
- * file.
+ * Returns all seals before a receipt's segment. A proof of the receipt would skip some seals, but the backup needs the
+ * seal of every segment to verify its file.
  */
 export async function sealsBefore (
   stream: Partition,

@@ -15,7 +15,10 @@ const OPEN_PROOF_KEY = /^(?:(\w+)\/)?(\d{10})\.open$/
 
 export interface SegmentPlace {
   readonly number: number
-  /** the id of the recovery whose folder has the segment's files: see `timelineOf` */
+  /**
+   * the id of the last recovery at or before the segment, which names the folder of its files; undefined if there is
+   * none
+   */
   readonly timeline: string | undefined
 }
 
@@ -32,7 +35,7 @@ export class StreamFiles {
   /** the parts of open segments, ordered by their ends, the highest first */
   readonly parts: OpenPart[] = []
   readonly openProofs: Array<ListedObject & SegmentPlace> = []
-  /** what an interrupted run has left */
+  /** the temporary files that an interrupted run has left */
   readonly unfinished: ListedObject[] = []
   readonly #objectsByNumber: ReadonlyMap<number, readonly SegmentObject[]>
 

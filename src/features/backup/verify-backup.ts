@@ -85,12 +85,13 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
       })
     }
     const generation = await generationIn(folder, manifest, stream)
-    // The survivors are read too, because a companion with a valid chain may still have other blocks at these heights.
+    // The records that a compaction has kept are read too. The stream that stores them (the companion) may have a valid
+    // chain, and still have other blocks at the heights that the compacted stream names.
     const survivors = generation && survivorsOf(folder, generation)
     while ((await survivors?.next())?.done === false) {
       signal?.throwIfAborted()
     }
-    // Opening the source also checks the seals of a stream without blocks, which a restore needs too.
+    // `backupSource` is also called for a stream without blocks, because it checks the seals, which a restore needs.
     if (recoveryKey != null || stream.receipt == null) {
       checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)
     }

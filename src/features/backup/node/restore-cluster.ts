@@ -41,8 +41,8 @@ export interface RestoreClusterOptions extends NodeLayout {
   readonly backup: string
   /**
    * One of the catalog's recovery keys, which also becomes an operator. With `new`, a new key is created in
-   * `operator.key`, which only the new nodes trust, and the former nodes may still be running. Use `new` for a drill,
-   * or if all recovery keys are lost.
+   * `operator.key`. Only the new nodes trust that key, so the former nodes may still be running. Use `new` for a drill
+   * (a test of the restore), or if all recovery keys are lost.
    */
   readonly recoveryKey: Signer | 'new'
   /** peer id of the key of a join secret, with which further nodes may join @default only tickets admit them */
@@ -78,7 +78,8 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   const catalog = await readCatalogToRestore(await BackupFolder.open(backup, trustKeys), signal)
   const { manifest, state, cut } = catalog
   const former = [...partOf(state, members).members.values()]
-  // This is read now, because the recovery's seal detaches the archive from the catalog's state.
+  // This is read before the recovery, because the recovery's seal removes the archive's claims from the catalog's
+  // state.
   const hadArchive = partOf(state, archive).claims.length > 0
   const isNewKey = recoveryKey === 'new'
   if (!isNewKey) {

@@ -94,14 +94,14 @@ const NEVER = new AbortController().signal
 
 /** @internal */
 export interface ArchivedStreamParts extends StoredEvidence {
-  /** the stream's seals and segments. The seals aren't verified yet, but the receipt of an open segment is */
+  /** the stream's seals and segments. The seals aren't verified yet. The receipt of an open segment is verified */
   readonly source: StreamSource<SegmentCopy>
   readonly cache: ArchiveCache
   readonly clock: Clock
-  /** opens the companion of a compacted stream */
+  /** opens the companion of a compacted stream: the stream with the records that its compaction has kept */
   readonly open: (stream: StreamId, options: CallOptions) => Promise<ArchivedStream>
   readonly acceptErased: boolean
-  /** is called with accepted blocks that lack their data */
+  /** is called with the heights of blocks that lack their data, if their erasure is signed or `acceptErased` is set */
   readonly onErased: (heights: HeightRange) => void
 }
 
@@ -130,7 +130,8 @@ export class ArchivedStream {
   #proven: DescribedSegment
   #open: Promise<StoredSegment> | undefined
   /**
-   * for each node's peer id, the heights whose erasure it has signed. They are only read once a block lacks its data
+   * For each node's peer id, the heights whose erasure the node has signed. The signatures are only read once a block
+   * is found that lacks its data.
    */
   #signedErasures: Map<string, HeightRange[]> | undefined
 
@@ -265,7 +266,10 @@ export class ArchivedStream {
     return link == null ? proof : { ...proof, link }
   }
 
-  /** Verifies every seal from the genesis on, every stored byte of the kept segments, and the survivors. */
+  /**
+   * Verifies every seal from the genesis on, every stored byte of the segments that aren't trimmed, and the records
+   * that a compaction has kept.
+   */
   async verify (options: ArchivedVerifyOptions = {}): Promise<ArchivedVerifyResult> {
     const { onProgress, signal } = VERIFY_OPTIONS.of(options)
     const seals = this.#seals
@@ -320,7 +324,10 @@ export class ArchivedStream {
     }
   }
 
-  /** Yields the blocks of a generation. @throws {BrokenChainError} unless they end with its manifest */
+  /**
+   * Yields the blocks of a generation: the records that one compaction has kept, in the companion stream. @throws
+   * {BrokenChainError} unless they end with the generation's manifest
+   */
   async *#generation (
     { companion, planHeight, manifestHeight, manifestHash }: Compacted,
     signal: AbortSignal | undefined

@@ -28,8 +28,9 @@ import type { ArchiveFork, StoredStreams } from './stored-streams.js'
 
 export interface OpenArchiveOptions {
   /**
-   * Also skips blocks without data whose erasure no majority of their shards has signed, instead of failing at them.
-   * Use it with care, because the bucket may have stripped that data. @default false
+   * Blocks that lack their data are skipped if a majority of their shards has signed their erasure, and otherwise fail
+   * the call. With this option, they are skipped in either case. Use it with care, because the bucket may have stripped
+   * that data. @default false
    */
   readonly acceptErased?: boolean | undefined
   /** is called with the heights `[from, to)` of the blocks without data that a call skips */
@@ -39,7 +40,9 @@ export interface OpenArchiveOptions {
    * reader follows the history with a recovery, or else the history that was written later.
    */
   readonly onFork?: ((fork: ArchiveFork) => void) | undefined
-  /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
+  /**
+   * peer ids that may sign recoveries although the stream doesn't name them, as in a test of a restore @default none
+   */
   readonly trustKeys?: readonly string[] | undefined
   /** has the `AWS_…` variables for the endpoint, the region and the keys @default process.env */
   readonly env?: Readonly<Record<string, string | undefined>> | undefined
@@ -182,8 +185,8 @@ export class Archive implements AsyncDisposable {
     nameOrId: string,
     { signal }: CallOptions = {}
   ): Promise<{ readonly partitions: ArchivedStream[], readonly missing: number[] }> {
-    // A stream without partitions that is named by its id is opened directly. A listing would read other streams, which
-    // may be damaged.
+    // A stream without partitions that is named by its id is opened directly, because listing the streams would read
+    // other streams too, which may be damaged.
     const isStored = isHashId(nameOrId) && await this.#parts.streams.open(nameOrId, signal) != null
     const alone = isStored ? await this.openStream(nameOrId, { signal }) : undefined
     if (alone != null && partitionCountOf(alone.settings) === 1) {

@@ -22,7 +22,7 @@ export interface StoredSegment {
   heightOf(hash: Uint8Array): Promise<Height | undefined>
   /** Returns the height of the first block at or after a time. */
   heightAt(time: Timestamp): Promise<Height | undefined>
-  /** Returns the path of the anchor of the block below `end`. */
+  /** Returns the path in the segment's hash tree that proves the block below `end`. */
   pathOf(end: Height, receipt: Certificate): Promise<Uint8Array[]>
   /**
    * Verifies every stored byte.

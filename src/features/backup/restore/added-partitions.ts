@@ -42,7 +42,7 @@ export interface Additions {
   readonly unknown: readonly Unnamed[]
 }
 
-/** Returns true if a stream was lost with its whole cluster, and has had no recovery since. */
+/** Returns true if a stream was lost together with its whole cluster, and has had no recovery since. */
 export function awaitsRestore (state: CatalogState, { stream, height, hasReturned }: NamedStream): boolean {
   const { restoredAt = 0 } = partOf(state, members)
   const recoveredAt = partOf(state, recoveries).get(stream)?.all.at(-1)?.height ?? 0
@@ -93,14 +93,14 @@ async function addedTo (
   for (const partition of named) {
     newest.push(newestIn(partition, await sealsOf(partition, restoring)))
   }
-  // Candidates from before the stream's last recovery are ignored. They belong to a history that an earlier restore has
-  // cut off.
+  // Partitions that were created before the stream's last recovery are ignored. They belong to a history that an
+  // earlier restore has cut off.
   const since = partOf(state, recoveries).get(whole.stream)?.last.recovery.timestamp ?? 0
   const trusted = new Map<string, Unnamed>()
   for (const candidate of candidates.toSorted((a, b) => a.genesis.createdAt - b.genesis.createdAt)) {
     const seals = candidate.genesis.createdAt > since ? await sealsOf(candidate, restoring) : []
-    // A majority of the signers must be nodes of this cluster, because a bucket can invent a genesis with shards of its
-    // own.
+    // A majority of the signers of the first seal must be nodes of this cluster, because an attacker with access to the
+    // bucket can invent a partition with shards of their own.
     const signers = seals[0]?.certificate.signatures ?? []
     if (signers.filter(({ peerId }) => current.has(peerId) || removed.has(peerId)).length >= majority(signers.length)) {
       trusted.set(candidate.name, candidate)

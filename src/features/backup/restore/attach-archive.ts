@@ -22,12 +22,12 @@ export interface ArchivedPart {
 }
 
 /**
- * Keeps a drill from taking the archive away from the original cluster, which is still running.
+ * Keeps a drill (a test of the restore) from taking the archive away from the original cluster, which is still running.
  *
  * A restore with a recovery key has checked that the former nodes don't answer. A restore with a new key, as in a
  * drill, hasn't checked that. Such a cluster is recognized by the client's `trustKeys`, without which the client
- * couldn't verify the catalog. The age of the archive's claim wouldn't help, because the claim is also recent right
- * after a real disaster.
+ * couldn't verify the catalog. The original cluster renews its claim on the archive every hour, but the claim's age
+ * wouldn't help here, because the claim is also recent right after a real disaster.
  *
  * @throws {InvalidArgumentError} if the cluster was restored with a new key, and doesn't use an archive yet
  */

@@ -70,8 +70,8 @@ export async function copyStreams (
 
   let done = 0
   const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
-    // The copy gets more partitions at the same points as the original did, so that readers find each key's records in
-    // order.
+    // The copy gets more partitions at the same points in its history as the original did, so that readers find each
+    // key's records in order.
     const counts = [...new Set(partitions.map(({ backedUp }) => firstCountOf(backedUp)))]
     const whole = await targetOf(client, partitions[0]!, {
       prefix,
@@ -115,7 +115,8 @@ export async function copyStreams (
 }
 
 /**
- * Returns the blocks that a copy leaves out. They include those of pending erasures, which would never reach the copy.
+ * Returns the erased blocks, which a copy leaves out. They include the blocks of erasures that aren't due yet, because
+ * these erasures would never reach the copy.
  */
 function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState): HeightRange[] {
   const requested = erasuresOf(partOf(state, erasures), id).flatMap(({ runs }) => runs)
@@ -160,8 +161,8 @@ function firstCountOf ({ genesis }: BackedUpStream): number {
 }
 
 /**
- * Adds partitions to a copy. The copy's checkpoints would prevent that, so they are deleted. `copyBlocks` writes them
- * again.
+ * Adds partitions to a copy. The copy is written like a pipeline's target, and the pipeline's checkpoints would prevent
+ * adding partitions. So they are deleted, and `copyBlocks` writes them again.
  */
 async function grow (
   whole: CoreStream,
@@ -328,9 +329,9 @@ async function findTargets (
 }
 
 /**
- * Classifies an existing stream that has the name of a copy. It is `restored` if it only has blocks of this copier, or
- * is empty and was created by a restore. It is `used` if other clients have written to it after the copier. Otherwise
- * it is `foreign`.
+ * Classifies an existing stream that has the name of a copy. It is `restored` if it only has blocks of the producer
+ * `copier`, under which this restore writes, or is empty and was created by a restore. It is `used` if other clients
+ * have written to it after that producer. Otherwise it is `foreign`.
  */
 async function stateOf (
   target: Partition,
@@ -376,7 +377,8 @@ async function finish (
 ): Promise<void> {
   const { writers, readers, admins, compact } = settings
   const now = target.settings
-  // Compaction is only turned on now, because it refuses records without keys, which the original may have from before.
+  // Compaction is only turned on after the copying, because a compacted stream rejects records without keys. The
+  // original may have such records from before its compaction was turned on.
   if (compact != null && now.compact == null && !isLocked) {
     await target.alter({ compact }, { signal })
   }
@@ -388,7 +390,8 @@ async function finish (
   if (isLocked) {
     await target.lock({ signal })
   }
-  // The checkpoint is kept if the original is in the same cluster, so that the original's erasures also reach the copy.
+  // The copy's pipeline checkpoint names the original as its source. It is kept if the original is in the same cluster,
+  // so that the original's erasures also reach the copy.
   if (!await exists(client, id, signal)) {
     await deleteCheckpoint(target, copier, signal)
   }

@@ -34,7 +34,10 @@ import type { Found } from './runs.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 
-/** the number of streams that are restored concurrently. A node answers 16 calls of a client at a time */
+/**
+ * The number of streams that are restored concurrently. It stays below the 16 calls of one client that a node answers
+ * at a time.
+ */
 export const STREAMS_AT_ONCE = 8
 const RANGES_NAMED = 20
 
@@ -67,7 +70,7 @@ interface Candidate {
   readonly added?: Unnamed
 }
 
-/** What a stream may take from the archive. */
+/** The limits on which of a stream's archived segments a restore may use. */
 type ArchiveLimits = Pick<ArchiveSourceOptions, 'partitions' | 'transactionsEnd' | 'due'>
 
 interface Steps extends Additions {
@@ -76,7 +79,7 @@ interface Steps extends Additions {
   readonly repeated: RestoredStream[]
   /** the streams that can't be restored */
   readonly skipped: SkippedStream[]
-  /** names of the purged streams that are to return */
+  /** the names of the purged streams that the restore brings back */
   readonly purged: ReadonlySet<string>
 }
 
@@ -247,9 +250,10 @@ async function stepOf (
     listed,
     allAdded.findLast(({ genesis }) => genesis.partitionOf === whole)
   )
-  // A stream is rolled back if its groups also return to the time of the backup, so that later transactions must be
-  // left out. In a cluster that kept running, the groups are current. The last case lets a repeated restore end the
-  // stream where the interrupted restore did.
+  // A stream is rolled back if its groups also return to the time of the backup. Later transactions must then be left
+  // out of it. In a cluster that kept running, the groups are current, so nothing is rolled back. The last condition is
+  // true if the catalog was restored from this run or a later one. It lets a repeated restore end the stream where the
+  // interrupted restore did.
   const isRolledBack = listed == null ? !isPurged : awaitsRestore(state, listed) ||
     ((found != null || listed.hasReturned === true) &&
       (found?.manifest ?? chosen).catalog.end <= (partOf(state, members).restoredAt ?? 0))
@@ -266,8 +270,9 @@ async function stepOf (
     }
   )
   const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
-  // If the stream continues with more partitions, the recovery's seal acts as their fence. The settings for keys are
-  // dropped, because a stream with a key index can't have got more partitions.
+  // If the stream continues with more partitions, the recovery's seal marks the point at which they were added (their
+  // fence). The settings for keys are then dropped. They must have been turned off meanwhile, because a stream with a
+  // key index can't get more partitions.
   const { keyIndex: _, placedKeys: __, compact: ___, ...plain } = own
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')

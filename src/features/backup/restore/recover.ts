@@ -27,13 +27,13 @@ export async function recoverStreams (
       }))).flat()
   onDone(0, steps.length)
 
-  // The streams are named one at a time, in order, so that a stream returns before its partitions, groups and
-  // pipelines.
+  // Streams are added to the catalog one at a time, in order, so that a stream returns before its partitions, groups
+  // and pipelines.
   const named = await forEach(steps, 1, async step => {
     if (step.planned.action === 'return') {
       await recoverer.bringBack(step.plan, signal)
     }
-    // An added partition is surveyed again, because the nodes didn't know it when the plan was made.
+    // The nodes are asked about an added partition again, because they didn't know it when the plan was made.
     return step.planned.action === 'add'
       ? { ...step, plan: { ...step.plan, ...await recoverer.survey(step.planned.stream, signal) } }
       : step
@@ -86,7 +86,8 @@ async function completeStream (
   await opened.heightOf('end', { signal })
   const { from = 0 } = found?.backedUp ?? {}
   if (recovery != null && !plan.cut.isLocked && from > (firstKept?.height ?? 0)) {
-    // The stream was trimmed while the backup copied it, after its cut. That trim is repeated here.
+    // The stream was trimmed while the backup copied it. The seal of that trim came after the backup's end of the
+    // stream, so the trim is repeated here.
     await opened.trim({ before: from, signal })
   }
   await eraseAgain(opened, erased, signal)
@@ -111,7 +112,7 @@ async function leaveInArchive (
   if (archive == null) {
     return []
   }
-  // The objects are listed again, because the former nodes could delete some until the archive was taken over.
+  // The objects are listed again, because the former nodes may have deleted some before the archive was taken over.
   await archive.source.list()
   const { below, segments, missing } = await archivedPartOf(plan, archive.source, archive.backupHas)
   if (segments > 0 && below > plan.archivedBelow) {

@@ -131,7 +131,8 @@ async function restoreInPlace (
   if (archive != null) {
     await takeOver(client, archive, signal)
   }
-  // Added partitions are named before any recovery, because the recoveries' seals state the new number of partitions.
+  // Added partitions enter the catalog before any recovery, because the recoveries' seals state the new number of
+  // partitions.
   for (const partition of added) {
     await client.recoverer.bringBack(partition, signal)
   }
@@ -146,8 +147,8 @@ async function restoreInPlace (
   if (report.streams.every(({ recovery }) => recovery == null)) {
     return report
   }
-  // No new run is made yet. It would lack the streams that are still purged, and a repeated restore looks for them in
-  // the newest run.
+  // The cluster isn't backed up again yet. The new run would lack the streams that are still purged, and a repeated
+  // restore looks for them in the newest run.
   if (report.skipped.some(({ name }) => purged.has(name))) {
     return { ...report, backup: { omitted: 'first repeat the restore, because purged streams were skipped' } }
   }

@@ -48,7 +48,7 @@ export class Runs {
     return found
   }
 
-  /** Returns the number of the newest run that has all streams, and no part of a transaction. */
+  /** Returns the number of the newest run that has all streams, and has each transaction completely or not at all. */
   async newestConsistent (): Promise<number | undefined> {
     for (const run of this.numbers.toReversed()) {
       const manifest = await this.#manifest(run)

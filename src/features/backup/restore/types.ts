@@ -29,8 +29,8 @@ export interface RestoreOptions {
    */
   readonly archive?: string | undefined
   /**
-   * Takes the archive although the client has `trustKeys`, as in a drill. The original cluster must be gone, or the
-   * archive must be a copy.
+   * Takes the archive over although the client has `trustKeys`, which suggests that the restore is only a test (a
+   * drill). The original cluster must be gone, or the archive must be a copy.
    *
    * @default false
    */
@@ -41,9 +41,9 @@ export interface RestoreOptions {
    */
   readonly acceptErased?: boolean | undefined
   /**
-   * The names or ids of streams that keep all their archived segments, even if that leaves parts of transactions. Use
-   * it for input that can't be repeated. Other streams end before the first segment with a record of a transaction that
-   * the backup lacks.
+   * The names or ids of streams that keep all their archived segments, even if the cluster then has only some records
+   * of a transaction. Use it for input that can't be repeated. Other streams end before the first segment with a record
+   * of a transaction that the backup lacks.
    *
    * @default none
    */
@@ -58,7 +58,10 @@ export interface RestoreOptions {
    * @default false
    */
   readonly keepAll?: boolean | undefined
-  /** the number of heights by which the gap after each recovery is widened @default 0 */
+  /**
+   * A recovery leaves a gap in the heights, so that no lost block's height is used again. This widens the gap by so
+   * many heights. @default 0
+   */
   readonly skip?: number | undefined
   /** most bytes to read from the backup per second @default unlimited */
   readonly bytesPerSecond?: number | undefined
@@ -99,7 +102,10 @@ export interface PlannedStream extends StreamPart {
   readonly trimmedBytes: number
   /** number of its segments that stay in the archive */
   readonly archived: number
-  /** number of archived blocks after `cut` that are left out, because transactions after the backup wrote to them */
+  /**
+   * the number of archived blocks after `cut` that are left out, because their segments have records of transactions
+   * from after the backup, or follow such a segment
+   */
   readonly cutOff: number
   /**
    * true if the stream may disagree with other streams about a transaction, because they are restored to different
@@ -122,7 +128,10 @@ export interface RestorePlan {
   readonly moment: Date
   readonly streams: readonly PlannedStream[]
   readonly skipped: readonly SkippedStream[]
-  /** set if the run may have parts of transactions: why, and the newest run that is complete and consistent */
+  /**
+   * Is set if the run may have only some records of a transaction: why, and the newest run that is complete and
+   * consistent.
+   */
   readonly torn?: { readonly reason: string, readonly consistentRun: number | undefined } | undefined
   /** the archived streams that the catalog lacks, and that aren't restored */
   readonly unknown: ReadonlyArray<Pick<StreamPart, 'name' | 'stream'>>

@@ -36,7 +36,10 @@ export function userId (name: string): string {
   return idOf(sha256(fromText(name)).subarray(0, HASH_PART_BYTES))
 }
 
-/** Returns true if a peer id is that of a user. Peer ids have one length, and sort like their keys. */
+/**
+ * Returns true if a peer id is that of a user. A range check is enough, because all users' keys have the same prefix,
+ * and peer ids have one length and sort like their keys.
+ */
 export function isUserId (peer: string): boolean {
   return FIRST_ID <= peer && peer <= LAST_ID
 }
@@ -66,7 +69,8 @@ export function resolveSubject (subject: string): { readonly subject: string, re
 }
 
 /**
- * Returns a salt in the form that Kafka's tools use, so that the form reveals nothing about a user.
+ * Returns a password's salt in the form that Kafka's tools use. Any client that tries to log in sees the salt, so its
+ * form must not reveal whether the user exists, or which tool has set the password.
  *
  * @param hex - at least 33 unpredictable digits
  */

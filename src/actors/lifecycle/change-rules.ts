@@ -39,7 +39,7 @@ export interface Allowance {
   readonly generation?: CheckedGeneration | undefined
 }
 
-/** What a voter knows without relying on the master. */
+/** What a shard that votes on a seal knows itself, without relying on the master. */
 export interface VoterView {
   readonly now: Timestamp
   readonly members: readonly PlacementMember[]
@@ -54,8 +54,8 @@ export interface VoterView {
   readonly request?: StreamRequest | undefined
   readonly may: (peer: string, right: 'lock' | 'trim' | 'alter') => boolean
   /**
-   * for a trim: the first segment that the seal would keep, as this node knows it; undefined if that is the next
-   * segment
+   * for a trim: the first segment that the seal would keep, as this node knows it. It is undefined if the seal keeps
+   * none of the existing segments
    */
   readonly kept?: Pick<ListedSegment, 'segment' | 'baseHeight' | keyof Boundary> | undefined
   /** the time of the last block below the seal's `dataEnd`, if the voter knows that it is committed */
@@ -100,8 +100,9 @@ function whyNotRequest (
     return new NotAllowedError(author, right, name, 'admin')
   }
 
-  // A request counts only once, and only for the history that it was signed for. Its `gaps` must match too, because a
-  // recovery may use the numbers of lost segments again.
+  // A request counts only once, and only for the history that it was signed for. The segment's number alone doesn't
+  // identify that history, because a recovery may use the numbers of lost segments again. So the number of heights that
+  // recoveries have skipped (`gaps`) must match too.
   return request.number < requestsFrom || request.number > number || request.gaps !== (lastRecovery?.gaps ?? 0)
     ? new BusyError(`The request for segment ${request.number} of ${name} was used or overtaken. Sign a new one`)
     : undefined
@@ -121,8 +122,8 @@ const RULES: Record<ChangeKind, Rule> = {
   lock: whyNotLock,
 
   shards ({ descriptor: { shards, settings } }, { successor }, { members, wasRemoved, incarnationOf }) {
-    // A node that has read only the beginning of the catalog knows few members, and would accept too few shards. So it
-    // refuses until it knows all present shards.
+    // A node that has read only the beginning of the catalog knows few members, and would accept a next segment with
+    // too few shards. So the node refuses until its catalog knows the nodes of all present shards.
     const unknown = shards.find(({ peerId }) => !wasRemoved(peerId) && members.every(one => one.peerId !== peerId))
     const reason = unknown == null
       ? whyNotShards(

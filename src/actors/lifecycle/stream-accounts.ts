@@ -44,14 +44,15 @@ export interface StreamAccountsOptions {
 interface Account {
   readonly quota: StorageQuota
   /**
-   * for each coordinator of transactions: the bytes of one copy that it has accepted for this stream, but not written
-   * yet
+   * for each coordinator of transactions: the bytes of records that it has accepted for this stream, but not written
+   * yet. They are counted once, not for each copy
    */
   readonly staged: Map<StreamId, { readonly bytes: number, readonly untilMs: number }>
   readonly updating: SingleFlight
   /**
-   * Set while the quota refuses more storage. Appends are accepted up to `end`, and tombstones up to `tombstonesEnd`.
-   * Both count all bytes of frames that the stream has ever had.
+   * Set while the quota refuses more storage. `over` is the quota's error. Appends are accepted until the stream's size
+   * reaches `end`, and tombstones until it reaches `tombstonesEnd`. That size counts one copy of all frames that the
+   * stream has ever had, including trimmed ones.
    */
   limit?: { readonly over: QuotaError, end: number, readonly tombstonesEnd: number } | undefined
 }
@@ -88,8 +89,9 @@ export class StreamAccounts {
   }
 
   /**
-   * Reserves storage for the next segment, as `StreamBytes.withNext` counts it. Returns false if the quota covers it.
-   * Returns true if it exceeds the quota, but is needed for a waiting append that can't be refused.
+   * Reserves storage for the next segment, as `StreamBytes.withNext` counts it. Returns false if the quota covers the
+   * segment. Returns true if the segment exceeds the quota, but has to be created anyway, because a waiting append is
+   * exempt from the quota. Otherwise it throws.
    *
    * @throws {QuotaError}
    */
@@ -102,8 +104,8 @@ export class StreamAccounts {
     }
     const isAwaited = (): boolean => owner.sealing.parked.some(({ request }) => isExempt(owner, request, account))
     if (settings == null && isAwaited()) {
-      // The limit refuses the other waiting appends. It also restricts tombstones, so the waiting appends are checked
-      // again.
+      // The stream gets a limit, so that the waiting appends which aren't exempt are refused. Tombstones are only
+      // exempt within that limit, so the waiting appends are checked again.
       await this.#limit(owner, account, over)
       if (isAwaited()) {
         return true
@@ -113,7 +115,8 @@ export class StreamAccounts {
   }
 
   /**
-   * Counts the bytes that a coordinator has staged for a stream, and reserves storage for `more`.
+   * Records that a coordinator of transactions holds `staged` bytes that it still has to write to a stream, and
+   * reserves storage for `more` bytes in addition.
    *
    * @throws {QuotaError}
    */
@@ -132,7 +135,7 @@ export class StreamAccounts {
     }
   }
 
-  /** Returns undefined if no quota limits the stream. */
+  /** Returns a stream's account, and creates it if necessary. Returns undefined if no quota limits the stream. */
   #accountOf (stream: StreamId): Account | undefined {
     const quota = this.#options.quota()
     if (quota?.granted(stream) == null) {
@@ -164,7 +167,10 @@ export class StreamAccounts {
     }
   }
 
-  /** Reserves this much storage besides what is staged. Returns the error if the quota refuses it. */
+  /**
+   * Reserves this much storage, plus the bytes that unfinished transactions will write to the stream. Returns the error
+   * if the quota refuses that.
+   */
   async #reserve (owner: SegmentOwner, account: Account, bytes: number): Promise<QuotaError | undefined> {
     try {
       await account.quota.reserve(owner.stream, bytes + this.#stagedBytes(owner, account))

@@ -11,13 +11,14 @@ import type { LookupAnswer } from '../../protocols/directory/service.js'
 import type { ShardPeers } from '../ports.js'
 
 /**
- * maximum number of a stream's segments in one answer, and in total: this limits a list to some ten megabytes of memory
+ * maximum number of segments in one answer of a node. `LIST_MAX` is the maximum for all of its answers about a stream
+ * together, which limits such a list to some ten megabytes of memory
  */
 const PAGE_SEGMENTS = 1024
 const LIST_MAX = 65_536
 /**
- * maximum number of nodes that are asked for a stream's list: in a larger cluster random ones, followed by those that
- * they name as holders of its newest segment
+ * maximum number of nodes that are asked for a stream's list. In a larger cluster, random nodes alternate with the
+ * nodes that the last answer has named as holders of the stream's newest segment
  */
 const ASKED_MAX = 5
 const LOOKUP_TIMEOUT_MS = 5_000
@@ -25,18 +26,21 @@ const LOOKUP_TIMEOUT_MS = 5_000
 /** A segment in a node's list, with the nodes that can prove its descriptor. */
 export interface Hint {
   readonly segment: SegmentId
-  /** members of the cluster only */
+  /** peer ids of the nodes that should have the segment, leaving out those that are no longer members of the cluster */
   readonly holders: readonly string[]
 }
 
 export interface Hints {
   /** the segments that different nodes list, by number */
   readonly byNumber: Map<number, Hint[]>
-  /** first segment that is kept, according to a node */
+  /** the number of the first segment that isn't trimmed; the highest that any node has reported */
   readonly keptFrom: number
   /** the newest segment that a node has described */
   readonly newest?: Descriptor | undefined
-  /** number below which the list is complete, according to most of the nodes that answered; undefined if not all did */
+  /**
+   * the segment number below which the list is complete, according to most of the nodes that were asked. It is
+   * undefined unless all of these nodes have given a usable answer
+   */
   readonly end?: number
 }
 
@@ -67,13 +71,13 @@ export class SegmentHints {
     this.#options = options
   }
 
-  /** Collects the lists of connected nodes, from a number on. */
+  /** Collects the connected nodes' lists of a stream's segments, beginning with the segment number `from`. */
   async collect (stream: StreamId, from: number): Promise<Hints> {
     const { self, peers, clock } = this.#options
     const members = peers.members().map(({ peerId }) => peerId)
     const others = members.filter(peer => peer !== self)
     const isMany = others.length > ASKED_MAX
-    // in a large cluster, each check begins with another node
+    // A large cluster has more nodes than are asked, so each call begins with a random node.
     const first = isMany ? Math.floor(clock.random() * others.length) : 0
     const left = new Set([...others.slice(first), ...others.slice(0, first)].filter(peer => peers.isUp(peer)))
     const listed: CombinedList = { members, byNumber: new Map(), keptFrom: 0, holders: [] }
@@ -103,8 +107,9 @@ export class SegmentHints {
   }
 
   /**
-   * Adds a node's list of a stream; resolves with the number after its last sealed segment, or undefined if the node
-   * has an older members list than this one, and so may not know the current assignment.
+   * Adds one node's list of a stream's segments to `listed`. Resolves with the number after the node's last sealed
+   * segment. It resolves with undefined if that node has an older list of members than this node, because it may then
+   * not know which nodes should hold the segments now.
    */
   async #list (peer: string, stream: StreamId, from: number, listed: CombinedList): Promise<number | undefined> {
     const { clock, peers } = this.#options
@@ -139,7 +144,7 @@ export class SegmentHints {
       listed.holders = answer.tail.shards.map(({ peerId }) => peerId)
       const before = next
       for (const { segment, number, shards, sealed } of answer.segments) {
-        // a list is in order, so that no node can name more than one segment for a number
+        // The list must be in ascending order, so that a node can't name more than one segment for a number.
         if (number < next || count === LIST_MAX) {
           break
         }
@@ -153,7 +158,8 @@ export class SegmentHints {
         const holders = members.filter(member =>
           same?.holders.includes(member) === true || shards.some(shard => shard.peerId === member)
         )
-        // a node that knows a segment only from announcements names its original shards, not the current holders
+        // The holders that different nodes name are combined, because a node that knows a segment only from
+        // announcements names its original shards, and not its current holders.
         byNumber.set(number, [...known.filter(hint => hint !== same), { segment, holders }])
         next = number + 1
       }

@@ -9,7 +9,7 @@ export interface KeyedJobSchedule {
   readonly everyMs: number
   /** most keys in progress @default Infinity */
   readonly concurrency?: number
-  /** how long a key pauses after its work has failed or is unfinished @default until the next look */
+  /** how long a key pauses after its work has failed or is unfinished @default until the next call of `due` */
   readonly retry?: BackoffOptions
   /**
    * true if keys begin in the order in which `due` returns them. Otherwise they take turns, so that no key keeps the
@@ -35,7 +35,7 @@ export abstract class KeyedJob<K> extends Job {
   readonly #schedule: KeyedJobSchedule
   readonly #log: Logger
   readonly #active = new Set<K>()
-  /** the keys that were due at the last look and haven't begun, the next one first */
+  /** the keys that the last call of `due` has returned and whose work hasn't begun, the next one first */
   #waiting = new Set<K>()
 
   constructor (name: string, schedule: KeyedJobSchedule, options: JobOptions) {
@@ -50,16 +50,22 @@ export abstract class KeyedJob<K> extends Job {
     return this.#active
   }
 
-  /** Returns the keys that need work. It may include those that are in progress or pause. */
+  /**
+   * Returns the keys that need work. The result may include keys that are in progress or pausing, which are then
+   * skipped.
+   */
   protected abstract due (): Iterable<K> | Promise<Iterable<K>>
 
-  /** Does a key's work. The key was due at the last look, but may no longer be. */
+  /** Does a key's work. The last call of `due` has returned the key, but the key may no longer need work. */
   protected abstract work (key: K, signal: AbortSignal): Promise<WorkOutcome>
 
   /** Describes a key's work for the log line "could not …, will retry". */
   protected abstract describe (key: K): string
 
-  /** Limits a key's next pause. @param err - undefined if the work is unfinished */
+  /**
+   * Returns the longest pause before a key is tried again, in ms.
+   * @param err - undefined if the work is only unfinished
+   */
   protected pauseMaxMs? (err: unknown, key: K): number | undefined
 
   protected run (): void | Promise<void> {

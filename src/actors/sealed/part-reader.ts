@@ -1,8 +1,14 @@
 import type { Frame, Height, Pack } from '../../chain/index.js'
 
-/** How a `PartReader` reads one segment. `State` is what the caller has to fetch again after each `await`. */
+/**
+ * How a `PartReader` reads one segment. `State` is whatever the caller has to look up again after each `await`, such as
+ * the segment's store.
+ */
 export interface PartSource<State> {
-  /** Like `SegmentStore.readPacks`. Returns undefined if no packs are wanted, or stored from this height on. */
+  /**
+   * Like `SegmentStore.readPacks`. Returns undefined if the reader doesn't want packs (compressed frames), or if none
+   * are stored from this height on.
+   */
   packs(state: State, from: Height): Promise<Array<Pack | Frame>> | undefined
   /** Returns frames from a height on, up to the frame that reaches `until`; a promise if they must be loaded first. */
   frames(state: State, from: Height, until: Height): readonly Uint8Array[] | Promise<void>

@@ -17,9 +17,12 @@ import {
 } from '../../chain/index.js'
 import type { Frame, Settings } from '../../chain/index.js'
 
-/** bytes of the newest packs that a node keeps: more than the windows of its followers and readers hold */
+/**
+ * total bytes of the newest packs that a node keeps in memory. It is more than flow control lets followers and readers
+ * have in flight, so those that keep up find their packs here
+ */
 const RECENT_BYTES_MAX = 16 * 1024 * 1024
-/** the memory of an entry, besides its bytes */
+/** the memory that an entry of the cache takes besides the bytes of its pack */
 const ENTRY_BYTES = 512
 /**
  * If one message to a follower has at least this many bytes of frames without packs, the follower is catching up. The
@@ -50,10 +53,10 @@ export class ShardPacks {
   }
 
   /**
-   * Notes a frame before it is written.
+   * Records a frame's codec and caches its pack, before the frame is written.
    *
-   * @param isOwn - true if this shard has just appended the frame as master. It then sets the frame's `codec` and
-   * `pack`
+   * @param isOwn - true if this shard has just appended the frame as master. This method then also compresses the frame
+   * if necessary, and sets its `codec` and `pack`
    */
   add (frame: Frame, isOwn: boolean): void {
     if (frame.kind !== BlockKind.data) {
@@ -82,7 +85,7 @@ export class ShardPacks {
 
   /**
    * Returns the bytes to send to a follower for these frames, with packs in place of frames where possible. Each pack
-   * is a piece of its own.
+   * is a separate element of the result.
    */
   toSend (pieces: Uint8Array[]): Uint8Array[] {
     const { codec } = this

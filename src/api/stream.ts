@@ -65,9 +65,9 @@ export class Stream extends CoreStream {
       const all = this.parts.all.map(({ settings }) => settings)
       const keyIndex = all.some(one => one.keyIndex === true)
       const placedKeys = all.every(one => one.placedKeys === true)
-      // The keys were checked above, but masters accept misplaced keys until they have the setting. So the setting is
-      // applied first, and the keys are checked again before any other change is made. If that check fails, the setting
-      // is taken back.
+      // `checkAlter` has checked that every key is in its own partition, but masters accept misplaced keys until they
+      // have the setting `placedKeys`. So that setting is applied first, and the keys are checked again before any
+      // other change is made. If that check fails, the setting is taken back.
       try {
         await super.alter({ keyIndex: true, placedKeys: true }, options)
         await this.#placement.check(signal)

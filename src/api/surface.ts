@@ -1,4 +1,7 @@
-/** What a user calls, in every build. It knows nodes only through `client/ports.ts`: neither libp2p nor files. */
+/**
+ * The public API that all builds share. It reaches nodes only through `client/ports.ts`, and uses neither libp2p nor
+ * files.
+ */
 import '../base/polyfill.js'
 
 export { AckedFrame } from '../client/write/acked-frame.js'

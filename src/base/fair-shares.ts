@@ -27,9 +27,11 @@ export class FairShares {
   }
 
   /**
-   * Returns true if a user may have this much more. A change that doesn't increase the total is always admitted.
+   * Returns true if a user may have this much more. A change that doesn't increase the total of all users is always
+   * admitted.
    *
-   * @param growth - the change of the total, which is smaller if the user takes something over from others
+   * @param growth - by how much the total of all users changes. It is less than `amount` if the user takes something
+   * over from other users
    */
   admits (user: string, amount: number, growth = amount): boolean {
     const { shared, reserve, reservePerUser } = this.#limits
@@ -39,7 +41,7 @@ export class FairShares {
       (held <= reservePerUser ? this.#total + growth <= shared + reserve : held <= shared - this.#total)
   }
 
-  /** Charges a user an amount, whether it is admitted or not. A negative amount is released. */
+  /** Adds an amount to what a user has, without checking the limits. A negative amount is released. */
   add (user: string, amount: number): void {
     const held = (this.#held.get(user) ?? 0) + amount
     this.#total += amount

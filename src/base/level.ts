@@ -15,7 +15,8 @@ export const LEVEL_MAX: number = 2
 export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
 
 /**
- * A field, command or seal reason that needs a level above 1. The level is `Infinity` if this build doesn't know it.
+ * A field, command or seal reason that needs a cluster level above 1. `level` is `Infinity` if this build doesn't know
+ * the field, command or reason.
  */
 export interface LevelNeed {
   readonly name: string
@@ -32,7 +33,7 @@ export interface ClusterLevel {
 /** A view of the level that accepts every feature of this build. */
 export const ANY_LEVEL: ClusterLevel = { catalog: { level: LEVEL_MAX }, recheck: async () => {} }
 
-/** the highest need since the innermost `withNeed` began */
+/** the highest level that `needsLevel` has reported since the innermost `withNeed` began */
 let highest: LevelNeed | undefined
 
 /** Reports that the data which is being decoded needs a level. */
@@ -107,7 +108,9 @@ function checkNeed (need: LevelNeed | undefined, level: number): void {
   }
 }
 
-/** Returns the error for a need above a cluster's level; undefined if the level is enough. */
+/**
+ * Returns the error for data that needs a higher level than the cluster's `level`; undefined if that level is enough.
+ */
 export function whyAbove (need: LevelNeed | undefined, level: number): UpgradeNeededError | undefined {
   if (need == null || need.level <= level) {
     return undefined

@@ -4,12 +4,15 @@
  */
 import type { Clock } from './clock.js'
 
-/** pause between two samples while the node has work, in ms: shorter than the period of a container's CPU limit */
+/**
+ * pause between two samples while the node has work, in ms. It is shorter than the period of a container's CPU limit,
+ * so that the samples notice when the container is throttled
+ */
 const BUSY_SAMPLE_MS = 20
 const IDLE_SAMPLE_MS = 450
-/** weight of a sample in the average */
+/** the weight of a new sample in the moving average of the timers' delay */
 const WEIGHT = 1 / 8
-/** most that one sample counts, in ms, so that a single stall isn't taken for overload */
+/** longest delay that one sample contributes to the average, in ms, so that a single stall isn't taken for overload */
 const SAMPLE_MS_MAX = 120
 /** the average delay of timers from which the node counts as late, in ms */
 const LATE_MS = 20
@@ -69,7 +72,7 @@ export class Pressure {
     return () => this.#listeners.delete(listener)
   }
 
-  /** Announces much work, so that the next sample is taken soon. */
+  /** Call this when much work is coming, so that the next sample is taken soon. */
   expectWork (): void {
     if (!this.#isBusy && this.#disarm != null) {
       this.#disarm()

@@ -8,11 +8,16 @@
 import { lruCache } from './lru-cache.js'
 import type { Clock } from './clock.js'
 
-/** A transfer has to move so many bytes for each second that is excused. */
+/** the minimum rate of a transfer. Timers are extended by at most one second for every this many bytes that arrive */
 export const TRANSFER_BYTES_PER_SECOND_MIN = 64 * 1024
-/** A timer excuses at most this time, in ms: enough for the largest block at the minimum rate. */
+/**
+ * Slow transfers extend a timer by at most this time, in ms. It is enough for the largest block at the minimum rate.
+ */
 export const EXCUSED_MS_MAX = 130_000
-/** A message that arrives within this time isn't slow, in ms. So fast links never delay the detection of a failure. */
+/**
+ * A message that arrives within this time, in ms, doesn't count as slow, and extends no timer. So transfers on fast
+ * links never delay the detection of a failure.
+ */
 export const SLOW_MESSAGE_MS = 50
 const PEERS_MAX = 4_096
 /** the key under which the excused time of all nodes together is kept */
@@ -64,13 +69,19 @@ export class SlowTransfers {
     this.#all.set(wrapper, this.of(wrapped))
   }
 
-  /** Excuses the last `ms`, in which bytes of a slow message have arrived from a peer. */
+  /**
+   * Records that bytes of a slow message have been arriving from a peer for the last `ms`. Timers don't count that
+   * time.
+   */
   arrived (peer: TransferPeer, ms: number): void {
     this.#arrivedMs.set(peer.peerId, this.#clock.nowMs())
     this.excuse(peer, ms)
   }
 
-  /** Excuses the last `ms`. Concurrent transfers don't excuse the same time twice. */
+  /**
+   * Records that timers shouldn't count the last `ms`, because of a slow transfer with a peer. Time in which several
+   * transfers overlap is only recorded once.
+   */
   excuse ({ peerId, isNode }: TransferPeer, ms: number): void {
     this.#add(peerId, ms)
     if (isNode) {
@@ -88,7 +99,10 @@ export class SlowTransfers {
     return this.#excused.peek(peerId)?.untilMs ?? -Infinity
   }
 
-  /** Returns the sum of all excused time. @param peerId - @default any node */
+  /**
+   * Returns the total time that timers don't count because of slow transfers, in ms.
+   * @param peerId - @default any node
+   */
   excusedMs (peerId = ANY_NODE): number {
     return this.#excused.peek(peerId)?.totalMs ?? 0
   }

@@ -1,7 +1,8 @@
 /**
- * The codecs of packs and of Kafka's batches. zstd comes from the addon, or else from `node:zlib`. Without both,
- * `fzstd` decodes it, and nothing encodes it. Each decoder stops at a limit, since a few bytes can stand for gigabytes,
- * and none allocates the window that a frame announces.
+ * The codecs of packs and of Kafka's batches. zstd comes from the addon, or else from `node:zlib`. If neither is
+ * available, the JavaScript library `fzstd` decodes zstd, and nothing can encode it. Each decoder stops at a limit for
+ * its output, since a few bytes can stand for gigabytes. For the same reason, no decoder allocates the whole window
+ * that a zstd frame announces.
  */
 import { Decompress } from 'fzstd'
 import { concat, nativeCodecs, nativePacks, platformZstd } from './native.js'
@@ -25,8 +26,8 @@ const WINDOW_BITS_MIN = 10
 /** the largest window that every decoder should support (RFC 8878, section 3.1.1.1.2) */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024
 /**
- * `fzstd` copies its whole window for each block that it decodes. Copying this many bytes takes as long as decoding one
- * byte.
+ * `fzstd` copies its whole window for each zstd block that it decodes. Copying this many bytes takes as long as
+ * decoding one byte, so this number converts the cost of copying into decoded bytes.
  */
 const MOVED_PER_BYTE = 64
 /**
@@ -74,7 +75,10 @@ export function compressZstd (bytes: Uint8Array): Uint8Array | undefined {
   return nativeCodecs == null ? platformZstd?.compress(bytes) : compressNatively('zstd', bytes)
 }
 
-/** Decodes any number of zstd frames, to at most `bytesMax` bytes. `workMax` only limits `fzstd`. */
+/**
+ * Decodes any number of zstd frames, to at most `bytesMax` bytes. `workMax` limits the time that the JavaScript decoder
+ * `fzstd` may spend on copying, and doesn't affect other decoders: see `NEW_WORK_MAX`.
+ */
 export function decompressZstd (bytes: Uint8Array, bytesMax: number, workMax?: number): Decompressed {
   return nativeCodecs == null
     ? decompressWithoutAddon(bytes, bytesMax, undefined, workMax)
@@ -185,8 +189,9 @@ interface ZstdFrame {
   readonly hasDictionary: boolean
   readonly window: number
   /**
-   * A smaller window descriptor that still covers the content; undefined if the frame's own window is no larger than
-   * needed. Java clients announce megabytes for any batch, which a decoder would allocate.
+   * A value for the frame's window descriptor that announces a smaller window, which still covers the content. It is
+   * undefined if the frame's own window is no larger than needed. This matters because Java clients announce a window
+   * of megabytes for any batch, which a decoder would allocate.
    */
   readonly enough: number | undefined
   /** the bytes that `fzstd` copies while it decodes the frame with the smaller window */

@@ -22,7 +22,9 @@ export interface Contradiction {
    * is already sealed
    */
   readonly height: Height
-  /** peer ids of the shards that have signed both; two majorities always share one */
+  /**
+   * peer ids of the shards that have signed both certificates. There is at least one, because two majorities overlap
+   */
   readonly signers: readonly string[]
 }
 

@@ -1,6 +1,6 @@
 /**
  * Reads and writes Kafka's record batches, the form in which a pack holds blocks. A Kafka record has its headers after
- * its value and signed lengths; a Catenary record (`records.ts`) has its value last.
+ * its value, and its lengths are signed numbers. A Catenary record (`records.ts`) has its value last.
  */
 import { crc32c } from './native.js'
 import type { Content } from './settings.js'
@@ -83,7 +83,10 @@ export class RecordReader {
     }
   }
 
-  /** Returns the value of a record for a stream of bytes, which has no place for anything else. */
+  /**
+   * Returns the record's value, for a stream of bytes. Throws if the record has a key or headers, or no value, because
+   * such a stream can't store that.
+   */
   onlyValue (index: number): Uint8Array {
     if (this.keyFrom !== -1 || this.valueFrom === -1 || this.headers > 0) {
       throw this.#malformed(`the topic is a stream of bytes, and record ${index} has a key, headers or no value`)

@@ -92,9 +92,9 @@ export function packFrames (frames: Uint8Array, options: PackOptions, withAddon 
 }
 
 /**
- * Updates a producer's pack after `fillFrame` has given its frame a height and a time, and returns the result in new
- * memory. The frame's blocks and salts must not have changed. A pack with a batch is only patched, and not compressed
- * again.
+ * Updates the pack that a producer has sent, after `fillFrame` has given its frame a height and a time. Returns the
+ * result in new memory. The frame's blocks and salts must not have changed. If the pack has a Kafka batch, the new
+ * values are only written into it, and nothing is compressed again.
  */
 export function placePack (pack: Pack, frame: Frame): Pack | undefined {
   invariant(pack.count === frame.count && pack.framesBytes === frame.length, () => `another pack at ${frame.height}`)
@@ -166,7 +166,8 @@ export function parsePack (bytes: Uint8Array): Pack {
 
 /**
  * Returns the frames of a parsed pack: `pack.framesBytes` bytes, at the start of `into` or in new memory. Checks that
- * they have the pack's heights, and that its batch is exactly theirs. Parse and verify them like any others.
+ * the frames have the pack's heights, and that the pack's Kafka batch matches them exactly. The caller still has to
+ * parse and verify the frames.
  *
  * @throws {InvalidFrameError}
  */
@@ -214,8 +215,9 @@ export function* partsOf (bytes: Uint8Array): Generator<Pack | Frame, void, unde
  * Unpacks all packs in a sequence of packs and frames. The caller still has to parse and verify the resulting frames.
  * Returns `bytes` itself if it contains no pack.
  *
- * @param singleBytesMax - the limit if there is only one part
- * @throws {InvalidFrameError} also if it has a pack and more than `bytesMax` bytes of frames, before it allocates them
+ * @param singleBytesMax - replaces `bytesMax` if `bytes` is a single pack
+ * @throws {InvalidFrameError} if a pack or frame is invalid. Also if `bytes` has a pack, and the frames would take more
+ * than `bytesMax` bytes; that is checked before memory is allocated
  */
 export function unpackAll (bytes: Uint8Array, bytesMax: number, singleBytesMax = bytesMax): Uint8Array {
   let at = 0
@@ -257,7 +259,10 @@ export function batchOfPack (pack: Pack, content: Content): Uint8Array | undefin
   return pack.content === content ? sectionsOf(pack.bytes).batch : undefined
 }
 
-/** Returns false if readers without a native zstd would be slow with a pack. It decompresses nothing. */
+/**
+ * Returns false if a pack would take long to decode for readers that have only the zstd decoder in JavaScript. It
+ * decompresses nothing.
+ */
 export function isQuickPack ({ bytes, framesBytes }: Pack): boolean {
   const { side, batch } = sectionsOf(bytes)
   const isSideQuick = bytes[PACK_AT.isSideCompressed] === 0 || isQuickZstd(side, framesBytes)

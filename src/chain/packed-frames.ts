@@ -15,7 +15,8 @@ import type { Frame } from './frame.js'
  * again. That requires a native zstd on this platform: the decoder in JavaScript accepts some data that other readers
  * would reject.
  *
- * @throws {InvalidFrameError} if a part is invalid, or several would take more than `bytesMax` as frames
+ * @throws {InvalidFrameError} if a pack or frame is invalid, or if there are several and their frames together take
+ * more than `bytesMax` bytes
  */
 export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
   const frames: Frame[] = []

@@ -23,8 +23,8 @@ import type { Height } from './numbers.js'
 import type { Content } from './settings.js'
 
 /**
- * the flag of an entry that has a seed instead of all salts. `HAS_TIMES` means that the frame's records have their own
- * times
+ * Flags of a frame's entry in the side. `HAS_SEED` means that the entry has the seed of the frame's salts instead of
+ * all salts. `HAS_TIMES` means that the frame's records have their own times.
  */
 const HAS_SEED = 1
 export const HAS_TIMES = 2
@@ -38,7 +38,10 @@ export interface Split {
   readonly batchOf: (zstd: Uint8Array) => Uint8Array
 }
 
-/** Returns true if a frame's header allows a pack with a batch: it has data, no erased block and no own sequences. */
+/**
+ * Returns true if a frame's blocks can be stored in a Kafka batch, as far as its header shows. It must be a data frame
+ * without erased blocks, whose blocks don't each store a sequence.
+ */
 export function fitsBatch (frame: Frame): boolean {
   return frame.kind === BlockKind.data && !frame.hasErased && !frame.sequences
 }
@@ -48,7 +51,7 @@ export function fieldsOf ({ bytes }: Frame): Uint8Array {
   return concat([bytes.subarray(AT.timestamp, AT.reserved2), bytes.subarray(AT.prevHash, FRAME_HEADER_BYTES)])
 }
 
-/** Encodes or decodes an entry's fields, given those of the frame before. */
+/** Encodes or decodes the header fields of a frame's entry, by an XOR with the fields of the frame before it. */
 function masked (fields: Uint8Array, before: Uint8Array | undefined): Uint8Array {
   return fields.map((byte, at) => before == null || at >= 64 ? byte : byte ^ before[at < 32 ? at : at + 32]!)
 }

@@ -66,7 +66,7 @@ export function drawSalts (
   } else if (!nativePacks.salt(frame, at, count, perBlock, drawn)) {
     throw new InvariantError(`the salts of ${count} blocks could not be drawn`)
   }
-  drawn.fill(0) // The seed isn't kept.
+  drawn.fill(0) // The seed is wiped, because it would reveal the salts of blocks that are erased later.
 }
 
 /** Writes one salt of 16 bytes into each block from `from` on. Longer salts end in zeros. */

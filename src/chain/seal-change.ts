@@ -71,7 +71,8 @@ export function voteBytes (segment: SegmentId, seal: Seal, incarnation: string):
 }
 
 /**
- * Verifies that a majority of a segment's shards has voted for its seal, if that changes anything.
+ * Verifies that a majority of a segment's shards has voted for its seal. A seal that doesn't change the stream needs no
+ * votes.
  *
  * @throws {InvalidCertificateError} if votes are missing, repeated, or not those of the shards for this seal
  */

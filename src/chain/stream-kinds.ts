@@ -71,8 +71,8 @@ const GROUP: StreamKind = {
   backup: 'withParent'
 }
 /**
- * The companion of a compacted stream. Its current records count against the parent's quota, and a quota never stops a
- * compaction.
+ * The companion of a compacted stream, which holds the records that have survived. Those of the latest compaction count
+ * against the compacted stream's quota, and a quota never stops a compaction.
  */
 const SURVIVORS: StreamKind = {
   ...GROUP,
@@ -151,8 +151,8 @@ export function companionName (stream: string): string {
 }
 
 /**
- * Returns true if `name` is an internal stream that belongs to `stream`: its companion, that of one of its groups, or
- * that of a pipeline that writes to it.
+ * Returns true if `name` is an internal stream that belongs to `stream`. That is its companion, the stream of one of
+ * its consumer groups, or the stream of a pipeline that writes to it.
  */
 export function belongsTo (name: string, stream: string): boolean {
   return name === companionName(stream) || [GROUPS, PIPELINES].some(kind => name.startsWith(`${stream}${kind}`))

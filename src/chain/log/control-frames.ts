@@ -19,7 +19,10 @@ export const PRODUCER_ENTRY_BYTES = 40
 /** bytes of a producers' frame besides its entries: header, length, part numbers, padding */
 export const PRODUCERS_FRAME_BYTES = FRAME_HEADER_BYTES + 32
 
-/** Returns how many producers a segment of this capacity remembers: as many as fit an eighth of it. */
+/**
+ * Returns how many producers the table at the end of a segment of this capacity can list: as many as fit into an eighth
+ * of the segment.
+ */
 export function producersLimit (capacity: number, producersPerBlock: number): number {
   const perBlock = producersPerBlock * PRODUCER_ENTRY_BYTES + PRODUCERS_FRAME_BYTES
   const eighth = Math.floor(capacity / 8)

@@ -30,7 +30,7 @@ import { settingsRows } from './show-stream.js'
 import type { Client, Stream } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
-/** least bytes of a frame: a block of eight bytes */
+/** the smallest allowed size of a frame: its header and a block of eight bytes */
 const FRAME_BYTES_MIN = FRAME_HEADER_BYTES + 8
 
 const peers = (describe: string): { array: true, value: string, describe: string, coerce: typeof peerList } => ({
@@ -293,7 +293,8 @@ export const alterCommand = defineCommand('alter <stream>', "change a stream's s
       }
       if (wantsArchive && keyIndex === false && await stream.parts.first.compaction({ signal }) == null) {
         stream.checkWhole('--archiving')
-        await stream.alter({ keyIndex, compact: given.compact }, { signal }) // otherwise it would still exclude the archive
+        // The key index is removed first, because a stream that has one can't be archived.
+        await stream.alter({ keyIndex, compact: given.compact }, { signal })
       }
       const rows = await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, signal)
       const settings = Object.keys(change).length === 0
@@ -319,7 +320,10 @@ function describeCreated (name: string, partitions: number, stream: Stream): str
   }`
 }
 
-/** Applies the options for the archive, which the catalog has instead of the settings. Returns rows that show them. */
+/**
+ * Applies the options for the archive, which are stored in the catalog and not in the stream's settings. Returns the
+ * rows that show them in a table.
+ */
 async function configureArchive (
   client: Client,
   stream: Stream,
@@ -379,7 +383,7 @@ function peerList (peers: readonly string[]): string[] {
   return [...peers]
 }
 
-/** A stream's name can't look like the id of another stream. */
+/** Refuses a name that is invalid, or that could be mistaken for the id of a stream. */
 function checkNewName (name: string): void {
   if (!isStreamName(name)) {
     throw new UsageError(`invalid stream name ${JSON.stringify(name)}: it must be ${STREAM_NAME_WORDS}`)

@@ -70,7 +70,7 @@ function differenceOf (own: Settings, first: Settings): { differs?: Record<strin
   return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }
 }
 
-/** the number of a stream's newest segments in its table */
+/** how many of a stream's newest segments are listed in the printed table */
 const SEGMENTS_SHOWN = 100
 
 export async function showStream (client: Client, name: string, terminal: Terminal, output: Output): Promise<void> {
@@ -81,7 +81,7 @@ export async function showStream (client: Client, name: string, terminal: Termin
     return
   }
   const { partitions: _, ...info } = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
-  // the newest end would require a majority, and a recent one is enough here
+  // A fresh end would need a majority of the shards, and a recent end is enough here.
   const tail = await stream.tail({ fresh: false, signal })
   const size = await stream.size({ signal })
   const storedBytes = await stream.storedBytes({ signal })
@@ -95,7 +95,7 @@ export async function showStream (client: Client, name: string, terminal: Termin
     return
   }
 
-  await client.status({ signal }) // reports the names of the nodes
+  await client.status({ signal }) // This call makes the client learn the nodes' names for the table.
   const master = info.master == null ? 'unknown' : nodeInTable(info.master.peerId, output)
   const facts = makeTable()
   facts.push(

@@ -30,12 +30,17 @@ export async function openSelected (
   return partitions[partition]!
 }
 
-/** Opens only the partition with this id, although that of the first one also means the whole stream. */
+/** Opens only the partition with this id. `openStream` alone would open the whole stream for the id of partition 0. */
 export async function openPartitionById (client: Client, id: string, signal: AbortSignal): Promise<Stream> {
   return (await client.openStream(id, { signal })).partitions[0]!
 }
 
-/** @param what - begins the error, such as `A proof` @throws {InvalidArgumentError} if the stream has several */
+/**
+ * Returns the stream, which must have a single partition.
+ *
+ * @param what - begins the error's message, such as `A proof`
+ * @throws {InvalidArgumentError} if the stream has several partitions
+ */
 export function onePartition (stream: Stream, what: string): Stream {
   const { name, partitions: { length } } = stream
   if (length > 1) {

@@ -10,8 +10,8 @@ import type { Client, CopyCount } from '../../api/surface.js'
 import type { Clock } from '../../base/clock.js'
 
 /**
- * The time limit for the count, in ms. These commands are needed most when the cluster is in trouble, so they must not
- * hang.
+ * The time limit for counting the copies, in ms. The commands that show the counts are needed most when the cluster is
+ * in trouble, so they must not hang.
  */
 const COUNT_TIMEOUT_MS = 8_000
 /** number of streams that a report names for each kind of risk */
@@ -108,7 +108,10 @@ function describeMajority (streams: readonly Lopsided[]): string {
   return wrapped(`${share} in ${zoneWords(zone)}: ${names}${more}. The failure of that zone can stop them. ${advice}`)
 }
 
-/** Returns true for an even number of copies, of which a reported zone may have exactly half. */
+/**
+ * Returns true if a stream should have an even number of copies. The zone in its `zoneMajority` may then have exactly
+ * half of them, and not a majority.
+ */
 function mayBeHalf ({ wanted }: CopyCount): boolean {
   return wanted % 2 === 0
 }

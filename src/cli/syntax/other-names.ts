@@ -57,7 +57,7 @@ const SUBJECTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/^cluster (info|describe|health|status|metadata)\b/, 'catenary status, or catenary node list']
 ]
 
-/** Our options, each with the other names for it. Only those of the command are suggested. */
+/** Our options, each with the other names for it. An option is only suggested if the user's command has it. */
 const OPTIONS: Readonly<Record<string, string>> = {
   peer: 'bootstrap-server bootstrap-servers broker-list broker brokers server',
   from: 'offset from-beginning beginning start since',
@@ -112,8 +112,8 @@ export function commandsFor (program: KnownCommand, words: readonly string[]): s
     named(a).filter(command => command.name() !== words[0]),
     named([first]).length > 0 ? [] : top.flatMap(({ subcommands }) => named(a, subcommands))
   ].find(({ length }) => length > 0)
-  // After a complete command, the second word is an argument, such as a stream named `users`, and must not select the
-  // advice.
+  // If the first word is already a complete command, the second word is its argument, such as a stream named `users`.
+  // That word must not be matched against `SUBJECTS`.
   const asked = named(a).some(({ subcommands }) => subcommands.length === 0) ? first : `${first} ${second}`
 
   return SUBJECTS.find(([pattern]) => pattern.test(asked))?.[1] ?? found?.map(({ path }) => path).join(' or ')

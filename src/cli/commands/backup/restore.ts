@@ -229,7 +229,11 @@ function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string
   ]
 }
 
-/** @param planned - the streams that already have their line in the plan */
+/**
+ * Returns the lines that describe the result of a restore.
+ *
+ * @param planned - the streams that were already listed in the printed plan, and so get no line of their own here
+ */
 function describeReport (
   { run, moment, streams, backup, torn }: RestoreReport,
   areCopies: boolean,

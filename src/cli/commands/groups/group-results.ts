@@ -17,7 +17,11 @@ export interface GroupResults {
   readonly notes: readonly string[]
 }
 
-/** @param sources - single partitions */
+/**
+ * Describes where the groups that read these streams may have put results.
+ *
+ * @param sources - handles of single partitions
+ */
 export async function groupResultsOf (
   client: Client,
   sources: readonly Stream[],

@@ -8,7 +8,7 @@ import type { Client, Stream } from '../../../api/surface.js'
 
 export interface ListedGroup {
   readonly group: string
-  /** the stream with its state */
+  /** the id of the stream in which the group keeps its state */
   readonly stream: StreamId
   /** only for a group of Kafka clients: its position */
   readonly committed?: Height | string

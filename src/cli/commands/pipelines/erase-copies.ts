@@ -20,15 +20,15 @@ import type { NamedBlocks } from '../../../client/admin/key-erasure.js'
 import type { CopyingPipeline } from '../../../features/pipelines/protocol/copies.pb.js'
 
 /**
- * The blocks to erase in one stream. They have tokens, because other blocks may get their heights after a power
- * failure.
+ * The blocks to erase in one stream. They are identified by tokens, because after a power failure other blocks may be
+ * written at the same heights.
  */
 export interface FoundBlocks {
   readonly stream: Stream
   readonly blocks: NamedBlocks
   /** set if blocks below this height were trimmed, and weren't searched */
   readonly unsearchedBelow?: Height | undefined
-  /** blocks that were erased before, whose copies are wanted as well */
+  /** the heights of blocks that were erased earlier. Their copies are searched for as well */
   readonly erased?: readonly HeightRange[]
 }
 
@@ -116,7 +116,10 @@ export async function findCopies (
   return { copies, unsearched: [...unsearched], affected }
 }
 
-/** Deletes each key of a table whose latest record is one of these blocks, so that views drop it. Returns how many. */
+/**
+ * For each of these blocks that is the latest record of its key in a table, deletes that key, so that the table's views
+ * drop its value. Returns the number of deleted keys.
+ */
 export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal: AbortSignal): Promise<number> {
   const { first: partition } = stream.parts
   let deleted = 0
@@ -128,7 +131,8 @@ export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal:
         deleted++
       }
     } catch (err) {
-      // the key has a later record, the block is already gone, or views of the stream have ended
+      // These errors are ignored, because there is nothing to delete: the key has a later record, the block is already
+      // gone, or the stream is locked, so that its views have ended.
       if (
         ![KeyConflictError, ErasedError, CompactedError, TrimmedError, StreamLockedError].some(kind =>
           err instanceof kind
@@ -143,8 +147,9 @@ export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal:
 }
 
 /**
- * Returns a sentence for each target that has results of blocks which a recovery has cut off. These results may concern
- * the same person, but can't be traced to their source.
+ * Returns a sentence for each pipeline whose target has results of source blocks that a recovery has cut off. These
+ * results may concern the person whose data is being erased, but that can't be checked, because the source blocks are
+ * gone.
  */
 async function withLostSources (
   client: Client,
@@ -171,7 +176,7 @@ async function withLostSources (
         )
       }
     } catch (err) {
-      // the search itself reports a stream that can't be read
+      // A stream that can't be read is skipped here, because `findCopies` reports it.
       if (!(err instanceof CatenaryError)) {
         throw err
       }
@@ -181,7 +186,7 @@ async function withLostSources (
   return sentences
 }
 
-/** Returns the names of the streams that may have copies of these. */
+/** Returns the names of the streams that may have copies of these blocks. */
 export async function streamsWithCopies (found: readonly FoundBlocks[], signal: AbortSignal): Promise<string[]> {
   return [...new Set((await pipelinesOf(found, signal)).pipelines.map(({ targetName }) => targetName))].sort()
 }
@@ -202,8 +207,8 @@ async function pipelinesOf (
 }
 
 /**
- * Returns the names of a stream and of all streams that copy it, directly or indirectly. Their copies can only be found
- * through that stream.
+ * Returns the names of a stream and of all streams that copy it, directly or indirectly. If the stream can't be
+ * searched, none of the others can, because their copies can only be found through it.
  */
 function namesAfter (stream: StreamId, name: string, pipelines: readonly CopyingPipeline[]): string {
   const reached = new Map([[stream, name]])

@@ -93,13 +93,13 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   readonly #sessions: Sessions
   readonly #opening = new PQueue({ concurrency: OPENING_MAX })
   readonly #partitions = lruCache<StreamId, Partition>(OPENED_MAX)
-  /** the handles of whole streams, by their first partition. `#singles` has the handles of single partitions */
+  /** the handles of whole streams, keyed by their first partition. `#singles` has the handles of single partitions */
   readonly #wholes = new WeakMap<Partition, S>()
   readonly #singles = new WeakMap<Partition, S>()
   readonly #reports: NodeReports
   readonly #catalog: CatalogClient
   readonly #names: ConfirmedNames
-  /** aborted when closing has used up its time */
+  /** aborted when the timeout of `close` has expired, so that pending writes are given up */
   readonly #hurry = new AbortController()
   /** the cluster's nodes, for operators */
   readonly cluster: CoreCluster
@@ -107,7 +107,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   readonly access: ClusterAccess
   #closing: Promise<void> | undefined
 
-  /** Takes over the connector and closes it in `close`. */
+  /** Creates a client that owns the connector: `close` closes the connector too. */
   constructor (connector: NodeConnector, options: ClientOptions)
   /** @internal */
   constructor (connector: NodeConnector, options: ClientOptions, internal: InternalOptions)
@@ -213,7 +213,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * runs the single steps of a recovery. It is created on demand, so that the console's build can leave its code out
+   * runs the individual steps of a recovery. It is created on demand, so that the bundle of the web console can leave
+   * its code out
    * @internal
    */
   get recoverer (): Recoverer {
@@ -353,7 +354,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     signal: AbortSignal | undefined,
     most?: number
   ): Promise<Partition[]> {
-    // A node closes the connection if this request exceeds 1 KiB, so the name is checked here.
+    // A node closes the connection if a lookup request exceeds 1 KiB, so an overlong name has to be rejected here.
     if (typeof nameOrId !== 'string' || !isStreamName(nameOrId)) {
       throw new InvalidArgumentError(`openStream: expected the name or id of a stream, got ${shown(nameOrId)}`)
     }
@@ -409,8 +410,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens the partitions that a stream has beyond its first `known`. It retries until a node reports a total of at
-   * least `least`.
+   * Opens the partitions that were added to a stream, which are those after its first `known` partitions. It retries
+   * until a node reports that the stream has at least `least` partitions.
    */
   async #openAdded (
     { id, name, settings }: Partition,
@@ -698,8 +699,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens the partition with a name, an id or a segment. For the name of a whole stream, it also returns the ids of the
-   * other partitions.
+   * Opens the partition that `key` identifies by a name, an id or one of its segments. For the name of a whole stream,
+   * it opens the first partition, and also returns the ids of the other partitions.
    */
   async #openBy (
     key: LookupKey,
@@ -749,7 +750,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       : (await this.#context.proven.walk.at(stream, { number, segment }, signal)).descriptor.streamId === stream
   }
 
-  /** Reads the settings from the newest segment's descriptor, for a stream without a genesis. */
+  /** Reads the settings from the newest segment's descriptor, for a stream whose genesis no node has returned. */
   async #settingsOf (stream: StreamId, signal: AbortSignal): Promise<Settings> {
     const reader = new Reader(
       // Nothing can be proven without the genesis, so the node is trusted here. Reads of this stream won't return any

@@ -189,8 +189,8 @@ export class CoreStream {
   writer (options?: WriterOptions): StreamWriter {
     const writer = new StreamWriter(this.parts, options)
     this.parts.context.calls.keep(this)
-    // Ended writers are dropped, except for one whose error no call has reported yet. `close` will throw that error,
-    // and can't throw more than one.
+    // Writers that have ended are forgotten. The exception is the first writer whose error no call has reported yet,
+    // because `close` has to throw that error. One is enough, since `close` can throw only one error.
     const untold = [...this.#writers].find(({ failure, isOver }) => failure != null && !isOver)
     for (const other of this.#writers) {
       if (other !== untold && (other.isOver || other.failure != null)) {
@@ -212,9 +212,10 @@ export class CoreStream {
    * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
    * @throws {CompactedError} if a compaction has removed the block of the token
    * @throws {MissedDeletesError} if a compaction has dropped tombstones that the reader hasn't seen
-   * @throws {UnconfirmedError} after the last confirmed block, if until the deadline too few shards are available
-   * @throws {NotKnownYetError} after the last block that is known to be committed, if until the deadline no reachable
-   * node knew whether more blocks follow, because the nodes have just started or lost contact with the others
+   * @throws {UnconfirmedError} after the last confirmed block, if too few shards are available to confirm more blocks
+   * before the deadline
+   * @throws {NotKnownYetError} after the last block that is known to be committed, if no reachable node finds out
+   * before the deadline whether more blocks follow. That happens when the nodes have just started or lost contact
    */
   stream (options?: StreamOptions): Read<StreamBlock> {
     const key = recordKey.check(options?.key, 'stream: key')
@@ -322,7 +323,7 @@ export class CoreStream {
 
   /**
    * Returns the end of a partition. For the ends of all partitions, call `positionOf('end')`. With the option `fresh`,
-   * every block that was acknowledged before the call is below the returned end
+   * every block that was acknowledged before the call is below the returned end.
    * @default true
    */
   async tail (options?: TailOptions): Promise<Tail> {
@@ -360,8 +361,9 @@ export class CoreStream {
       const heights = await parts.each(async (stream, index) =>
         given[index] ?? await stream.heightOf('start', { signal })
       )
-      // A reader that begins at this position has read no earlier record, so it can't have missed a delete. The current
-      // horizons record that, so that the read doesn't fail with a `MissedDeletesError`.
+      // A reader that begins at this position has read no earlier record, so it can't have missed a delete. The
+      // position therefore includes the height up to which each partition is compacted now (its horizon), so that the
+      // read doesn't fail with a `MissedDeletesError`.
       const horizons = isHeights(place) || this.settings.content !== 'records'
         ? given.horizons
         : await parts.each(async stream => (await stream.compaction({ signal }))?.horizon)
@@ -540,8 +542,8 @@ export class CoreStream {
       if (before === 'end' || before instanceof Date || (parts.count === 1 && !isHeights(before))) {
         return undefined
       }
-      // A read takes a single height as a position in partition 0. A trim refuses it, because the admin hardly wants to
-      // trim only that partition.
+      // With several partitions, a read takes a single height as a position in partition 0. A trim refuses such a
+      // height, because the caller is unlikely to mean that only partition 0 should be trimmed.
       if (before !== 'start' && !isHeights(before)) {
         throw needsPartition(`trim: ${typeof before === 'number' ? 'a height' : 'a token'}`)
       }
@@ -633,9 +635,9 @@ export class CoreStream {
     const lockEach = async (): Promise<unknown> =>
       await parts.eachCurrent(signal, async (stream, signal) => stream.lock({ signal }))
     await this.refresh({ signal })
-    // A single partition is locked directly. The order in the catalog then only prevents partitions from being added at
-    // the same time. With several partitions, the order comes first, so that the nodes finish the work if this client
-    // can't.
+    // A stream with one partition is locked directly. The lock is then also recorded in the catalog, only to prevent
+    // partitions from being added at the same time. With several partitions, the lock is recorded in the catalog first,
+    // so that the nodes finish the work if this client can't.
     if (parts.count === 1) {
       await lockEach()
     }
@@ -653,8 +655,8 @@ export class CoreStream {
    * longer be read or written, and its name is free. Its blocks are deleted after `graceMs`; until then
    * `Client.undeleteStream` brings it back.
    *
-   * @throws {NotAllowedError} unless the caller was made an admin by name; {@link StreamNotFoundError} if it is already
-   * removed
+   * @throws {NotAllowedError} unless the caller is an admin of the stream, and not only through a grant to everyone;
+   * {@link StreamNotFoundError} if the stream is already removed
    */
   async remove (options?: RemoveStreamOptions): Promise<void> {
     // Partition 0 has the id of the whole stream, so the nodes would remove all partitions.

@@ -62,7 +62,9 @@ export class CredentialNetwork implements Network {
     this.#network.disconnect(peerId, reason)
   }
 
-  /** Presents the credential again on the next connection, because the node may have restarted. */
+  /**
+   * Forgets that a node has the credential, because the node may have restarted. The next request presents it again.
+   */
   disconnected (peerId: string): void {
     this.#shown.delete(peerId)
   }

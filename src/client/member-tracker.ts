@@ -12,9 +12,12 @@ import type { StreamId } from '../chain/index.js'
 import type { PeerAddresses } from '../protocols/directory/service.js'
 import type { Network } from '../protocols/wire/network.js'
 
-/** interval between requests for the members' addresses, in ms: shorter than a rolling upgrade takes for one node */
+/**
+ * interval between requests for the members' addresses, in ms. It is shorter than the restart of one node in a rolling
+ * upgrade, so that the client learns each new address before the next node moves
+ */
 export const REFRESH_EVERY_MS = 5_000
-/** minimum time between two searches at the given addresses, in ms */
+/** minimum time between two searches for members at the addresses that the user gave, in ms */
 const SEARCH_EVERY_MS = 1_000
 const ASK_TIMEOUT_MS = 3_000
 
@@ -50,7 +53,7 @@ export class MemberTracker implements Network {
     this.#cluster = options.cluster
   }
 
-  /** Starts to report the members and their current addresses. */
+  /** Starts to ask for the members' current addresses periodically, and passes them to `learn`. */
   start (learn: (nodes: readonly PeerAddresses[]) => void): void {
     const { clock, addresses } = this.#options
     this.#learn = learn
@@ -131,7 +134,7 @@ export class MemberTracker implements Network {
         this.#learn([peer])
       }
     } catch {
-      // The client's calls report that no node answers.
+      // The error is ignored, because the client's own calls already report that no node answers.
     } finally {
       this.#searching.delete(address)
     }

@@ -31,7 +31,7 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
    * @default false
    */
   readonly asksOnce?: boolean
-  /** returns the nodes that the connector currently knows itself */
+  /** returns the nodes that the connector currently knows of, without sending a request */
   readonly nodes?: () => readonly PeerAddresses[]
   /** registers the function that the connector calls when it has found nodes, or their new addresses */
   readonly onNodes?: (learn: (nodes: readonly PeerAddresses[]) => void) => void
@@ -49,8 +49,8 @@ export interface NodeConnector extends DirectoryDialer, AdminDialer, ObserveDial
   /** Returns an object with one method for each call of a protocol. */
   dialer<Q, A>(protocol: Calls<Q, A>): Dialer<Q, A>
   /**
-   * Opens a stream of a protocol, and yields the node's events until the iteration ends. Calls `onOpen` with the
-   * function that sends messages to the node.
+   * Opens a libp2p stream for a protocol, and yields the node's events until the iteration ends. Calls `onOpen` with
+   * the function that sends messages to the node.
    */
   subscribe<Request, Event, Message>(
     protocol: BidiStream<Request, Event, Message>,

@@ -61,8 +61,9 @@ export interface StreamSettings {
    */
   readonly content?: Content | undefined
   /**
-   * whether nodes index the keys of records, for tables and reads by key. The stream isn't archived then, and can't get
-   * more partitions @default false
+   * whether nodes index the keys of records, for tables and reads by key. A stream with this index isn't archived, and
+   * can't get more partitions
+   * @default false
    */
   readonly keyIndex?: boolean | undefined
   /**
@@ -73,7 +74,7 @@ export interface StreamSettings {
   readonly placedKeys?: boolean | undefined
   /** keep only the latest record of each key. It implies `keyIndex` @default false */
   readonly compact?: boolean | CompactOptions | undefined
-  /** whether the data of single blocks may be erased later. A change applies to new segments only @default true */
+  /** whether the data of individual blocks may be erased later. A change applies to new segments only @default true */
   readonly erasable?: boolean | undefined
   /** peer ids that may append, or `*` for everyone, in addition to admins and grants @default none */
   readonly writers?: readonly string[] | undefined
@@ -178,8 +179,9 @@ export const STREAM_SETTINGS = new Options(
 const CHANGED_SETTINGS = new Options('alter', SETTINGS_TABLE)
 
 /**
- * Validates the options of a new stream. Its creator is its admin unless others are named. @throws
- * {InvalidArgumentError} naming what is wrong
+ * Validates the options of a new stream. Its creator is its admin unless others are named.
+ *
+ * @throws {InvalidArgumentError} naming what is wrong
  */
 export function resolveSettings (
   name: string,

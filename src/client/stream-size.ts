@@ -30,7 +30,11 @@ export interface NewestSegment {
 
 type SizeContext = Pick<ClientContext, 'proven' | 'metadata'> & StreamOf
 
-/** @throws {StreamUnavailableError} if no node proves the newest segment, or the first one that is kept */
+/**
+ * Returns the size of what a partition keeps, up to the end of `newest`.
+ *
+ * @throws {StreamUnavailableError} if no node proves the newest segment, or the first segment that is kept
+ */
 export async function sizeUpTo (context: SizeContext, newest: NewestSegment, signal: AbortSignal): Promise<StreamSize> {
   const { descriptor: last } = await context.proven.at(context, newest.number, signal)
   const { descriptor: first } = await context.proven.at(context, last.firstKept?.number ?? 0, signal)

@@ -13,7 +13,7 @@ import type { Ack } from '../chain/ack.js'
 /**
  * A position in a stream: `start`, `end` (at the moment of the call), a height, a token, or a time. A time is a Date or
  * text: a date such as `2030-01-31`, a time such as `2030-01-31T12:00`, both local unless they end in `Z` or an offset
- * such as `+02:00`, or an age such as `24h` or `7d`. It selects the first block that isn't older.
+ * such as `+02:00`, or an age such as `24h` or `7d`. A time selects the first block that isn't older than that time.
  */
 export type From = string | number | Date | 'start' | 'end'
 

@@ -1,4 +1,7 @@
-/** `seed-signer.ts` for browsers, where WebCrypto derives a seed's public key only asynchronously. */
+/**
+ * The variant of `seed-signer.ts` for browsers. It uses a JavaScript implementation of Ed25519, because WebCrypto can
+ * only derive a seed's public key asynchronously.
+ */
 import { ed25519 } from '@noble/curves/ed25519.js'
 import { peerIdOfKey } from '../chain/index.js'
 import type { Signer } from '../chain/index.js'

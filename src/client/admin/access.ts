@@ -41,8 +41,9 @@ export interface GrantOptions {
    */
   readonly until?: Date | Timestamp | string | undefined
   /**
-   * limits of storage and streams for `create`, and of reads and writes per second for `append` or `read` @default
-   * unlimited
+   * limits for the grant. The limits on storage and on the number of streams apply to `create`, and the limits per
+   * second apply to `append` and `read`
+   * @default unlimited
    */
   readonly quota?: QuotaOptions | undefined
   readonly signal?: AbortSignal | undefined
@@ -160,8 +161,10 @@ export class ClusterAccess {
   }
 
   /**
-   * Grants permissions. A repeated grant replaces the expiry and the quota. @throws {NotAllowedError} unless the caller
-   * was made an admin of all these streams by name
+   * Grants permissions. A repeated grant replaces the expiry and the quota.
+   *
+   * @throws {NotAllowedError} unless the caller is an admin of all these streams through a grant to its key or key
+   * group, and not only through a grant to everyone
    */
   async grant (options: GrantOptions): Promise<Height> {
     const { subject, rights, streams, until, quota = {}, signal } = GRANT.of(options)

@@ -16,7 +16,10 @@ import type { ClientContext } from '../client-context.js'
 import type { CatalogPlace } from '../options.js'
 import type { CatalogQuestion, CatalogVote } from '../routing/catalog-vote.js'
 
-/** Nodes reject a command because of its time only if that time differs from theirs by much more than this, in µs. */
+/**
+ * If a node rejects a command, the command's time is only suspected as the cause if it differs from the node's clock by
+ * at least this much, in µs. Nodes tolerate a much larger difference.
+ */
 const CLOCK_SLACK_MICROS = 60_000_000
 
 /** A client's view of its cluster's catalog: finds its newest segment, and submits signed commands. */
@@ -24,7 +27,7 @@ export class CatalogClient {
   readonly #context: ClientContext
   /** the newest segment of the catalog that this client has proven so far */
   #newest: DescribedSegment | undefined
-  /** how far this clock is behind the nodes' time, in µs, as the last rejected command has shown */
+  /** how far this machine's clock is behind the nodes' clocks, in µs. It is measured when a node rejects a command */
   #behindMicros = 0
 
   constructor (context: ClientContext) {
@@ -53,8 +56,9 @@ export class CatalogClient {
     const { signer } = connector
     const nonce = clock.randomHex(16)
     /**
-     * The time in the command, which must be the same for all attempts. The catalog forgets a nonce once this time is
-     * too long ago. It then refuses the old command, but would apply one with a newer time again.
+     * The time in the command, which must be the same for all attempts. The catalog forgets a command's nonce once the
+     * command's time is too long ago. It then refuses a repetition with the old time, but it would apply a repetition
+     * with a newer time a second time.
      */
     let issuedAt: number | undefined
     let attempts = 0
@@ -170,7 +174,12 @@ export class CatalogClient {
     )
   }
 
-  /** Returns the segment of a checkpoint. @throws {HistoryMismatchError} naming the recovery that has cut it off */
+  /**
+   * Returns the catalog's segment that a checkpoint names.
+   *
+   * @throws {HistoryMismatchError} if the nodes' history lacks that segment. The error names the recovery that has cut
+   * it off
+   */
   async #at (cluster: StreamId, checkpoint: Checkpoint, signal: AbortSignal): Promise<DescribedSegment> {
     const { proven } = this.#context
     try {

@@ -22,13 +22,13 @@ export interface ShardClaims {
 export interface Branch<Shard> {
   readonly shard: Shard
   /**
-   * the names of the shards that have committed or signed blocks which the preferred shard lacks. They wouldn't accept
-   * it as master
+   * the names of the shards that have committed or signed blocks which the shard that an election prefers lacks. These
+   * shards wouldn't accept that shard as master
    */
   readonly dissenters: readonly string[]
   /**
-   * set if receipts may exist for several branches, and the operator has chosen none: each shard, and how far a receipt
-   * may cover its log
+   * set if receipts may exist for several branches, and the operator has chosen none. It lists each shard, with the
+   * height below which a receipt may cover the shard's log
    */
   readonly undecided?: ReadonlyArray<{ readonly name: string, readonly signedEnd: Height }> | undefined
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the cut of a recovery: the stream's last segment that any source can open, and the height up to which its
- * blocks still exist.
+ * Finds the cut of a recovery, which is the point after which the stream continues. The cut consists of the stream's
+ * last segment that any source can prove, and the height up to which that segment's blocks still exist.
  */
 import { InvalidCertificateError, StreamUnavailableError } from '../../base/errors.js'
 import { firstSegment, namedBySeal, verifyCertificate, verifySeal } from '../../chain/index.js'
@@ -36,7 +36,10 @@ export interface CutRequest {
   readonly sources: readonly RecoverySource[]
   readonly verify: VerifySignature
   readonly clock: Clock
-  /** the source whose branch is kept if shards have signed several @default none: the cut is `undecided` */
+  /**
+   * the name of the source whose log is kept, if the shards have signed logs that contradict each other
+   * @default none: the cut is `undecided`
+   */
   readonly keep?: string | undefined
 }
 

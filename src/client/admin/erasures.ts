@@ -56,14 +56,15 @@ const REFERENCE_LENGTH_MAX = 64
 /** pause between two requests for statements, in ms */
 const ASK_EVERY_MS = 1_000
 /**
- * How often one unfinished node is asked before all nodes are asked again. It may be waiting for another node that
- * needs an operator, which only a full report shows.
+ * While `gone` waits, it polls only one node that still has erased data. After this many polls it asks all nodes again,
+ * because that node may be waiting for another node that needs an operator, which only a full report shows.
  */
 const ASKS_PER_REPORT = 10
 
 export interface EraseOptions extends CallOptions {
   /**
-   * time in which the erasure can be canceled, in ms. Less than 24 hours requires an admin of the stream by name
+   * time in which the erasure can be canceled, in ms. For less than 24 hours, the caller must be an admin of the
+   * stream, and not only through a grant to everyone
    * @default 24 hours
    */
   readonly delayMs?: number | undefined
@@ -76,7 +77,7 @@ export interface EraseOptions extends CallOptions {
 
 /** What a call of `gone` is still waiting for. */
 export interface ErasureProgress {
-  /** erasures that can still be canceled; nodes are only asked once there are none */
+  /** erasures that can still be canceled. The nodes are only asked for their statements once this list is empty */
   readonly pending: readonly Erasure[]
   readonly missing: ErasureReport['missing']
 }
@@ -130,7 +131,7 @@ type ErasureContext = ReaderContext & ClientContext & {
   ) => Promise<Height>
 }
 
-/** The parts of a stream that prove its blocks and segments. @internal */
+/** The components with which a stream's blocks and segments are verified. @internal */
 export interface ProvenChain {
   readonly context: ReaderContext
   readonly prover: Pick<Prover, 'certify'>
@@ -138,7 +139,7 @@ export interface ProvenChain {
   readonly hashAt: (height: Height, signal: AbortSignal) => Promise<Uint8Array | undefined>
 }
 
-/** The parts of a stream that find its blocks. */
+/** The methods of a stream with which the blocks to erase are found. */
 interface BlocksOfStream {
   fetch(token: string, options: CallOptions): Promise<{ readonly height: Height }>
   readonly settings: Settings
@@ -213,8 +214,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Erases blocks again after a restore, because an archive already lacks their data. It doesn't read the blocks, and
-   * has no delay.
+   * Requests an erasure again after a restore, for blocks whose data is already erased in the archive. Unlike
+   * `request`, it doesn't read the blocks, and the erasure has no delay.
    *
    * @internal
    */
@@ -248,8 +249,8 @@ export class PartitionErasures {
     const earlier = new Set<Height>()
     const options = { horizon: ANY_HORIZON, signal }
     for (const height of named.filter(height => height >= startHeightOf(descriptor)).reverse()) {
-      // The caller often names all records of one key. The search for the newest of them finds all others, so those
-      // need no search.
+      // The caller often names all records of one key. The search from the newest of these records has already found
+      // the older ones, so they need no search of their own.
       if (earlier.has(height)) {
         continue
       }
@@ -320,7 +321,9 @@ export class PartitionErasures {
   }
 
   /**
-   * Cancels an erasure, given by its height. @throws {ErasureDueError} if it is due; {@link NotAllowedError}
+   * Cancels an erasure, given by the height of its request in the catalog.
+   *
+   * @throws {ErasureDueError} if its delay is over; {@link NotAllowedError}
    */
   async cancel (erasure: Height, options: CallOptions = {}): Promise<void> {
     const { signal } = SIGNAL_OPTIONS.cancelErasure.of(options)
@@ -404,8 +407,11 @@ export class PartitionErasures {
   }
 
   /**
-   * Returns the height of a block to erase, which may already be erased. It fails for a trimmed block.
-   * `Stream.heightOf` would return the first height that is kept, and so erase the wrong block. @internal
+   * Returns the height of the block with this token, even if the block is already erased. It fails for a trimmed block.
+   * `Stream.heightOf` can't be used, because for a trimmed block it returns the first height that is kept, and the
+   * wrong block would be erased.
+   *
+   * @internal
    */
   async heightOf (token: string, signal: AbortSignal | undefined): Promise<Height> {
     return await this.#blocks.fetch(token, { signal }).then(({ height }) => height, (err: unknown) => {
@@ -422,7 +428,8 @@ export class PartitionErasures {
   ): Promise<{ readonly report: ErasureReport, readonly isWorking: (() => Promise<boolean>) | undefined }> {
     const due = (await this.#listedByAny(signal)).reduce((last, erasure) => Math.max(last, erasure.due ?? -1), -1)
     const known = await this.#reports.once(signal)
-    // The client may also know nodes that have left the cluster.
+    // The client may also know nodes that have left the cluster. So a node that doesn't answer only counts as missing
+    // if another node lists it as a member.
     const members = new Set(known.flatMap(({ status }) => status?.nodes ?? []).map(({ peerId }) => peerId))
     const reports = known.filter(({ peerId, status }) => status != null || members.has(peerId))
     const cluster = reports.find(({ status }) => status != null)!.status!.cluster
@@ -472,8 +479,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Returns the erasures that all nodes list, with duplicates. Asking only one node isn't enough, because it could hide
-   * an unfinished erasure.
+   * Returns every erasure that any node lists, once for each node that lists it. Asking only one node isn't enough,
+   * because a malicious node could hide an unfinished erasure.
    */
   async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
     const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)

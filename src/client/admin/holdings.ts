@@ -13,7 +13,7 @@ export interface NeededSegment {
   readonly isOpen: boolean
   /**
    * the number of remaining nodes that have a complete copy of the segment, or a shard of it while it is open. `wanted`
-   * is how many should
+   * is the number of copies that the remaining nodes should have
    */
   readonly copies: number
   readonly wanted: number
@@ -94,8 +94,8 @@ export class HoldingsCount {
     sign: (segments: readonly HeldCopies[]) => Promise<SignedStatement[]>
   ): Promise<Holdings> {
     const found = [...this.#found.values()]
-    // The node may keep a segment only until its new holders have copied it. No other node reports such a segment, so
-    // all of them are asked for a statement about it.
+    // The node may have a segment only because the segment's new holders haven't copied it yet. No other node lists
+    // such a segment in its report about this node. So all answering nodes are asked whether they have a copy of it.
     const unlisted = found.filter(({ segment, isOpen }) => !isOpen && !this.#reportedByOthers.has(segment))
     for (const { holders } of unlisted) {
       answering.forEach(peer => holders.add(peer))
@@ -136,8 +136,8 @@ export class HoldingsCount {
 }
 
 /**
- * Returns how many copies a segment needs. Of two reports, the one counts whose node knows more of the stream. A
- * trimmed segment needs none.
+ * Returns how many copies a segment needs, from two nodes' reports about it. The report that is based on the newer
+ * state of the stream wins. If either node reports the segment as trimmed, it needs no copies.
  */
 function copiesNeeded (one: HeldSegment, other: HeldSegment): Pick<HeldSegment, 'copies' | 'copiesAsOf'> {
   const isTrimmed = one.copies === 0 || other.copies === 0

@@ -1,6 +1,6 @@
 /**
- * Erases all records of a key. The single steps are exported for the command line, which asks for confirmation and
- * looks for copies between them.
+ * Erases all records of a key. The individual steps are exported for the command line. Between the steps, it asks for
+ * confirmation, and looks for copies of the records in other streams.
  */
 import { InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
 import { flag, Options } from '../../base/options.js'
@@ -15,7 +15,7 @@ import type { StreamErasure } from '../partitions/stream-erasures.js'
 import type { BlockToErase } from '../validators.js'
 import type { EraseOptions } from './erasures.js'
 
-/** most blocks in one request. So many fit even if no two of them have consecutive heights */
+/** most blocks in one erasure request. This many fit into a request even if no two of them have consecutive heights */
 const BLOCKS_AT_ONCE = 16_384
 
 export interface EraseKeyOptions extends EraseOptions {
@@ -32,8 +32,8 @@ const ERASE_KEY_OPTIONS = new Options(
 )
 
 /**
- * Blocks in ascending order. They have tokens if possible, because after a power cut other blocks may be written at the
- * same heights.
+ * Blocks to erase, in ascending order. They are identified by tokens if possible, because a height alone may mean
+ * another block later: after a power cut, other blocks may be written at the same heights.
  */
 export type NamedBlocks = ReadonlyArray<{ readonly height: Height, readonly token?: string }>
 

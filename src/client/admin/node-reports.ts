@@ -7,7 +7,7 @@ import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { ScrubOptions } from '../options.js'
 
-/** maximum number of names that are kept, including those of former members */
+/** maximum number of node names that are cached, including those of former members */
 const NAMES_MAX = 1024
 
 /** A node's status report, or the error that prevented one. */
@@ -51,8 +51,9 @@ export class NodeReports {
   }
 
   /**
-   * Like `now`, but waits until a node has answered. @throws {ClusterUnavailableError} {@link NotAllowedError} if none
-   * does
+   * Like `now`, but waits until a node has answered.
+   *
+   * @throws {ClusterUnavailableError} {@link NotAllowedError} if no node does
    */
   async once (signal?: AbortSignal): Promise<NodeReport[]> {
     const { calls, metadata, router } = this.#context

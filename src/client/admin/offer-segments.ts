@@ -15,7 +15,7 @@ import type { SourceSegment, StreamSource } from './stream-source.js'
 
 /** A part of the upload ends with the first frame or seal that takes it beyond this size. */
 const PART_BYTES = FRAME_BYTES_MAX / 2
-/** how many unfinished uploads keep their source open. A node copies fewer segments than this concurrently */
+/** how many partly uploaded segments are kept open for reading. A node copies fewer segments than this concurrently */
 const COPIES_MAX = 4
 const RETRY = { firstMs: 100, maxMs: 2_000 }
 const NOTHING: Omit<OfferedPart, 'id'> = { seals: [], frames: new Uint8Array(0) }
@@ -91,13 +91,13 @@ export async function offerSegments (
 }
 
 class PartServer {
-  /** counts the parts that weren't served before. It stands still if a node asks for the same part again and again */
+  /** counts the served parts that weren't served before. It doesn't grow if a node keeps asking for the same part */
   progress = 0
   readonly #offered: OfferedSegments
   readonly #signal: AbortSignal
   /** the highest height that was served of each segment, and under `seals` the highest number of a served seal */
   readonly #furthest = new Map<SegmentId | 'seals', number>()
-  /** unfinished copies, by segment and next height */
+  /** the iterators over the frames of partly uploaded segments, by segment id and the next height to serve */
   readonly #copies = lruCache<string, AsyncIterator<Frame>>(COPIES_MAX, copy => this.#abandoned.push(copy))
   readonly #abandoned: Array<AsyncIterator<Frame>> = []
 
@@ -175,7 +175,8 @@ class PartServer {
       this.#reach(segment, end)
     }
 
-    // Compressed frames are sent as packs, so that the node stores the segment compressed again.
+    // Frames that are stored compressed are compressed again for the upload, so that the node also stores them
+    // compressed.
     return concat(
       frames.map(({ bytes, codec }) =>
         (codec == null ? undefined : packFrames(bytes, { content: undefined, codec })?.bytes) ?? bytes

@@ -52,8 +52,8 @@ import type { RecoverySource, SourceSegment, StreamSource } from './stream-sourc
 /** maximum difference between the signer's clock and the nodes', in µs */
 const CLOCKS_APART_MICROS = 10 * 60_000_000
 /**
- * For this long after a recovery, in µs, another call succeeds as a repetition of it. Later calls fail, because the
- * stream has nothing to recover.
+ * For this long after a recovery, in µs, another call to recover the same stream counts as a repetition, and succeeds.
+ * Later calls fail, because the stream has nothing to recover.
  */
 const REPEATED_MICROS = 60 * 60_000_000
 
@@ -75,9 +75,9 @@ export interface Survey {
   readonly members: readonly MemberSource[]
   /** the stream's last recovery in the catalog */
   readonly listed: CertifiedSeal | undefined
-  /** the number below which the stream's segments are archived */
+  /** the stream's segments with a number below this one are archived */
   readonly archivedBelow: number
-  /** peer id of the shard whose branch to keep, if the shards have signed several */
+  /** peer id of the shard whose log is kept, if the shards have signed logs that contradict each other */
   readonly keep?: string | undefined
 }
 
@@ -92,7 +92,10 @@ export type RecoveryPlan =
   Survey &
   { readonly cut: Cut } &
   (
-    /** The stream has a majority, or is locked. `recovery` is its last recovery, if any. */
+    /**
+     * The last segment still has a majority of its shards, or the stream is locked. `recovery` is the stream's last
+     * recovery, if any.
+     */
     | { readonly needs: 'nothing', readonly recovery: Recovery | undefined }
     /** The catalog already has a recovery, but the recovered segment may still have to be uploaded to the nodes. */
     | { readonly needs: 'serving', readonly signed: SignedRecovery }
@@ -102,7 +105,7 @@ export type RecoveryPlan =
 export interface SigningOptions {
   /** a recovery key @default the client's key */
   readonly signer?: Signer | undefined
-  /** heights to add to the gap @default 0 */
+  /** further heights to skip between the cut and the first block of the next segment @default 0 */
   readonly skip?: number | undefined
   /** the settings of the next segment @default those of the recovered segment */
   readonly settings?: Settings | undefined
@@ -120,9 +123,14 @@ export interface WantedSegment {
   readonly after: CertifiedSeal | undefined
   /** the height after the last block that is needed */
   readonly end: Height
-  /** true if a later segment has blocks. The open proof may then lack the table of producers */
+  /**
+   * true if a later segment has blocks. This segment's open proof may then lack the table of the producers' last
+   * sequences
+   */
   readonly isOld?: boolean
-  /** true if no member had the segment at the last backup. A member that doesn't answer then isn't waited for */
+  /**
+   * true if no member had the segment at the last backup. The backup then doesn't wait for members that don't answer
+   */
   readonly wasLost: boolean
 }
 
@@ -135,7 +143,7 @@ export interface Membership {
 export class Recoverer {
   readonly #context: ClientContext
   readonly #catalog: CatalogClient
-  /** when each node last made progress with an offer, by peer id */
+  /** when each node last made progress in copying the segments that this client offers, by peer id */
   readonly #progressMs = new Map<string, number>()
 
   constructor (context: ClientContext, catalog: CatalogClient) {
@@ -148,7 +156,9 @@ export class Recoverer {
     return this.#context.options.clock.nowMicros()
   }
 
-  /** Runs all steps with the members as the only sources; see `Client.recoverStream`. */
+  /**
+   * Runs all steps of a recovery, with the cluster's nodes as the only sources of blocks; see `Client.recoverStream`.
+   */
   async recover (
     nameOrId: string,
     options: SigningOptions & Pick<Survey, 'keep'> & { readonly acceptLoss: boolean },
@@ -189,7 +199,7 @@ export class Recoverer {
    * Then it uploads the recovered segment to the nodes, so that they open the next segment. Returns the stream's last
    * recovery, and the plan that was finally used.
    *
-   * @param backups - the sources of the plan besides the members
+   * @param backups - the sources besides the cluster's nodes with which the plan was made
    */
   async carryOut (
     plan: RecoveryPlan,
@@ -206,7 +216,7 @@ export class Recoverer {
         signed = await this.sign(plan, options, signal)
         await this.record(plan, signed, signal)
       } catch (err) {
-        // A concurrent call may have been faster.
+        // A concurrent call may have recorded a recovery first. In that case, a new plan completes that recovery.
         const survey = await this.survey(plan.stream, signal).catch(() => plan)
         if (idOf(survey.listed) === idOf(plan.listed)) {
           throw err
@@ -229,7 +239,7 @@ export class Recoverer {
   /**
    * Asks every member about a stream.
    *
-   * @param purged - the stream's genesis, if it may be purged
+   * @param purged - the stream's genesis, for the case that the stream was purged and the nodes no longer have it
    * @throws {InvalidArgumentError} if a member doesn't answer; {@link StreamNotFoundError} {@link NotAllowedError}
    */
   async survey (nameOrId: string, signal: AbortSignal, purged?: Uint8Array): Promise<Survey> {
@@ -305,8 +315,8 @@ export class Recoverer {
     const { segment, descriptor: { shards, baseHeight } } = cut.segment
     const recovery = listed == null ? undefined : recoveryOf(listed)
     const wasPurged = members.some(({ inspected }) => inspected.wasPurged)
-    // A shard counts even if it isn't open yet, because it can still vote. A dissenter doesn't count, because it would
-    // refuse every new master.
+    // A shard counts even if it isn't open yet, because it can still vote. A dissenter, which has committed or signed
+    // blocks that the best candidate lacks, doesn't count, because it would refuse every new master.
     const hasMajority = (shards: Descriptor['shards'], copies?: Cut['copies']): boolean =>
       !wasPurged &&
       members.filter(member =>
@@ -338,7 +348,7 @@ export class Recoverer {
     return { ...survey, cut, needs: 'signing' }
   }
 
-  /** @throws {InvalidArgumentError} if the key may not sign this recovery; it names those that may */
+  /** @throws {InvalidArgumentError} if the key may not sign this recovery. The error names the keys that may */
   checkKey ({ cut: { segment } }: RecoveryPlan, options: SigningOptions): void {
     checkSigner({ segment, ...this.#signing(options) })
   }
@@ -351,8 +361,8 @@ export class Recoverer {
   }
 
   /**
-   * Lets a node choose the successor's shards, and signs the seal. The seal has no effect until `record` has added it
-   * to the catalog.
+   * Lets a node choose the shards of the next segment, and signs the recovery's seal. The seal has no effect until
+   * `record` has added it to the catalog.
    *
    * @throws {InvalidArgumentError} for a wrong key or clock; {@link NoRoomError}
    */
@@ -432,7 +442,7 @@ export class Recoverer {
     signal: AbortSignal
   ): Promise<void> {
     await this.#catalog.command({ streamReturned: { genesis } }, signal).catch((err: unknown) => {
-      // A concurrent restore was faster.
+      // If the catalog already has this very stream, a concurrent restore has added it, which isn't an error.
       if (!(err instanceof StreamExistsError) || err.stream !== stream) {
         throw err
       }
@@ -524,7 +534,7 @@ export class Recoverer {
   }
 }
 
-/** @throws {InvalidArgumentError} if the operator has to choose between branches */
+/** @throws {InvalidArgumentError} if the shards' logs contradict each other, and the operator has to choose one */
 function checkDecided ({ name, cut: { undecided } }: RecoveryPlan): void {
   if (undecided != null) {
     const branches = undecided.map(({ name, signedEnd }) => `${name} below height ${signedEnd}`).join(', ')

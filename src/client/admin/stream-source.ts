@@ -42,8 +42,8 @@ export interface RecoverySource extends StreamSource {
   /** identifies the source in error messages */
   readonly name: string
   /**
-   * the open proof of the newest segment that the source has blocks of, or of the next segment if that one is sealed;
-   * undefined if the source has no segment
+   * the open proof of the newest segment that the source has blocks of. If that segment is sealed, it is the open proof
+   * of the next segment. It is undefined if the source has no segment
    */
   readonly newest: OpenProof | undefined
 }
@@ -60,7 +60,7 @@ export interface SegmentCopy {
   frames(from: Height, signal: AbortSignal): AsyncIterable<Frame>
 }
 
-/** A copy that a node can take over. */
+/** A copy of a segment, with the proof that a node needs to open the segment and store the copy. */
 export interface SourceSegment extends SegmentCopy {
   readonly openProof: OpenProof
   /** the state of the shard, if the copy is a shard on a member of the cluster */

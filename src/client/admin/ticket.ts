@@ -16,8 +16,8 @@ export interface TicketText {
   /** addresses of the cluster's nodes: multiaddrs with peer ids */
   readonly addresses: readonly string[]
   /**
-   * position of the catalog when the ticket was created; undefined in its first segment, which the cluster's id
-   * identifies
+   * the catalog's newest segment when the ticket was created. It is undefined if that was the first segment, because
+   * the cluster's id already identifies that one
    */
   readonly checkpoint?: Checkpoint
   /** signs admissions with the ticket's key */

@@ -53,7 +53,8 @@ export class ClusterUsers {
   /**
    * Sets a user's password or quotas. The user's open connections aren't closed.
    *
-   * @throws {NotAllowedError} unless the caller is an admin of all streams, by name and without an end
+   * @throws {NotAllowedError} unless the caller is an admin of all streams, through a grant that doesn't expire and
+   * isn't a grant to everyone
    * @throws {InvalidArgumentError} if there is nothing to set, or the node has no secret for passwords
    */
   async set (name: string, options: UserOptions): Promise<void> {

@@ -13,7 +13,7 @@ import type { Writer } from '../write/writer.js'
 export class AppendingWriter extends StreamWriter {
   readonly #conditional = new Map<Partition, Writer>()
 
-  /** Sends an append with a condition. Nothing else may be in flight. */
+  /** Sends an append with a condition. The caller must ensure that no other append of this writer is in flight. */
   async addIf (partition: Partition, data: Uint8Array, options: CheckedAppend): Promise<AppendResult> {
     const { sender } = partition
     const known = this.#conditional.get(partition)
@@ -24,7 +24,8 @@ export class AppendingWriter extends StreamWriter {
   }
 
   override async close (options?: CloseOptions): Promise<void> {
-    // The caller of each failed append has received its error.
+    // Errors from closing these writers are ignored, because the caller of each failed append has already received its
+    // error.
     const conditional = Promise.allSettled([...this.#conditional.values()].map(async writer => writer.close(options)))
     try {
       await super.close(options)

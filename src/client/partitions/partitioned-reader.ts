@@ -30,8 +30,8 @@ import type { ExactPosition, Heights } from './position.js'
 import type { From } from '../validators.js'
 
 /**
- * The most partitions that are read concurrently, unless the read follows the stream. With 8, a record takes a quarter
- * more CPU time.
+ * The most partitions that are read concurrently. A read that follows the stream has no such limit. With 8 instead of
+ * 4, reading a record takes a quarter more CPU time.
  */
 const OPEN_MAX = 4
 
@@ -54,21 +54,24 @@ const OPTIONS = {
 
 interface Cursor {
   readonly stream: Partition
-  /** the next height; undefined for the start */
+  /** the next height to read; undefined if the read begins at the partition's start */
   height: Height | undefined
   /** the height up to which the partition was compacted when the reader began, if it was compacted */
   horizon: Height | undefined
   readonly until: Height | undefined
-  /** the number of partitions that is stated in the segments which this cursor reads, or waits to read */
+  /**
+   * the number of partitions that the stream had when the segments were written that this cursor reads, or waits to
+   * read
+   */
   count: number
   /**
-   * `atEnd` means that the partition has no more blocks now, but may still get a fence. `over` means that nothing more
-   * is read from it
+   * `atEnd` means that the partition has no more blocks now, but may still get a fence: a segment that is written with
+   * more partitions. `over` means that nothing more is read from the partition
    */
   state: 'waiting' | 'reading' | 'atEnd' | 'over'
   /**
-   * true if the cursor waits at the tail until the partition's fence arrives, although the read doesn't follow the
-   * stream
+   * true if the cursor waits at the partition's tail, although the read doesn't follow the stream. It waits for the
+   * fence, which is the partition's first segment that is written with more partitions
    */
   seeksFence: boolean
 }
@@ -129,8 +132,8 @@ export class StreamReader {
   }
 
   /**
-   * Returns the highest count whose segments may be read now. That is the lowest count that any partition hasn't
-   * finished.
+   * Returns the highest count (number of partitions) whose segments may be read now. That is the lowest count among the
+   * unfinished cursors, because all records that were routed by a lower count have to be delivered first.
    */
   barrier (): number {
     return Math.min(...this.#cursors.map(({ state, count }) => state === 'over' ? Infinity : count))
@@ -195,8 +198,9 @@ export class StreamReader {
 
   #advance (cursor: Cursor, batch: ReadBatch): void {
     cursor.height = batch.to
-    // Only the first batch sets the horizon. A later compaction may drop deletes that the reader hasn't seen, and the
-    // old horizon lets the read detect that.
+    // Only the first batch sets the horizon, the height up to which the partition was compacted when the read began. A
+    // later compaction may drop tombstones that the reader hasn't seen, and only the old horizon lets the read detect
+    // that.
     cursor.horizon ??= batch instanceof SurvivorBatch ? batch.horizon : 0
   }
 
@@ -240,8 +244,9 @@ export class StreamReader {
     const hasBegun = this.#cursors.length > 0
     const starts = hasBegun ? this.#heights() : await this.#starts(signal)
     const ends = until == null ? undefined : await partitions.heightsOf(until, signal)
-    // A time or `last` is converted to heights here. A read from a height would be taken for a resumed read, which
-    // fails if it may have missed deletes. Passing the current horizons prevents that.
+    // A time or `last` has been converted to heights above. A read from a height would be taken for a resumed read,
+    // which fails if compaction has dropped tombstones that it may have missed. To prevent that failure, each read is
+    // told up to which height its partition is compacted now (its horizon).
     const horizons = !hasBegun && (from instanceof Date || last != null) &&
         partitions.first.settings.content === 'records'
       ? await partitions.each(async stream => (await stream.compaction({ signal }))?.horizon)
@@ -330,18 +335,23 @@ export class StreamReader {
     }
   }
 
-  /** Starts reading the waiting partitions whose count `barrier` allows. */
+  /**
+   * Starts reading the waiting partitions, except those that must wait because other partitions still have records from
+   * before partitions were added: see `barrier`.
+   */
   #openPassable (signal: AbortSignal): void {
     const { follow, limit, fresh, node, trust } = this.#options
     const cursors = this.#cursors
     const highest = Math.max(...cursors.map(({ state, count }) => state === 'waiting' ? count : 0))
     for (const cursor of cursors.filter(({ state, count }) => state === 'atEnd' && count < highest)) {
-      // Another partition has reached a fence. This partition may have received more records before its own fence, and
-      // those must be delivered first.
+      // Another partition has reached a fence, which is its first segment after partitions were added. This partition
+      // may have received more records before its own fence, and those must be delivered first. So it is read again, up
+      // to its fence.
       Object.assign(cursor, { state: 'waiting', seeksFence: true })
     }
     const barrier = this.barrier()
-    // The open reads share one flow-control window. A node still sends each read at least one part ahead.
+    // The open reads divide one flow-control window among them. A small share doesn't stall a read, because a node
+    // always sends each read at least one message in advance.
     const windowBytes = Math.ceil(WINDOW_BYTES / Math.min(cursors.length, follow ? Infinity : OPEN_MAX))
 
     for (const cursor of cursors) {

@@ -53,7 +53,10 @@ export interface StreamAppendResult extends AppendResult {
 
 const ROUTE_OPTIONS = new Options('write', { partition: partitionNumber })
 
-/** The longest name of a writer. It leaves room for the count, which is appended to the producer's name. */
+/**
+ * The longest name of a writer. It leaves room for the suffix `/<number of partitions>`, which is appended to form the
+ * producer's name.
+ */
 const NAME_LENGTH_MAX = PRODUCER_NAME_MAX - `/${PARTITIONS_MAX}`.length
 /** the approximate memory of a record that is held back, in bytes, besides its data */
 const HELD_BYTES = 64
@@ -63,25 +66,28 @@ interface Wishes extends FrameOptions, RouteOptions {
   readonly result?: PromiseWithResolvers<StreamAppendResult>
 }
 
-/** The writer of one partition, for the records that are routed by one count. */
+/** The writer of one partition, for the records that are routed while the stream has a certain number of partitions. */
 interface Lane {
   readonly partition: number
   readonly writer: Writer
-  /** its unacknowledged frames, in order */
+  /** the lane's unacknowledged frames, in order */
   readonly frames: PendingAppend[]
-  /** the lane's share of the writer's `pendingBytes` */
+  /** the lane's share of `StreamWriter.pendingBytes` */
   bytes: number
 }
 
-/** The lanes for the records that are routed by one count, by partition. */
+/** The lanes, by partition, for the records that are routed while the stream has `count` partitions. */
 interface Routes {
   readonly count: number
   readonly lanes: Array<Lane | undefined>
 }
 
-/** The lanes for a count that the stream had before partitions were added. */
+/** The lanes for a number of partitions that the stream had earlier, before partitions were added. */
 interface FormerRoutes extends Routes {
-  /** the last sequence that each partition has under this count, and the highest of them */
+  /**
+   * for each partition, the last sequence that this writer's name has written there while the stream had `count`
+   * partitions. `last` is the highest of these sequences
+   */
   readonly written: readonly Sequence[]
   readonly last: Sequence
 }
@@ -101,16 +107,19 @@ export class StreamWriter {
   readonly #toBytes: ToBytes
   readonly #hasKeys: boolean
   #blockBytesMax: number
-  /** the first partition for records without a key */
+  /** the partition at which records without a key begin to take turns. It is derived from the writer's name */
   readonly #first: number
   /** aborts with the error that ends the writer */
   readonly #ending: AnySignal
   #sequence: Sequence
-  /** undefined while records are held back */
+  /**
+   * the lanes for the current number of partitions; undefined while records are held back because that number changes
+   */
   #routes: Routes | undefined
   /**
-   * The earlier counts of the stream. A previous writer with this name may have written records under them. If this
-   * writer gets those records again, it sends them to the same partitions, which recognize them as repeats.
+   * The lanes for the numbers of partitions that the stream had earlier. A previous writer with this name may have
+   * written records at that time. If this writer gets those records again, it sends them to the same partitions as
+   * then, which recognize them as repeats.
    */
   #former: readonly FormerRoutes[] = []
   readonly #lanes = new Set<Lane>()
@@ -119,7 +128,7 @@ export class StreamWriter {
   #bytes = 0
   /** resolves when the records that are held back are routed, or the writer has failed */
   #rerouting: Promise<void> | undefined
-  /** the highest count that a partition has reported */
+  /** the highest number of partitions that a node has reported when it rejected a frame */
   #reportedCount = 0
   #missing: AckTimeoutError | undefined
   #changed: PromiseWithResolvers<void> | undefined
@@ -213,11 +222,15 @@ export class StreamWriter {
     return await this.add(data, ROUTE_OPTIONS.of(options))
   }
 
-  /** Like `append`, with options for the block's frame. It throws instead of rejecting a refused block. @internal */
+  /**
+   * Like `append`, with options for the block's frame. If the writer refuses the block, this method throws
+   * synchronously instead of returning a rejected promise.
+   * @internal
+   */
   add (data: BlockData, options: FrameOptions & RouteOptions): Promise<StreamAppendResult> {
     const result = Promise.withResolvers<StreamAppendResult>()
-    // The options are copied field by field. Spreading them here, and the result in `#onAnswer`, would make many small
-    // appends a third slower.
+    // The options are copied field by field for speed. Using the spread operator here, and for the result in
+    // `#onAnswer`, would make a run of small appends a third slower.
     const { ack, ackTimeoutMs, proof, partition } = options
     this.#take(data, { ack, ackTimeoutMs, proof, partition, result })
 
@@ -269,7 +282,8 @@ export class StreamWriter {
     const stop = onAbort(limit.signal, () => {
       const [lane] = this.#lanes
       if (this.#lanes.size === 1 && this.#held.length === 0) {
-        // The only lane gives a better error: it knows how many blocks are given up, and whether they were sent.
+        // If only one partition's writer has blocks, closing that writer gives a better error: it knows how many blocks
+        // are given up, and whether they were sent.
         lane!.writer.close({ signal: limit.signal }).catch(() => {/* `onFailure` gets the error */})
       } else if (this.ackedSequence < this.#sequence) {
         this.#stop(
@@ -324,7 +338,8 @@ export class StreamWriter {
     try {
       await this.flush()
     } finally {
-      // After a failure, the other partitions may still acknowledge the frames that they have received.
+      // After a failure in one partition, the others may still acknowledge the frames that they have received. So their
+      // answers are awaited before the writers are aborted.
       await this.#answered()
       const closed = new ClosedError('the writer is closed', { retryable: false })
       this.#ending.abort(closed)
@@ -377,7 +392,10 @@ export class StreamWriter {
     }
   }
 
-  /** Passes a record to its partition's writer. Returns false if it has to wait for the routes of a new count. */
+  /**
+   * Passes a record to its partition's writer. Returns false if the record has to be held back, because the writer is
+   * still switching to a new number of partitions.
+   */
   #route (data: Uint8Array, sequence: Sequence, wishes: Wishes | undefined): boolean {
     let routes = this.#routes
     if (routes == null || (wishes?.partition ?? 0) >= routes.count) {
@@ -449,13 +467,17 @@ export class StreamWriter {
   }
 
   /**
-   * Returns the producer's name for a count. With a single partition, it is the same name that a plain `Writer` uses.
+   * Returns the producer's name for the records that are routed while the stream has `count` partitions. With a single
+   * partition, it is the same name that a plain `Writer` uses.
    */
   #producerOf (count: number): string {
     return count === 1 ? this.name : `${this.name}/${count}`
   }
 
-  /** Handles the outcome of a frame. A frame that failed stays in its lane, where `ackedSequence` stops at it. */
+  /**
+   * Handles the outcome of a frame. A frame that has failed stays in `lane.frames`, so that `ackedSequence` doesn't
+   * advance past it.
+   */
   #onAnswer (lane: Lane, pending: PendingAppend, err?: Error): void {
     const { frames } = lane
     const partition = this.#partitions.base + lane.partition
@@ -498,27 +520,28 @@ export class StreamWriter {
 
   #count (lane: Lane): void {
     const { pendingBytes, failure } = lane.writer
-    // Rejected frames stay in memory until they are routed again.
+    // The bytes of a failed lane aren't subtracted, because its rejected frames stay in memory until they are routed
+    // again.
     if (failure == null) {
       this.#bytes += pendingBytes - lane.bytes
       lane.bytes = pendingBytes
     }
   }
 
-  /** Finishes all open frames. */
+  /** Makes each partition's writer finish and send the frame that it is filling. */
   #send (): void {
     this.#lanes.forEach(({ writer }) => {
       writer.send()
     })
   }
 
-  /** Resolves when every frame that the lanes have got is acknowledged or rejected. */
+  /** Resolves when every frame that was passed to a partition's writer is acknowledged or rejected. */
   async #answered (): Promise<void> {
     this.#send()
     await Promise.allSettled([...this.#lanes].flatMap(({ frames }) => frames.map(async ({ acked }) => await acked)))
   }
 
-  /** Holds new records back until they can be routed by the current count. */
+  /** Holds new records back until they can be routed by the stream's current number of partitions. */
   #reroute (): void {
     this.#routes = undefined
     this.#rerouting ??= this.#changeRoutes().catch((err: Error) => {
@@ -529,7 +552,7 @@ export class StreamWriter {
   async #changeRoutes (): Promise<void> {
     const partitions = this.#partitions
     const { signal } = this.#ending
-    // A lane reports its failure before it has rejected all its frames, so let it finish that first.
+    // A partition's writer reports its failure before it has rejected all its frames, so let it finish that first.
     await Promise.resolve()
     await this.#answered()
     signal.throwIfAborted()
@@ -539,8 +562,8 @@ export class StreamWriter {
     }
     const { count, counts } = partitions
     await partitions.sealed(count, this.#options.deadlineMs, signal)
-    // Find out what a previous writer with this name has written under earlier counts. The partitions accept no more
-    // records under those counts, so the answers are final.
+    // Find out what a previous writer with this name has written while the stream had fewer partitions. The partitions
+    // no longer accept records that are routed by those earlier numbers, so the answers are final.
     const former: FormerRoutes[] = []
     if (this.#options.name != null) {
       for (const earlier of counts.filter(earlier => earlier < count)) {
@@ -568,7 +591,7 @@ export class StreamWriter {
     this.#notify()
   }
 
-  /** Closes the lanes, and holds back the records that they couldn't write. */
+  /** Closes the partitions' writers, and holds back the records that they couldn't write, to route them again later. */
   #holdRejected (): void {
     for (const { frames, writer } of this.#lanes) {
       for (const { frame } of frames) {

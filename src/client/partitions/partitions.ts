@@ -27,8 +27,8 @@ const CALLS_MAX = 16
 const LISTED_MAX = 8
 
 /**
- * Opens the partitions that a stream has beyond its first `known`. It fails unless the stream has a total of at least
- * `least`.
+ * Opens the partitions that were added to a stream, which are those after its first `known` partitions. It fails unless
+ * the stream has at least `least` partitions.
  */
 export type OpenAdded = (known: number, least: number, signal: AbortSignal) => Promise<readonly Partition[]>
 
@@ -58,7 +58,7 @@ export class Partitions {
   readonly context: ClientContext
   #all: readonly Partition[]
   readonly #openAdded: OpenAdded | undefined
-  /** the highest count that all partitions are known to have in their open segments */
+  /** the highest number of partitions that every partition is known to state in the settings of its open segment */
   #sealed = 0
 
   /** @param openAdded - undefined for a fixed partition */
@@ -159,7 +159,7 @@ export class Partitions {
     return partition - this.base
   }
 
-  /** Looks for partitions that were added. @param least - a count that the stream is known to have reached */
+  /** Looks for partitions that were added. @param least - the stream is known to have at least this many partitions */
   async refresh (signal: AbortSignal, least = 0): Promise<void> {
     const known = this.#all
     const added = await this.#openAdded?.(known.length, least, signal) ?? []
@@ -169,8 +169,8 @@ export class Partitions {
   }
 
   /**
-   * Returns true if all partitions are known to have a segment with this count, so that records may be routed by it. It
-   * sends no request.
+   * Returns true if every partition is known to have a segment whose settings state at least `count` partitions. Only
+   * then may records be routed by that number of partitions. It sends no request.
    */
   isSealed (count: number): boolean {
     if (count > this.#sealed && this.#all.every(stream => hasCount(stream, count))) {
@@ -181,11 +181,11 @@ export class Partitions {
   }
 
   /**
-   * Resolves once no partition accepts records that were routed by a lower count. Only then may records be routed by
-   * this count. Otherwise a key's old partition could still accept one of its records after the key's new partition
-   * has, and readers would get the two records in the wrong order.
+   * Resolves once no partition accepts records that were routed among fewer than `count` partitions. Only then may
+   * records be routed among `count` partitions. Otherwise a key's old partition could still accept one of its records
+   * after the key's new partition has, and readers would get the two records in the wrong order.
    *
-   * @throws {StreamUnavailableError} naming a partition that isn't sealed within `deadlineMs`
+   * @throws {StreamUnavailableError} naming a partition that still accepts such records after `deadlineMs`
    */
   async sealed (count: number, deadlineMs: number, signal: AbortSignal): Promise<void> {
     const { clock, backoff: pauses } = this.context.options
@@ -239,7 +239,7 @@ export class Partitions {
     })
   }
 
-  /** @throws {InvalidArgumentError} for a single height or token, if the stream has never had a single partition */
+  /** @throws {InvalidArgumentError} for a single height or token, if the stream was created with several partitions */
   checkPlace (place: Place): void {
     const isOfOne = typeof place === 'number' || (typeof place === 'string' && place !== 'start' && place !== 'end')
     if (isOfOne && this.count > 1 && this.counts[0]! > 1) {
@@ -308,8 +308,8 @@ export class Partitions {
     if (first == null) {
       return results.map(result => (result as PromiseFulfilledResult<T>).value)
     }
-    // If several partitions have failed with the same object, it is the reason of an abort signal. That belongs to the
-    // caller, and must not be modified.
+    // If several partitions have failed with the same error object, that object is the reason of an abort signal. It
+    // belongs to the caller, so its message must not be modified.
     if (all.length > 1 && first.err instanceof CatenaryError && !others.some(({ err }) => err === first.err)) {
       this.named(first.err, first.partition)
       const listed = others.slice(0, LISTED_MAX).map(({ partition }) => partition).join(', ')
@@ -321,14 +321,14 @@ export class Partitions {
   }
 }
 
-/** Returns the number of partitions that the stream had when this one was created. */
+/** Returns the number of partitions that the stream had when this partition was created. */
 export function firstCountOf ({ genesis, settings }: Partition): number {
   return partitionCountOf(genesis == null ? settings : decodeGenesis(genesis).descriptor.settings)
 }
 
 /**
- * Returns the height at which a partition's blocks begin to be routed by at least `count` partitions. Returns undefined
- * as long as the partition may get more blocks under a lower count.
+ * Returns the height from which a partition's blocks were written while the stream had at least `count` partitions.
+ * Returns undefined as long as the partition may still get blocks that were routed among fewer partitions.
  */
 export async function fenceOf (stream: Partition, count: number, signal: AbortSignal): Promise<Height | undefined> {
   if (firstCountOf(stream) >= count) {

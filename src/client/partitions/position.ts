@@ -15,16 +15,17 @@ import type { From } from '../validators.js'
 export type Position = From
 
 /**
- * A position as a stream reports it. It is a height if the stream has one partition and no horizon has to be noted, and
- * otherwise text such as `0:120,1:77`.
+ * A position as a stream reports it. It is usually a height if the stream has one partition, and otherwise text such as
+ * `0:120,1:77`. A position within the compacted part is always text, because it also records how far the stream was
+ * compacted when the reader began.
  */
 export type ExactPosition = Height | string
 
 /** The heights of a position, by partition. The height is undefined for a partition that is at its start. */
 export type Heights = ReadonlyArray<Height | undefined> & {
   /**
-   * For each partition in whose compacted part the reader is: the height up to which it was compacted when the reader
-   * began.
+   * For each partition, the height up to which it was compacted when the reader began (its horizon). It only matters
+   * while the reader is still below that height.
    */
   readonly horizons?: ReadonlyArray<Height | undefined>
 }
@@ -53,7 +54,8 @@ export function isHeights (place: Place | undefined): place is Heights {
 }
 
 /**
- * Returns the heights in text such as `0:120,1:77@90`, where 90 is a horizon; undefined for other text.
+ * Parses text such as `0:120,1:77@90`, and returns undefined for other text. The number after `@` is the height up to
+ * which that partition was compacted when the reader began.
  *
  * @throws {InvalidArgumentError} if a partition is named twice, or a number is out of range
  */
@@ -89,7 +91,7 @@ export function formatHeights (heights: Heights, base = 0): string {
   }).join() || 'start'
 }
 
-/** Returns the error for something that only one partition has, such as a height. */
+/** Returns the error for using something that belongs to one partition, such as a height, on a stream with several. */
 export function needsPartition (what: string): InvalidArgumentError {
   return new InvalidArgumentError(
     `${what} belongs to one partition: select it with stream.partitions[3], or by a name such as orders/3`

@@ -27,7 +27,11 @@ export class StreamErasures {
       .sort((a, b) => a.height - b.height)
   }
 
-  /** Cancels an erasure, given by its height. @throws {ErasureDueError} if it is due; {@link NotAllowedError} */
+  /**
+   * Cancels an erasure, given by the height of its request in the catalog.
+   *
+   * @throws {ErasureDueError} if its delay is over; {@link NotAllowedError}
+   */
   async cancel (erasure: Height, options?: CallOptions): Promise<void> {
     await this.#partitions.first.erasures.cancel(erasure, options)
   }

@@ -1,4 +1,4 @@
-/** Converts an iterator of batches to an iterator of their single items. */
+/** Converts an iterator of batches to an iterator of the individual items in them. */
 
 /** A group of items. */
 interface Batch<T> {

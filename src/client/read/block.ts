@@ -77,7 +77,7 @@ export class StreamBlock extends FrameBlock {
     return `${this.segment}.${hashToId(this.hash)}`
   }
 
-  /** the partition that the block is in; 0 in a stream without others */
+  /** the partition that the block is in; 0 in a stream with one partition */
   get partition (): number {
     return settingsOf(this.#descriptorBytes)?.partition ?? 0
   }
@@ -91,8 +91,9 @@ export class StreamBlock extends FrameBlock {
   }
 
   /**
-   * Returns the data as text. In a stream of records, returns the value; empty for a tombstone. @throws
-   * {InvalidArgumentError} if it isn't UTF-8
+   * Returns the data as text. In a stream of records, it returns the record's value, which is empty for a tombstone.
+   *
+   * @throws {InvalidArgumentError} if the data isn't UTF-8
    */
   text (): string {
     try {
@@ -127,8 +128,9 @@ export class StreamBlock extends FrameBlock {
   }
 
   /**
-   * Decodes the key, headers and value of a block in a stream with `content: 'records'`. They alias `data`. @throws
-   * {MalformedRecordError} in a stream of bytes
+   * Decodes the key, headers and value of a block in a stream with `content: 'records'`. They share memory with `data`.
+   *
+   * @throws {MalformedRecordError} in a stream of bytes
    */
   record (): StreamRecord {
     return decodeRecord(this.data)
@@ -204,7 +206,7 @@ function isOfRecords (descriptorBytes: Uint8Array | undefined): boolean {
   return settingsOf(descriptorBytes)?.content === 'records'
 }
 
-/** Verified frames of one segment, with the requested range in them. */
+/** Verified frames of one segment, and the range of heights in them that the reader has requested. */
 export class VerifiedBatch {
   readonly segment: SegmentId
   /** the segment's number in the stream */
@@ -279,7 +281,7 @@ export class VerifiedBatch {
     return this
   }
 
-  /** the partition that the frames are in; 0 in a stream without others */
+  /** the partition that the frames are in; 0 in a stream with one partition */
   get partition (): number {
     return settingsOf(this.descriptorBytes)?.partition ?? 0
   }

@@ -37,15 +37,15 @@ export interface ChainEnd {
 }
 
 /**
- * What the reader knows about the block at which a read begins. It has no earlier block to check that block's link
- * against.
+ * What the reader knows about the block at which a read begins. That block is checked against these values, because the
+ * reader has no earlier block whose hash it could compare with the block's `prevHash`.
  */
 export interface FirstBlock {
   readonly height: Height
   readonly hash?: Uint8Array
   /**
-   * For a read by time: the first block must be older than this time. That shows that the node hasn't left out any
-   * requested block.
+   * For a read by time: the node must begin with a block that is older than this time. That shows that the node hasn't
+   * left out any of the requested blocks.
    */
   readonly time?: Timestamp
 }
@@ -207,7 +207,10 @@ export class ChainVerifier {
     return { frames }
   }
 
-  /** Forgets what a node has announced about the segment, if that node has failed before it sent a block. */
+  /**
+   * Forgets what a node has announced about the segment, unless a block was verified already. Call this when that node
+   * has failed, because its announcement may have been false.
+   */
   forget (): void {
     if (this.#end == null) {
       this.#segment = undefined

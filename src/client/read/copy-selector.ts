@@ -14,7 +14,8 @@ import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { Failures } from '../routing/node-health.js'
 
 /**
- * If some nodes report a block as missing and the other nodes don't answer, the read gives up after this many rounds.
+ * If some nodes report a block as missing and the other nodes don't answer, the read gives up after it has tried all
+ * nodes this many times.
  */
 const NOT_FOUND_ROUNDS = 3
 
@@ -30,8 +31,8 @@ export class CopySelector {
   #next = 0
   #failed = new Map<string, unknown>()
   /**
-   * an `UnconfirmedError` or `NotKnownYetError` of the previous round. It is thrown if the deadline interrupts the
-   * current round
+   * an `UnconfirmedError` or `NotKnownYetError` from the previous round through the nodes. It is thrown if the deadline
+   * interrupts the current round, because it explains more than a timeout does
    */
   #unknown: Error | undefined
   #rounds = 0
@@ -62,7 +63,7 @@ export class CopySelector {
     return this.#failed.values()
   }
 
-  /** Starts a round with `first`, if it is in the list. */
+  /** Starts a new round through `holders`. The node with the peer id `first` is asked first, if it is one of them. */
   begin (holders: readonly PeerAddresses[], first?: string): void {
     this.#holders = [...holders.filter(peer => peer.peerId === first), ...holders.filter(peer => peer.peerId !== first)]
     this.#next = 0
@@ -83,7 +84,7 @@ export class CopySelector {
     this.#rounds = 0
   }
 
-  /** Records the failure of `peerId`, or of the lookup if it isn't a holder. */
+  /** Records a node's failure. If the lookup of the holders has failed, `peerId` is a placeholder instead of a node. */
   failed (peerId: string, err: unknown): void {
     this.#failed.set(peerId, err)
   }
@@ -94,7 +95,7 @@ export class CopySelector {
     this.#next = index === -1 ? this.#holders.push(peer) - 1 : index
   }
 
-  /** Moves to the next node without a failure of the current one. */
+  /** Moves to the next node, although the current node hasn't failed. */
   rotate (): void {
     this.#next = (this.#next + 1) % Math.max(1, this.#holders.length)
   }
@@ -111,10 +112,10 @@ export class CopySelector {
     const worst = final.find(err => err instanceof TrimmedError) ??
       final.find(err => err instanceof BrokenChainError) ?? final.find(err => err instanceof BlockNotFoundError) ??
       final[0]
-    // Nodes that don't hold the segment don't count.
+    // The failure is unanimous if every node has a non-retryable error, apart from nodes that don't hold the segment.
     const isUnanimous = final.length === errors.filter(err => !(err instanceof UnknownSegmentError)).length
-    // A node that doesn't find the stream may have just started, so all nodes must agree on that. A node only reports a
-    // block as missing if it is certain.
+    // A node that doesn't find the stream may have just started, so the stream only counts as missing if all nodes say
+    // so. For a missing block, one node's answer is enough, because a node only reports that if it is certain.
     const isNowhere = worst instanceof StreamNotFoundError && errors.every(err => err instanceof StreamNotFoundError)
     const isMissing = (worst instanceof BlockNotFoundError || worst instanceof TrimmedError || isNowhere) &&
       this.#rounds >= NOT_FOUND_ROUNDS
@@ -143,7 +144,7 @@ export class CopySelector {
       : this.#unavailable(this.#failed, cause)
   }
 
-  /** Returns the error of a node that has blocks, or may have, but can't show that they are committed. */
+  /** Returns the error of a node that has or may have further blocks, but can't show that they are committed. */
   #undecided (): Error | undefined {
     const errors = [...this.#failed.values()]
 

@@ -17,7 +17,7 @@ export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
    * aborted
    */
   readonly state = { isAborted: false }
-  /** set by `return()`: pending operations then end with this error, which isn't a failure */
+  /** set by `return()`. Pending operations are then aborted with this error, which `next()` treats as the normal end */
   #left: Error | undefined
 
   constructor (begin: () => AnySignal, make: (signal: AbortSignal) => AsyncGenerator<T, void, undefined>) {

@@ -1,6 +1,7 @@
 /**
- * Checks that blocks without data were really erased. Otherwise a single malicious node could hide a record from
- * readers, who can't read the catalog.
+ * Checks that blocks which arrive without data were really erased. Otherwise a single malicious node could hide a
+ * record by claiming that it was erased. Readers may not read the catalog, which records erasures, so they ask several
+ * nodes.
  */
 import { erasedRanges, headersOf, majority } from '../../chain/index.js'
 import { BrokenChainError, CatenaryError, UnconfirmedError } from '../../base/errors.js'
@@ -10,13 +11,13 @@ import type { HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** Nodes are asked for the erasures in at least this many heights, so that one answer serves many frames. */
+/** A request for erasures covers a range of at least this many heights, so that one answer serves many frames. */
 const ASKED_HEIGHTS = 1_000_000
 
 export class ErasureCheck {
   readonly #context: ReaderContext
   readonly #isCompanion: boolean
-  /** the heights that enough nodes have confirmed */
+  /** the heights whose erasure enough nodes have confirmed */
   #confirmed: readonly HeightRange[] = []
 
   constructor (context: ReaderContext) {
@@ -59,8 +60,9 @@ export class ErasureCheck {
     const heights = { from, to: Math.max(erased.at(-1)!.to, from + ASKED_HEIGHTS) }
     const confirms = (list: readonly Erasure[]): boolean => without(erased, dueHeightsIn(list)).length === 0
     const quick = await erasureVotes(this.#context, signal, { heights, confirms })
-    // A shard's catalog may be behind that of the node that sent the frames. So if the quick request fails, ask for
-    // complete lists, for which each shard first catches up with the catalog.
+    // The quick request doesn't make a shard catch up with the catalog, so the shard may not know of an erasure that
+    // the sending node has applied. If too few shards confirm the erasure, ask for complete lists, for which each shard
+    // catches up first.
     const { lists, needed, silent } = quick.lists.filter(confirms).length >= quick.needed
       ? quick
       : await erasureVotes(this.#context, signal, { confirms })

@@ -40,7 +40,7 @@ export function rangesOfErasures (erasures: readonly Erasure[]): HeightRange[] {
  * Returns the erasures of all pages.
  *
  * @param pageAfter - returns the erasures that follow a height of the catalog
- * @throws {ProtocolError} if there are more than a catalog can have
+ * @throws {ProtocolError} if a node lists more erasures than a catalog can have
  */
 export async function allErasures (pageAfter: (height: Height) => Promise<readonly Erasure[]>): Promise<Erasure[]> {
   const all: Erasure[] = []
@@ -53,7 +53,7 @@ export async function allErasures (pageAfter: (height: Height) => Promise<readon
   return all
 }
 
-/** Asks nodes concurrently, and returns the unverified list of each one that answers. */
+/** Asks nodes concurrently for their lists of erasures, and returns the unverified list of each node that answers. */
 export async function erasuresAt (
   { connector, metadata, options: { clock, requestTimeoutMs }, stream }: ReaderContext,
   nodes: Iterable<string>,

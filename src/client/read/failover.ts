@@ -16,8 +16,8 @@ import type { ReadConsistency } from './read-consistency.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
 /**
- * After the time limit, a round ends once this many nodes have failed. A malicious node could otherwise prolong it by
- * naming any number of holders.
+ * Once a read's time limit has passed, it stops trying further nodes as soon as this many have failed. A malicious node
+ * could otherwise prolong the read by naming any number of holders.
  */
 const LATE_FAILURES_MAX = 8
 
@@ -39,8 +39,8 @@ export interface WantedSegment {
  */
 export class Failover {
   /**
-   * true during a round whose requests name no segment, so that the nodes look for it themselves. This follows a failed
-   * round, because the hint may have been false
+   * true while the requests name no segment, so that the nodes look for the read's position themselves. It is set after
+   * all nodes have failed for a segment that only one node had suggested, because that hint may have been false
    */
   ignoresHint = false
   readonly #context: ReaderContext
@@ -73,7 +73,7 @@ export class Failover {
     this.#node = node
   }
 
-  /** Restarts the time limit for progress. */
+  /** Restarts the time limit within which the read has to make progress. */
   restartTimeLimit (): void {
     this.#consistency.progressed()
     this.#giveUpAt = this.#context.options.clock.nowMs() + this.#patienceMs
@@ -108,7 +108,7 @@ export class Failover {
   /**
    * Records a node's error.
    *
-   * @param isAskedAgain - the same node gets another kind of request next
+   * @param isAskedAgain - true if the same node gets another kind of request next, so that it isn't skipped as failed
    */
   failed (node: string, err: unknown, segment: SegmentId | undefined, isAskedAgain: boolean): void {
     const { metadata, router, stream, options: { clock, deadlineMs } } = this.#context
@@ -139,7 +139,8 @@ export class Failover {
    * Returns the next node to ask. It returns undefined if the read should end with the blocks that it has, and `moved`
    * if the read has moved to another position.
    *
-   * @throws the error that most of the nodes' answers prove, or at the deadline {@link StreamUnavailableError}
+   * @throws the final error that follows from the nodes' answers, such as a `TrimmedError`, or at the deadline
+   * {@link StreamUnavailableError}
    */
   async next (wanted: WantedSegment): Promise<PeerAddresses | 'moved' | undefined> {
     while (true) {
@@ -150,8 +151,8 @@ export class Failover {
       }
       const { clock, failsFast = false } = this.#context.options
       const isUnconfirmed = [...this.#copies.troubles].some(err => err instanceof UnconfirmedError)
-      // If no master has confirmed the tail in time, the read ends with the blocks that it has. But it must not end if
-      // a node has sent further blocks that are only unconfirmed.
+      // If no master has confirmed the tail in time, the read ends with the blocks that it has. But it must not end
+      // silently if a node has sent further blocks, for which only the confirmation by a majority is missing.
       if (this.#consistency.isOverdue && !isUnconfirmed) {
         return undefined
       }

@@ -16,7 +16,7 @@ const WAITING_BYTES_MAX = 4 * 1024 * 1024
 /** how long a follower stays with its own read after it has left the shared read, in ms */
 const ALONE_MS = 10_000
 
-/** A plan without an end, limit or preferred node. */
+/** A read's plan without an end, limit or preferred node. Only such reads can be shared. */
 export type FollowPlan = Omit<ReadPlan, 'until' | 'limit' | 'node'> & { readonly signal: AbortSignal }
 
 /** The batches that a shared read yields to one follower; returns the follower's last batch. */
@@ -70,8 +70,8 @@ export class Followers {
         }
       }
     } finally {
-      // The follower's own read ends, unless it has become the shared read. After a join, that end isn't awaited,
-      // because the shared read continues meanwhile.
+      // The follower's own read is ended, unless it has become the shared read. If the follower has joined another
+      // read, it doesn't wait for that ending, because the shared read's batches would pile up meanwhile.
       const ended = common?.read === read ? undefined : read.end()
       if (common == null) {
         await ended
@@ -80,8 +80,8 @@ export class Followers {
   }
 
   /**
-   * Returns the shared read, if the follower has missed none of its batches. If there is no shared read, the follower's
-   * own read becomes it.
+   * Returns the shared read if the follower can join it: the follower is at the tail, and the shared read isn't ahead
+   * of it. If there is no shared read yet, the follower's own read becomes the shared read.
    */
   #joined (last: VerifiedBatch, read: Read): CommonRead | undefined {
     const isAtEnd = last.to >= last.commitEnd && last.frames.at(-1)?.kind === BlockKind.data
@@ -107,7 +107,7 @@ function behind (last: VerifiedBatch, signal: AbortSignal): FollowPlan {
   }
 }
 
-/** A read that its first follower can hand over to others. */
+/** A read that begins as one follower's own, and can later become the shared read of several followers. */
 class Read {
   readonly batches: AsyncGenerator<VerifiedBatch, void, undefined>
   readonly #ending: AnySignal
@@ -165,14 +165,14 @@ class CommonRead {
       for (let batch = await queue.next(); batch != null; batch = await queue.next()) {
         if (batch.to > last.to) {
           if (!follows(batch, last)) {
-            // The shared read has another chain than this follower. The follower's own read finds out which chain is
-            // valid.
+            // The shared read's batch doesn't continue this follower's hash chain. The follower goes back to its own
+            // read, which finds out which chain is valid.
             return last
           }
           last = batch.after(last.to)
           yield last
         } else if (batch.to < batch.commitEnd) {
-          return last // This follower is ahead of a shared read that has to catch up.
+          return last // The shared read is behind this follower and still catching up, so the follower reads alone.
         }
       }
       signal.throwIfAborted()
@@ -268,7 +268,7 @@ function hashOf ({ frames }: VerifiedBatch): Uint8Array {
   return frames.at(-1)!.lastHash
 }
 
-/** Returns true if a batch, which ends after `last`, contains the next block of the same chain. */
+/** Returns true if a batch continues the hash chain of the batch `last`. The batch must end after `last`. */
 function follows ({ frames }: VerifiedBatch, last: VerifiedBatch): boolean {
   const first = frames.find(({ end }) => end > last.to)!
   const before = last.to - first.height

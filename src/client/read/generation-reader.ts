@@ -53,7 +53,10 @@ export class GenerationReader {
     this.#descriptorBytes = descriptorBytes
   }
 
-  /** Yields batches that cover the heights from `from` up to `until` or the horizon. */
+  /**
+   * Yields batches of survivors that cover the heights from `from` up to `until`, or up to the end of the compacted
+   * part if that is lower.
+   */
   async *batches (from: Height, until: Height, signal: AbortSignal): AsyncGenerator<SurvivorBatch, void, undefined> {
     const end = Math.min(until, this.horizon.height)
     let origin = { descriptorBytes: this.#descriptorBytes, horizon: this.horizon.height, node: '', confirmedBy: 0 }
@@ -110,7 +113,7 @@ export class GenerationReader {
     }
   }
 
-  /** Returns the last survivors below a height, at most `count`, ascending. */
+  /** Returns the last `count` survivors below a height, in ascending order, or fewer if there aren't that many. */
   async lastBelow (height: Height, count: number, signal: AbortSignal): Promise<Survivor[]> {
     const { parts } = await this.manifest(signal)
     let found: Survivor[] = []
@@ -124,7 +127,10 @@ export class GenerationReader {
     return found
   }
 
-  /** Returns the height of the first survivor that isn't older than a time; the horizon if there is none. */
+  /**
+   * Returns the height of the first survivor that isn't older than a time. If there is none, it returns the height at
+   * which the compacted part ends.
+   */
   async heightAt (time: Timestamp, signal: AbortSignal): Promise<Height> {
     const part = (await this.manifest(signal)).parts.find(({ lastTime }) => lastTime >= time)
     if (part != null) {
@@ -136,7 +142,10 @@ export class GenerationReader {
     return this.horizon.height
   }
 
-  /** Returns the manifest that the descriptor names. @throws {BrokenChainError} */
+  /**
+   * Returns the generation's manifest, verified against the hash in the segment's descriptor.
+   * @throws {BrokenChainError}
+   */
   async manifest (signal: AbortSignal): Promise<GenerationManifest> {
     const { manifestHeight: height, manifestHash } = this.compacted
     if (this.#manifest == null) {
@@ -154,7 +163,7 @@ export class GenerationReader {
     return this.#manifest
   }
 
-  /** Returns the context for reading the companion. */
+  /** Returns the context for reading the companion, the stream in which the survivors are stored. */
   async companion (signal: AbortSignal): Promise<ReaderContext> {
     const { companion: stream } = this.compacted
     const context = this.#context
@@ -195,7 +204,7 @@ export function survivorsIn (frames: readonly Frame[], from: Height, to: Height)
 
 function* bySegment (survivors: readonly Survivor[]): Generator<Survivor[], void, undefined> {
   for (let from = 0, to = 0; from < survivors.length; from = to) {
-    // The survivors of a segment follow each other, so a binary search finds their end.
+    // Survivors from the same segment are consecutive, so a binary search finds the last survivor of this segment.
     for (let after = survivors.length; to < after;) {
       const middle = (to + after) >>> 1
       if (survivors[middle]!.isBeside(survivors[from]!)) {

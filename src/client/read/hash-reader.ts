@@ -36,7 +36,10 @@ export class HashReader {
     this.#signal = signal
   }
 
-  /** when hashes arrived that the reader hasn't needed yet, in ms of the client's clock; undefined if there are none */
+  /**
+   * when the shard sent hashes that `frameBelow` hasn't been asked for yet, in ms of the client's clock. Since then,
+   * the shard has been ahead of the node that sends the frames. It is undefined if there are no such hashes
+   */
   get aheadSinceMs (): number | undefined {
     return this.#read?.aheadSinceMs
   }
@@ -80,7 +83,7 @@ export class HashReader {
   }
 }
 
-/** One request for hashes. It receives one message in advance. */
+/** One request for the hashes of a shard's frames. It always receives the next message before that is needed. */
 class HashRead {
   aheadSinceMs: number | undefined
   readonly #clock: ReaderContext['options']['clock']
@@ -91,7 +94,7 @@ class HashRead {
   #from = Infinity
   /** the end of the last frame that was returned */
   #end = 0
-  /** the next entries; undefined at the end of the read */
+  /** the next unread entries, each with a frame's end and its last hash; undefined at the end of the read */
   #hashes: Promise<Uint8Array | undefined>
 
   constructor (

@@ -67,8 +67,8 @@ export async function* readByKey (
       await checkKept(context, next, began, signal)
     }
     if (to < Math.min(until, page.horizon)) {
-      // A compaction has passed the end of this read. It may have removed records below that end in favour of a later
-      // record, so the end has to move too.
+      // Meanwhile, the stream was compacted beyond the end of this read. The compaction may have removed the key's
+      // records below that end in favour of a later record. So the end is moved forward to include that record.
       const { end } = await findLatest()
       if (end > to) {
         to = Math.min(until, end)
@@ -98,7 +98,7 @@ export async function* readByKey (
  * Checks by the stream's seals that a reader in the compacted part has missed nothing, neither through a trim nor
  * through dropped tombstones.
  *
- * @param began - the horizon when the reader began
+ * @param began - the height up to which the stream was compacted when the reader began
  * @throws {TrimmedError} {@link MissedDeletesError}
  */
 async function checkKept (context: ReaderContext, height: Height, began: Height, signal: AbortSignal): Promise<void> {

@@ -57,8 +57,9 @@ export async function recoveryToSkip (
       : undefined
   }
 
-  // The read has seen only control blocks beyond a cut. If they are the recovery's own blocks, the read is on the valid
-  // chain and needn't skip. Otherwise they were cut off.
+  // The read may have passed a recovery's cut, but it has then seen only control blocks there. If the recovery itself
+  // has written those blocks, the read is on the valid chain and needn't skip. Otherwise the recovery has cut them off,
+  // and the read skips to the end of the gap.
   const recovery = recoveries.find(({ cut, resumeAt }) => cut < end && end < resumeAt)
   const mayBeOwn = verifier.segment === recovery?.segment && end <= (recovery?.end ?? 0) && !has(BrokenChainError)
 
@@ -66,8 +67,8 @@ export async function recoveryToSkip (
 }
 
 /**
- * Returns the recovery that has lost a token's block. A token has no height, so if its segment isn't in the chain, the
- * newest recovery is assumed.
+ * Returns the recovery that has cut off a token's block. A token has no height, so if the token's segment isn't in the
+ * stream's chain, the client can't tell which recovery that was, and assumes the newest one.
  *
  * @param isMissing - a node has the segment, but not the block
  */

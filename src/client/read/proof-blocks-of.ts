@@ -17,7 +17,7 @@ export interface ProofRange {
 }
 
 /**
- * Encodes the blocks of verified frames for a proof. Returns undefined if the frames have none of them.
+ * Encodes the blocks of a range for a proof. Returns undefined if the verified frames have no block of that range.
  *
  * @throws {BlockNotFoundError} {@link TooLargeError}
  */
@@ -35,7 +35,7 @@ export async function proofBlocksOf (
       for (const cursor = frame.cursor(); cursor.next();) {
         const { height, index } = cursor
         if (height === from && token != null && !bytesEqual(frame.hashOf(index), parseToken(token).block)) {
-          // Another block is at this height than the one that a node has acknowledged.
+          // A node has acknowledged the token's block at this height, but the stream has another block there.
           throw new BlockNotFoundError(token)
         }
         if (height >= from && height < until) {

@@ -36,7 +36,7 @@ type ProvedRange = Pick<
   'height' | 'count' | 'token' | 'receipt' | 'producer' | 'signal'
 >
 
-/** The first attempt of `receipt` reuses an earlier search for the newest segment up to this age, in ms. */
+/** The first attempt of `receipt` reuses the last search for the newest segment if it is at most this old, in ms. */
 const RECENT_MS = 1_000
 
 interface FoundSegment extends BoundedSegment {
@@ -50,18 +50,18 @@ interface FoundSegment extends BoundedSegment {
  */
 export class Prover {
   readonly #context: ReaderContext
-  /** the seals of the last proof, most of which the next one needs too */
+  /** the seals that lead from the genesis to the last proof's segment. The next proof usually needs most of them too */
   #steps: readonly SealStep[] = []
   /**
-   * how many heights recoveries had skipped when `#steps` was collected. If that has changed, a later recovery may have
-   * cut those seals off
+   * the total number of heights that recoveries had skipped when `#steps` was collected. If that number has changed,
+   * there was another recovery, which may have cut off the seals in `#steps`
    */
   #gaps: number | undefined
   /** the prover of partition 0, if this prover belongs to a later partition */
   #whole: Prover | undefined
   #genesisBytes: Uint8Array | undefined
 
-  /** @param context - its reads must be confirmed by a majority */
+  /** @param context - must have `trust: 'majority'`, so that a majority confirms the blocks that are read */
   constructor (context: ReaderContext) {
     this.#context = context
   }
@@ -69,11 +69,11 @@ export class Prover {
   /**
    * Proves a range of blocks. A proof covers one segment, so it ends early if the range continues in the next segment.
    *
-   * In a recovered segment, a proof also ends at the shards' last receipt if it begins below that receipt. A verifier
-   * then needn't accept the recovery.
+   * A recovery may have ended the segment. If the range begins below the last receipt that the shards had signed before
+   * that, the proof also ends at that receipt. A verifier then needn't accept the recovery.
    *
-   * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or that of
-   * every node that has one
+   * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or if all
+   * nodes return invalid receipts
    * @throws {BlockNotFoundError} if the first block doesn't exist, or has another token
    * @throws {NotAllowedError} without the permission to read
    * @throws {TooLargeError} if the blocks have too much data for one proof
@@ -114,10 +114,10 @@ export class Prover {
     return { ...proof, ...await this.link([tail.receipt], signal) }
   }
 
-  /** Returns a verified receipt that covers a block, without reading any. @throws as {@link prove} */
+  /** Returns a verified receipt that covers a block, without reading any blocks. @throws as {@link prove} */
   async receipt (height: Height, signal: AbortSignal): Promise<Proof['receipt']> {
-    // A backup calls this while transactions wait to commit, and has just looked for the newest segment. So the first
-    // attempt reuses that result.
+    // A backup calls this while transactions wait to commit, so it has to be fast. The backup has just looked for the
+    // newest segment, so the first attempt reuses that result.
     let maxAgeMs = RECENT_MS
 
     return await this.#context.router.repeat(signal, async signal => {
@@ -133,8 +133,8 @@ export class Prover {
    * Partition 0 itself needs no such evidence. None is returned either if partition 0 is locked and its shards don't
    * answer, because they may be gone permanently.
    *
-   * @param certificates - the certificates that the verifier gets too. If a majority of the first shards of partition 0
-   * has signed them, no further signatures are needed
+   * @param certificates - the certificates that the verifier gets too. If a majority of the shards of partition 0's
+   * first segment has signed them, no further signatures are needed
    * @throws {StreamUnavailableError} if no majority of the shards of partition 0 confirms it
    */
   async link (certificates: readonly Certificate[], signal: AbortSignal): Promise<Pick<Proof, 'link'>> {
@@ -176,7 +176,10 @@ export class Prover {
     return {}
   }
 
-  /** Returns the stream's genesis, the seals that lead from there to its newest segment, and its link. */
+  /**
+   * Returns the stream's genesis, and the seals that lead from there to its newest segment. For a later partition,
+   * `link` is the evidence that the partition belongs to its stream.
+   */
   async chainToNewest (signal: AbortSignal): Promise<Pick<Proof, 'genesisBytes' | 'seals' | 'link'>> {
     const { proven, router } = this.#context
 
@@ -206,7 +209,8 @@ export class Prover {
   async certify (height: Height, signal: AbortSignal): Promise<DescribedSegment> {
     return await this.#context.router.repeat(signal, async signal => {
       const found = await this.#segmentAt(height, signal)
-      // A proven seal covers all blocks of its segment, even if the archive can't provide them.
+      // Only a block in the newest segment needs a receipt. An earlier segment has a proven seal, which covers all its
+      // blocks, even if they are archived and can't be read now.
       return found.end === Infinity
         ? await this.#certified(found, height, signal, async () => found.segment)
         : found.segment
@@ -242,7 +246,8 @@ export class Prover {
   }
 
   /**
-   * Requests a receipt that covers a height from the segment's master, or if it is sealed from any node that has it.
+   * Requests a receipt that covers a height, and returns what `use` makes of it. For the open segment, the master is
+   * asked first. For a sealed segment, any node that has the segment can answer.
    *
    * @param use - gets a verified receipt, and throws `InvalidProofError` if the path that came with it is invalid
    */
@@ -294,7 +299,8 @@ export class Prover {
     }
 
     const errors = [...failures.values()]
-    // A later segment proves that the block exists.
+    // "Not found" is only believed for the newest segment. In an earlier segment, the seal proves that the block
+    // exists.
     const notFound = end === Infinity ? errors.find(err => err instanceof BlockNotFoundError) : undefined
     const refusals = errors.filter(err => err instanceof NotAllowedError)
     throw notFound ?? (refusals.length >= majority(shards.length) ? refusals[0] : undefined) ??
@@ -320,8 +326,8 @@ export class Prover {
     const gaps = proven.lastKnown(this.#context.stream)?.descriptor.lastRecovery?.gaps
     const steps = gaps === this.#gaps ? this.#steps.filter(({ next }) => next.descriptor.number <= number) : []
     if ((steps.at(-1)?.next.descriptor.number ?? 0) < number) {
-      // The last two steps are collected again, because one longer step may replace them. Otherwise the chain would
-      // grow from proof to proof.
+      // The last two steps of the cached chain are collected again, because one step that skips more segments may now
+      // replace them. Otherwise the chain would grow from proof to proof.
       steps.splice(-2)
       const known = steps.at(-1)?.next ?? await proven.first(this.#context, signal)
       for await (const step of proven.walk.toward(known, number, signal)) {

@@ -1,8 +1,9 @@
 import type { Clock } from '../../base/clock.js'
 
 /**
- * Decides whether a read at the tail has seen enough. Any node that holds a segment may serve it, but one that was
- * offline may lack recent blocks. Therefore a read that ends at the tail asks the master whether more blocks exist.
+ * Decides whether a read that has reached a node's last block is complete. Any node that holds a segment may serve it,
+ * but a node that was offline may lack recent blocks. Therefore a read that ends at the tail asks the master whether
+ * more blocks exist.
  */
 export interface ReadConsistencyOptions {
   /**
@@ -39,14 +40,14 @@ export class ReadConsistency {
   }
 
   /**
-   * true if the read should end with the available blocks, because no master has confirmed the tail in time, and the
-   * read doesn't require that
+   * true if the read should end with the available blocks: no master has confirmed the tail in time, and the caller
+   * hasn't demanded that confirmation with `fresh: true`
    */
   get isOverdue (): boolean {
     return this.#options.clock.nowMs() >= this.#giveUpAt
   }
 
-  /** Records that blocks arrived, so the current node can serve the read. */
+  /** Records that blocks have arrived, which restarts the time limit for finding a master. */
   progressed (): void {
     if (Number.isFinite(this.#giveUpAt)) {
       this.#giveUpAt = this.#options.clock.nowMs() + this.#options.tryMs
@@ -86,7 +87,10 @@ export class ReadConsistency {
     this.#invalidAfter = end
   }
 
-  /** Records that the stream is locked and has no master: any node with its last seal has all blocks. */
+  /**
+   * Records that the stream is locked and has no master. Any node that has the stream's last seal has all blocks, so
+   * the read asks the `holders` nodes in turn instead.
+   */
   onLocked (holders: number): void {
     this.#isLocked = true
     this.#nodesLeft = holders

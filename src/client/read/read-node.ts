@@ -7,7 +7,9 @@ import type { ReaderContext } from './read-plan.js'
 
 export interface NodeReadOptions {
   readonly signal: AbortSignal
-  /** returns the limit for the node's next event, in ms; the consumer's own pace doesn't count */
+  /**
+   * returns the time limit for the node's next event, in ms. The time that the caller takes for an event doesn't count
+   */
   readonly limitMs: () => number
 }
 
@@ -35,7 +37,7 @@ export async function* readNode (
     })
   }
   let disarm = arm()
-  /** when the node should have ended its wait */
+  /** when the node's wait at the tail should be over, according to the request's `waitMs` */
   let overdueMs: number | undefined
   const answered = metadata.nodeHealth.expect(peer.peerId)
   try {

@@ -28,7 +28,7 @@ export interface ReadOptions extends TrustOption {
    */
   readonly after?: string | undefined
   /**
-   * Use this instead of `from` to read the last so many blocks before `until`, or before the current end. With several
+   * Use this instead of `from` to read this number of blocks before `until`, or before the current end. With several
    * partitions, these are the newest blocks of the whole stream by their times. To find them, the client reads that
    * many blocks from each partition.
    */
@@ -45,10 +45,11 @@ export interface ReadOptions extends TrustOption {
    */
   readonly fresh?: boolean | undefined
   /**
-   * For a read that resumes in a compacted stream: the horizon that the stream had when the reader first began at its
-   * start. The read fails with a `MissedDeletesError` only if tombstones above this height were dropped, because the
-   * reader has never seen the records that earlier tombstones deleted.
-   * @default 0, or the current one for a read that doesn't resume
+   * For a read that resumes in a compacted stream: the stream's horizon at the time when the reader first began at the
+   * stream's start. The horizon is the height up to which the stream is compacted. The read fails with a
+   * `MissedDeletesError` only if tombstones above this height were dropped, because the reader has never seen the
+   * records that earlier tombstones deleted.
+   * @default 0, or the current horizon for a read that doesn't resume
    */
   readonly horizon?: Height | undefined
   /** peer id of the node to try first @default a random shard of the segment */
@@ -58,8 +59,9 @@ export interface ReadOptions extends TrustOption {
 
 export interface StreamOptions extends ReadOptions {
   /**
-   * only the records with this key, tombstones included, which nodes find without a scan. `last` and `limit` count
-   * these. The stream needs `keyIndex` @default all blocks
+   * reads only the records with this key, including tombstones. Nodes find them without a scan, so the stream needs
+   * `keyIndex`. `last` and `limit` count only these records
+   * @default all blocks
    */
   readonly key?: RecordData['key']
 }
@@ -239,7 +241,7 @@ export interface ProveOptions extends OfAppended {
    * @default 1
    */
   readonly count?: number | undefined
-  /** only contain the data of blocks with this producer id @default all */
+  /** include only the data of blocks with this producer id in the proof @default all */
   readonly producer?: Uint8Array | undefined
   /**
    * To prove only the stream's hash at the end of a receipt, pass the receipt here, its end as `height`, and a `count`
@@ -256,8 +258,8 @@ export const PROVE_OPTIONS = new Options(
     count: whole(0).or(1),
     producer: objectWith<Uint8Array>('16 bytes', 'byteLength'),
     token,
-    // These two are accepted because an append's result has them. They aren't compared with the block, because the
-    // token already identifies it.
+    // `timestamp` and `provisional` are accepted because an append's result has them. They aren't compared with the
+    // block, because the token already identifies it.
     timestamp: whole(0),
     provisional: flag,
     receipt: objectWith<Receipt>('a receipt', 'segment', 'epoch', 'end', 'hash', 'signatures'),

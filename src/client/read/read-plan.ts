@@ -8,17 +8,24 @@ export interface ReaderContext extends Omit<ClientContext, 'calls'> {
   readonly stream: StreamId
   readonly genesisBytes: Uint8Array | undefined
   /**
-   * the first height that is kept, if this client has trimmed the stream itself. Some nodes may not know of the trim
-   * yet
+   * the first height that is kept, if this client has trimmed the stream itself. Reads use it to reject nodes that
+   * don't know of the trim yet
    */
   readonly kept?: { height: Height }
   /** who must confirm the blocks that are read @default the client's */
   readonly trust?: Trust | undefined
-  /** reads fail with a `PartitionsChangedError` at the first segment with more partitions @default no limit */
+  /**
+   * reads fail with a `PartitionsChangedError` at the first segment that was written when the stream had more
+   * partitions than this
+   * @default no limit
+   */
   readonly partitions?: number | undefined
-  /** when reading the companion of a compacted stream: that stream, whose erasures apply to the companion too */
+  /**
+   * set while reading a companion, the stream that holds the survivors of another stream's compaction. It is the
+   * context of that other stream, whose erasures apply to the companion too
+   */
   readonly companionOf?: ReaderContext | undefined
-  /** most bytes that a node sends ahead @default the protocol's window */
+  /** most bytes that a node sends before the reader has consumed them @default the read protocol's window */
   readonly windowBytes?: number | undefined
 }
 
@@ -43,7 +50,7 @@ export interface ReadPlan {
   readonly until?: Height
   /** maximum number of data blocks; 0: unlimited */
   readonly limit: number
-  /** whether blocks whose data was erased are returned, too, and count @default false */
+  /** whether blocks whose data was erased are returned too, and count against `limit` @default false */
   readonly withErased?: boolean
   /** how long to wait at the tail for more blocks, in ms; 0: not at all; Infinity: without limit */
   readonly waitMs: number

@@ -22,7 +22,7 @@ import type { VerifiedSurvivors } from './verify.js'
 
 /** number of seals that the search for a token's segment reads at a time */
 const SEALS_AT_ONCE = 64
-/** number of compacted segments whose heights are remembered */
+/** number of compacted segments whose range of heights is cached */
 const SEGMENTS_KEPT = 64
 
 export class RecordReads extends StreamReads {
@@ -47,14 +47,18 @@ export class RecordReads extends StreamReads {
       at = this.#context.kept?.height ?? 0
     }
     let isAfter = after != null
-    /** true as long as the read may move to a later start of the stream */
+    /**
+     * true while a read from `start` has yielded nothing, so that it may still move forward if the stream is trimmed
+     */
     let isAtStart = after == null && last == null && from === 'start'
-    // `began` is the horizon when the reader began. A reader that doesn't resume has seen no earlier record, so it
-    // can't have missed a delete. It gets the horizon of its first batch.
+    // `began` is the height up to which the stream was compacted when the reader began (its horizon). A reader that
+    // doesn't resume has seen no earlier record, so it can't have missed a delete. For such a reader, `began` is set at
+    // the first batch.
     let began = plan.horizon ?? (isAtStart || last != null || from === 0 || from instanceof Date ? undefined : 0)
     let left = limit === 0 ? Infinity : limit
-    // The last known generation is tried without asking whether it is current. If it was replaced, reading it fails
-    // with a `TrimmedError`, which is handled below.
+    // The survivors of the last known compaction (its generation) are read without asking whether that is still the
+    // latest one. If a later compaction has replaced them, the read fails with a `TrimmedError`, which is handled
+    // below.
     let known = !isAtStart && typeof at === 'number' && at >= (this.#context.kept?.height ?? 0) &&
         at < (this.#generation?.horizon.height ?? 0)
       ? this.#generation
@@ -208,12 +212,16 @@ export class RecordReads extends StreamReads {
     })
   }
 
-  /** Returns the stream's generation, as its newest proven descriptor names it; undefined if it has none. */
+  /**
+   * Returns a reader of the survivors of the stream's latest compaction; undefined if the stream was never compacted.
+   */
   async generation (signal: AbortSignal): Promise<GenerationReader | undefined> {
     return this.#generationOf(await this.#context.proven.newest(this.#context, signal))
   }
 
-  /** Reads the whole generation, which verifies it; undefined if the stream has none. */
+  /**
+   * Verifies and counts all survivors of the latest compaction. Returns undefined if the stream was never compacted.
+   */
   async verifySurvivors (signal: AbortSignal): Promise<VerifiedSurvivors | undefined> {
     await this.generation(signal)
 
@@ -253,9 +261,9 @@ export class RecordReads extends StreamReads {
   }
 
   /**
-   * Handles an error about missing blocks, in the stream or in its companion, by proving the stream's newest
-   * descriptor. Returns the current generation, and as `start` the error to throw for positions before the start of the
-   * stream.
+   * Handles an error about missing blocks, in the stream or in the companion stream that holds its survivors, by
+   * proving the stream's newest descriptor. Returns the reader of the latest compaction's survivors as `generation`.
+   * `start` is the error to throw for positions before the start of the stream.
    */
   async #after (
     err: Error,
@@ -292,8 +300,8 @@ export class RecordReads extends StreamReads {
   }
 
   /**
-   * Runs `work` with the last known generation. If a compaction replaces that generation meanwhile, it runs `work`
-   * again with the new generation.
+   * Runs `work` with the reader of the last known compaction's survivors. If a later compaction replaces these
+   * survivors meanwhile, it runs `work` again with the new reader.
    */
   async #inGeneration<T> (
     work: (generation: GenerationReader | undefined) => Promise<T>,
@@ -312,7 +320,7 @@ export class RecordReads extends StreamReads {
   }
 
   /**
-   * Returns the height of a token or a time.
+   * Returns the height of a token or a time in the compacted part of the stream.
    *
    * @param missing - the error to throw if the position isn't in the compacted part
    */

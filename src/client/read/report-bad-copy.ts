@@ -5,7 +5,7 @@ import type { ReaderContext } from './read-plan.js'
 
 /**
  * Reports invalid data to the client's user, and to the node that sent it, so that the node checks its file. The reader
- * meanwhile continues with another node. Ignores other errors.
+ * meanwhile continues with another node. It does nothing if `err` isn't about invalid data.
  */
 export function reportBadCopy (
   { connector, metadata, options }: ReaderContext,

@@ -13,7 +13,10 @@ import type { FirstBlock, SegmentEvent } from './chain-verifier.js'
  * end is above the height, the node has received more blocks meanwhile, and is asked for the height again.
  */
 const WAYS = ['place', 'end', 'place'] as const
-/** how often one node may report that a segment ends before the position; a malicious one could do so forever */
+/**
+ * how often one node may report that a segment ends before the read's position. Without a limit, a malicious node could
+ * keep the read from ever beginning
+ */
 const PASSES_MAX = 3
 
 export class StartPosition {
@@ -54,7 +57,7 @@ export class StartPosition {
     return this.#first.hash != null || this.#first.time != null
   }
 
-  /** Starts again for the next node. */
+  /** Discards what the last node has answered, so that the next node is asked for the original position. */
   reset (): void {
     this.#asked = this.#wanted
     this.#way = 0
@@ -63,8 +66,8 @@ export class StartPosition {
   }
 
   /**
-   * Handles the position that a node reports. Returns the minimum height to yield, if known; for a time in the future,
-   * the final one may be higher.
+   * Handles the position at which a node announces to begin. Returns the minimum height to yield. For a read from a
+   * time in the future, the first block to yield may be higher still.
    *
    * @throws {BrokenChainError} {@link BlockNotFoundError} {@link UnknownSegmentError} if it doesn't match the request
    */
@@ -80,7 +83,8 @@ export class StartPosition {
       throw new BrokenChainError(`the read begins at ${height}, not at the end, which is ${commitEnd}`, height)
     }
     if (asked.type === 'time' && number > 0 && baseTimestamp >= asked.time) {
-      // Earlier segments may contain the time too, and a node without them can't know.
+      // Earlier segments may have blocks at or after this time too. The node probably lacks these segments, so another
+      // node has to be asked.
       throw new UnknownSegmentError(`before ${segment}, at time ${asked.time}`)
     }
     if (asked.type === 'end' && this.#wanted.type === 'height' && height > this.#wanted.height) {
@@ -97,8 +101,8 @@ export class StartPosition {
   }
 
   /**
-   * Converts the start `end` of a waiting read to a height. Otherwise a change to a node with a later end would skip
-   * blocks.
+   * For a read that starts at `end` and waits for new blocks, fixes the start at the height that the first node has
+   * reported. Otherwise the read would skip blocks if it changed to another node that has a later end.
    */
   settle (height: Height): void {
     if (this.#wanted.type === 'end') {

@@ -36,7 +36,10 @@ export type FramesPlan =
 
 export type PollPlan = Omit<ReturnType<typeof LONG_POLL_OPTIONS.of>, 'signal' | 'trust'>
 
-/** the value of the option `horizon` for a reader that keeps no state, and so needn't fail if it has missed deletes */
+/**
+ * the value of the option `horizon` with which a read never fails with a `MissedDeletesError`. It is for readers that
+ * keep no state, and so aren't harmed if compaction has dropped tombstones that they haven't seen
+ */
 export const ANY_HORIZON = Number.MAX_SAFE_INTEGER
 
 export class StreamReads {
@@ -50,8 +53,8 @@ export class StreamReads {
 
   async tail (fresh: boolean, signal: AbortSignal): Promise<Tail> {
     const { end, node, recoveries } = await this.#end({ fresh, giveUpMs: this.#context.options.giveUpMs }, signal)
-    // The same node is asked for the last block. That block may be in the previous segment, which a new holder may
-    // still be copying.
+    // The node that has reported the end is also asked for the last block. That block may be in the previous segment,
+    // which another node may lack because it is still copying it.
     const last = await this.#lastBelow(end, recoveries, signal, node)
 
     return last == null ? { end } : { end, token: last.token, height: last.height, timestamp: last.timestamp }
@@ -120,12 +123,12 @@ export class StreamReads {
     }
     const last = await this.#context.proven.recoveries(this.#context, signal)
       .then(async recoveries => await this.#lastBelow(err.cut, recoveries, signal))
-      .catch(() => undefined) // The heights alone are enough to continue.
+      .catch(() => undefined) // The error's heights are enough for the caller to continue.
 
     return new LostBlocksError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
   }
 
-  /** Returns the height of a position; for a trimmed one, the first height that is kept. */
+  /** Returns the height of a position. For a trimmed position, it returns the first height that is kept. */
   async heightOf (position: From, signal: AbortSignal): Promise<Height> {
     return await this.placeOf(position, signal).catch((err: unknown) => {
       if (!(err instanceof TrimmedError)) {
@@ -135,7 +138,7 @@ export class StreamReads {
     })
   }
 
-  /** Like `heightOf`. @throws {TrimmedError} */
+  /** Like `heightOf`, but fails for a trimmed position. @throws {TrimmedError} */
   protected async placeOf (position: From, signal: AbortSignal): Promise<Height> {
     try {
       const place = await resolvePlace(this.#context.metadata, this.#context.stream, position, signal)
@@ -203,7 +206,7 @@ export class StreamReads {
     return blocks
   }
 
-  /** Like `frames`. For a compacted stream, it includes the survivors. */
+  /** Like `frames`. For a compacted stream, `RecordReads` overrides it to include the records that have survived. */
   batches (plan: FramesPlan, signal: AbortSignal): AsyncGenerator<ReadBatch, void, undefined> {
     return this.frames(plan, signal)
   }
@@ -372,7 +375,7 @@ export class StreamReads {
     for (let back = count, kept = 0; missing > 0 && from > kept; back = missing + CONTROL_BLOCKS) {
       const range = rangeBelow(recoveries, from, back)
       from = Math.max(kept, range.from)
-      // The heights are collected as ranges, because there may be too many blocks to keep in memory.
+      // The heights of the data blocks are collected as ranges, because there may be too many blocks to keep in memory.
       const found = await this.#between(from, range.to, dataRuns, signal)
       for (const run of found.all.reverse()) {
         if (run.to - run.from >= missing) {
@@ -388,8 +391,8 @@ export class StreamReads {
   }
 
   /**
-   * Returns the blocks that already exist after a segment's seal; an empty list if no node can answer now, since the
-   * caller has blocks to return anyway.
+   * Returns the blocks that already exist after a segment's seal. If no node can answer now, it returns an empty list
+   * instead of failing, because the caller already has blocks to return.
    */
   async #collectBehind (seal: VerifiedBatch, limit: number, plan: ReadPlan): Promise<StreamBlock[]> {
     const { giveUpMs, fresh, signal } = plan

@@ -40,7 +40,7 @@ export class SurvivorBatch {
     return this.#origin.horizon
   }
 
-  /** the descriptor that names the survivors' generation */
+  /** the encoded descriptor of the segment that names the compaction which these records have survived */
   get descriptorBytes (): Uint8Array | undefined {
     return this.#origin.descriptorBytes
   }

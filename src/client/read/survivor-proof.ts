@@ -1,6 +1,7 @@
 /**
- * Proves a record in the compacted part of a stream. The proof has the record's copy in the companion stream, and the
- * stream's own seals, which name that copy's generation.
+ * Proves a record in the compacted part of a stream. The record's original segment is deleted, so the proof has the
+ * record's copy in the companion, the stream that holds the survivors. It also has the stream's own seals, which name
+ * the compaction that has made the copy.
  */
 import { BusyError, CompactedError, TrimmedError } from '../../base/errors.js'
 import { BlockCursor, namedBySeal } from '../../chain/index.js'
@@ -10,10 +11,10 @@ import type { Height, Proof } from '../../chain/index.js'
 import type { ReaderContext } from './read-plan.js'
 
 /**
- * Returns the proof of the survivor at a height; undefined if no generation covers that height.
+ * Returns the proof of the surviving record at a height; undefined if the height isn't in the stream's compacted part.
  *
  * @throws {CompactedError} if the record there hasn't survived
- * @throws {BusyError} if the generation is replaced meanwhile
+ * @throws {BusyError} if the stream is compacted again meanwhile
  */
 export async function proveSurvivor (
   context: ReaderContext,

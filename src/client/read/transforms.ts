@@ -1,4 +1,7 @@
-/** Pipe stages that split bytes into blocks. They yield one array per chunk, which is one step for many blocks. */
+/**
+ * Pipe stages that split bytes into blocks. They yield one array of blocks per chunk of input, so that many blocks take
+ * only one step of the iteration.
+ */
 import { concat } from '../../chain/index.js'
 import { ProtocolError, TooLargeError } from '../../base/errors.js'
 import { callback, flag, Options, whole } from '../../base/options.js'
@@ -40,7 +43,7 @@ export function toLines (bytesMax: number, options?: LineOptions): Cut {
   size.check(bytesMax, 'toLines: bytesMax')
   const { skip, onSkipped, crlf } = lineOptions.of(options)
   const end = crlf ? withoutReturn : (line: Uint8Array): Uint8Array => line
-  // the last byte so far may be a carriage return that doesn't count
+  // An unfinished line may be one byte longer, because its last byte may be a carriage return that will be removed.
   const restMax = crlf ? bytesMax + 1 : bytesMax
 
   return async function* (source) {

@@ -14,8 +14,8 @@ export interface VerifyResult {
   readonly from: Height
   readonly to: Height
   /**
-   * the trimmed part, if the check began at the start: only its seals and their certificates still exist, and were
-   * verified
+   * the part of the stream that was trimmed, if the check began at the start. Only its seals and their certificates
+   * still exist, so only these were verified
    */
   readonly trimmed?: { readonly segments: number, readonly to: Height }
   /**
@@ -76,7 +76,10 @@ export interface VerifiedSurvivors {
   readonly bytes: number
 }
 
-/** Counts the survivors in verified frames of a companion, which may have other blocks too. */
+/**
+ * Counts the surviving records of a compaction, in the verified frames of the companion stream that holds them. The
+ * companion's other blocks are skipped.
+ */
 export async function countSurvivors (
   { planHash }: Compacted,
   parts: AsyncIterable<{ readonly frames: readonly Frame[] }>

@@ -1,4 +1,4 @@
-/** Finds a lower bound for a stream's end that a minority of its shards can neither raise nor lower. */
+/** Finds a lower bound for a stream's end that a minority of malicious shards can't falsify. */
 import { majority } from '../../chain/index.js'
 import type { Height } from '../../chain/index.js'
 import type { ReadRequest } from '../../protocols/read/service.js'
@@ -6,8 +6,8 @@ import type { ReaderContext } from './read-plan.js'
 
 /**
  * Returns the highest height that a majority of the newest segment's shards has committed. If too few shards answer, it
- * returns the start of that segment. An ordinary read accepts an end by the same rule, but doesn't look for a higher
- * end than its node reports.
+ * returns the start of that segment. An ordinary read also has a majority confirm the end, but only the end that its
+ * own node reports, even if the other shards have a higher one.
  */
 export async function witnessedEnd (context: ReaderContext, signal: AbortSignal): Promise<Height> {
   const { connector, metadata, options, proven, stream } = context

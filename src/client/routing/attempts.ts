@@ -2,7 +2,7 @@ import { Backoff } from '../../base/backoff.js'
 import { BusyError, CatenaryError, QuotaError, StreamNotFoundError } from '../../base/errors.js'
 import type { ResolvedClientOptions } from '../options.js'
 
-/** maximum pause that a node can request */
+/** longest pause before a retry that a node can request, in ms */
 const RETRY_AFTER_MS_MAX = 5_000
 /**
  * How many redirects are followed without a pause. Later redirects wait, so that two nodes that name each other as
@@ -19,14 +19,16 @@ export function isRetryable (err: unknown): boolean {
 }
 
 /**
- * Like `isRetryable`, for a stream that is known to exist: a node that doesn't find it was offline or has just started.
+ * Like `isRetryable`, for a stream that is known to exist. A `StreamNotFoundError` is then retryable too, because the
+ * node that has returned it was offline or has just started.
  */
 export function isRetryableForKnownStream (err: unknown): boolean {
   return isRetryable(err) || err instanceof StreamNotFoundError
 }
 
 /**
- * Returns the shortest pause that the nodes request, in ms, from the last error of each; 0 unless all of them are busy.
+ * Returns the shortest pause before a retry that the nodes request, in ms, given each node's last error. It returns 0
+ * unless all nodes request a pause.
  */
 export function retryAfterOf (errors: Iterable<unknown>): number {
   const each = [...errors].map(err =>
@@ -40,7 +42,7 @@ export function retryAfterOf (errors: Iterable<unknown>): number {
 export class Attempts {
   /** the last error of each node since the last success, by peer id */
   readonly failures = new Map<string, unknown>()
-  /** the last error of all */
+  /** the most recent error of any node */
   lastError: unknown
   readonly #clock: ResolvedClientOptions['clock']
   readonly #backoff: Backoff
@@ -91,7 +93,7 @@ export class Attempts {
     this.#isRedirected = ++this.#redirects <= REDIRECTS_AT_ONCE
   }
 
-  /** Starts again with short pauses, after a success. */
+  /** Records a success: forgets the errors, and resets the pauses between attempts to their shortest length. */
   succeeded (): void {
     this.failures.clear()
     this.lastError = undefined

@@ -41,7 +41,8 @@ export async function voteInCatalog<T> (
   if (newest.segment === known.segment) {
     return result
   }
-  // The catalog may have moved to other nodes, so look up their addresses first.
+  // The vote has failed, and the catalog has a newer segment, whose shards may be on other nodes. Look up their
+  // addresses, and vote again among them.
   await metadata.holders(cluster, newest.segment, newest.descriptor.shards, signal)
 
   return await among(newest)
@@ -64,6 +65,6 @@ async function someSegment (context: VotingContext, cluster: StreamId, signal: A
 
   return await proven.at(of, Math.max(tail.number, catalog?.number ?? 0), signal).catch(() => {
     signal.throwIfAborted()
-    return trusted ?? first // The node may have made up the number.
+    return trusted ?? first // The node may have made up the segment's number.
   })
 }

@@ -24,7 +24,8 @@ export class ConfirmedNames {
   }
 
   /**
-   * Returns the id that a majority of the catalog's shards has for a name. A node's own client asks only that node.
+   * Returns the id that a majority of the catalog's shards has for a name. A client that runs inside a node asks only
+   * that node.
    *
    * @param reported - the name, and the id that one node has returned for it
    * @throws {StreamNotFoundError} {@link UnconfirmedError} {@link StreamUnavailableError}

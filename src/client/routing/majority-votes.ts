@@ -14,7 +14,7 @@ import type { NodeHealth } from './node-health.js'
 
 /** how long the shards that are asked first may be silent before all others are asked as well, in ms */
 const OTHERS_AFTER_MS = 50
-/** maximum number of nodes whose rank is remembered */
+/** maximum number of nodes whose rank, which is their place in the order of asking, is remembered */
 const NODES_MAX = 1024
 
 export interface Question<T> {
@@ -29,7 +29,7 @@ export interface Question<T> {
 }
 
 export interface VoteResult<T> {
-  /** the majority's answer; undefined if there is none within the limit for a request */
+  /** the majority's answer; undefined if no majority has agreed within the request timeout */
   readonly answer: T | undefined
   /** the answer of each shard that has given one, by peer id */
   readonly answers: ReadonlyMap<string, T>

@@ -3,8 +3,8 @@ import type { Clock } from '../../base/clock.js'
 /** how long to wait for an answer, in ms, before asking other nodes for a new master */
 const FIRST_PROBE_MS = 500
 /**
- * interval between further checks for a new master, in ms. It is short because an election ends at about the time of
- * the first check
+ * interval between further checks for a new master, in ms. It is short because an election usually ends at about the
+ * time of the first check, so the second check is likely to find the new master
  */
 const PROBE_EVERY_MS = 250
 
@@ -27,8 +27,8 @@ interface Patience {
 }
 
 /**
- * Detects a session that owes an answer but is silent, since a stalled process keeps its connections open. Reports the
- * silence at its limit, or earlier if other nodes know a new master.
+ * Detects an append session that owes an answer but is silent. The connection can't show that, since a stalled process
+ * keeps its connections open. The silence is reported at the time limit, or earlier if other nodes know a new master.
  */
 export class ResponseTimeout {
   readonly #clock: Clock
@@ -70,8 +70,8 @@ export class ResponseTimeout {
   }
 
   /**
-   * Asks other nodes whether the master was replaced. If the previous check is still running, this check follows it. A
-   * check can take longer than the interval, because the stalled node is asked too.
+   * Asks other nodes whether the master was replaced. If the previous check is still running, this check starts when
+   * that one has ended. A check can take longer than the interval, because the stalled node is asked too.
    */
   #probe (count: number, handlers: SilenceHandlers): void {
     if (count !== this.#count) {

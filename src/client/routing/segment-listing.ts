@@ -34,7 +34,8 @@ export async function listSegments (
     }
   }
 
-  // The nodes that answer may know the newest segment only from an announcement.
+  // The nodes that answer may have listed nothing, because they know the newest segment only from the master's
+  // announcement. That segment alone is returned then.
   return list.length === 0 && last !== Infinity ? [answer.tail] : list
 }
 

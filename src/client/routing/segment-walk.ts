@@ -11,7 +11,7 @@ import type { StreamUnavailableError } from '../../base/errors.js'
 import type { NodeConnector } from '../ports.js'
 import type { NodeHealth, Failures } from './node-health.js'
 
-/** What the walk needs from the cache. */
+/** What the walk needs from the `MetadataCache`. */
 export interface HolderFinder {
   readonly nodeHealth: NodeHealth
   unavailable(stream: StreamId, failures: Failures, cause: unknown): StreamUnavailableError

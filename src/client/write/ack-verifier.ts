@@ -12,7 +12,10 @@ export class AckVerifier {
   readonly #context: ReaderContext
   /** the segment of the last acknowledgement, and the shard that has sent it */
   #last: { readonly segment: DescribedSegment, readonly node: string } | undefined
-  /** the last receipt whose signatures were verified, encoded: consecutive frames often share one */
+  /**
+   * the last receipt whose signatures were verified, encoded. Consecutive frames often have the same receipt, which
+   * then needn't be verified again
+   */
   #receiptBytes: Uint8Array = new Uint8Array(0)
 
   constructor (context: ReaderContext) {
@@ -38,12 +41,13 @@ export class AckVerifier {
   async verifySender (ack: AppendAck, node: string, signal: AbortSignal): Promise<DescribedSegment> {
     const { proven, stream } = this.#context
     const { segmentNumber = 0 } = ack
-    // Repeated blocks may be in an earlier segment.
+    // If the blocks were repeats, the acknowledgement names the segment in which they were first written, which may be
+    // an earlier one than the node is master of.
     const isMastered = ({ segment, descriptor: { shards } }: DescribedSegment): boolean =>
       (segment === ack.segment || ack.isRepeat === true) && shards.some(({ peerId }) => peerId === node)
     let segment = await proven.at(this.#context, segmentNumber, signal)
     if (!isMastered(segment)) {
-      await proven.newest(this.#context, signal) // A recovery may have used the number again.
+      await proven.newest(this.#context, signal) // A recovery may have replaced the segment with this number.
       segment = await proven.at(this.#context, segmentNumber, signal)
     }
     if (!isMastered(segment)) {
@@ -84,8 +88,8 @@ export class AckVerifier {
     } catch (err) {
       throw err instanceof InvalidProofError ? invalid(`with a receipt of other blocks: ${err.reason}`) : err
     }
-    // For a repeated block that was erased, the node supplies the hash of the data, which could be that of any other
-    // data. So other nodes must confirm the erasure.
+    // If a repeated block was erased after it was first written, the node supplies the hash of its data, and could
+    // supply the hash of any other data. So other nodes must confirm that the block was really erased.
     const erased = ack.stored == null ? [] : erasedRangesIn(ack.stored, height, count)
     const unconfirmed = erased.length === 0 ? undefined : await new ErasureCheck(this.#context).confirm(erased, signal)
     if (unconfirmed != null) {

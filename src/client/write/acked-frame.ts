@@ -35,9 +35,9 @@ export class AckedFrame {
   readonly #frame: Frame
 
   /**
-   * Takes ownership of the frame and writes its position into it.
+   * Takes ownership of the frame that was sent, and writes the acknowledged position into it.
    *
-   * @throws {BrokenChainError} if the node chained different data
+   * @throws {BrokenChainError} if the acknowledged hash doesn't match the blocks that were sent
    */
   constructor (sent: Frame, ack: Omit<AppendAck, 'count' | 'more'>, provisional: boolean, node: string) {
     const frame = ack.stored == null ? sent : withStoredSalts(sent, ack.stored)

@@ -70,8 +70,9 @@ export interface AppendQueueOptions {
    */
   readonly resumes?: 'always' | 'afterNewBlock'
   /**
-   * Set this with `afterNewBlock` if the caller knows of no acknowledged block under this name. If the master finds no
-   * block of the producer, and can't search the trimmed part of the stream, the name then counts as new.
+   * Set this together with `resumes: 'afterNewBlock'` if the caller knows of no acknowledged block under this producer
+   * name. The name then counts as new if the master finds no block of the producer, even though the master can't search
+   * the trimmed part of the stream.
    * @default false
    */
   readonly mayBeNew?: boolean
@@ -130,13 +131,16 @@ interface Entry extends QueuedAppend, PendingAppend {
   frame: Frame
   follows: Sequence
   readonly parts: AckedFrame[]
-  /** returns the time until its deadline, in ms. Slow transfers don't count */
+  /**
+   * returns the time until the frame's deadline, in ms. Time during which a large message crosses a slow link doesn't
+   * count
+   */
   readonly leftMs: () => number
   /** true if an earlier request may have written the frame, because it wasn't clearly refused */
   mayBeWritten: boolean
   /**
-   * the first height of the segment to which the first such request went. The master searches for the producer from
-   * there
+   * the first height of the segment to which the first request went that may have written the frame. A master that has
+   * forgotten the producer searches the stream for it from this height on
    */
   mayBeFrom?: Height
   /** true if the frame's first block is sent alone, to introduce the producer to a master that has forgotten it */
@@ -144,7 +148,7 @@ interface Entry extends QueuedAppend, PendingAppend {
   /** with `ack: 'all'` and a proof: the shards whose signatures a receipt lacks */
   missing?: readonly string[]
   settled: boolean
-  /** reports the outcome, after those of all earlier frames */
+  /** reports the frame's outcome. It is called once the outcomes of all earlier frames are reported */
   report?: () => void
   resolve(acked: readonly AckedFrame[]): void
   reject(err: Error): void
@@ -185,7 +189,7 @@ const REFUSALS = [
   QuotaError,
   SequenceGapError
 ]
-/** errors that a frame may get because an earlier one wasn't written completely */
+/** errors with which the master may reject a frame only because an earlier frame wasn't written completely */
 const OUT_OF_ORDER = [PartitionsChangedError, ProducerForgottenError, SequenceGapError]
 
 export class AppendQueue {
@@ -202,12 +206,15 @@ export class AppendQueue {
   #entries: Entry[] = []
   #link: Link | undefined
   #connecting = false
-  /** true once a block was acknowledged that no earlier run had written. All later blocks are then new as well */
+  /**
+   * true once a block was acknowledged that wasn't a repeat, so that no earlier writer with this name had written it.
+   * All later blocks are then new as well
+   */
   #hasNewBlock = false
   #last: Written | undefined
   /**
-   * the height of the first block since the producer was last introduced to a master, and the producer's block before
-   * it
+   * `height` is that of the first block since the producer was last introduced to a master that didn't know it.
+   * `before` is the producer's last block before that
    */
   #introduced: { readonly height: Height, readonly before: Written } | undefined
   #failure: Error | undefined
@@ -236,7 +243,7 @@ export class AppendQueue {
     return this.#entries.length === 0
   }
 
-  /** true if a frame is in flight, and a further one would only wait at an overloaded node */
+  /** true if a frame is in flight, and a further frame would only wait in the queue of an overloaded node */
   get isCongested (): boolean {
     const link = this.#link
 
@@ -301,7 +308,8 @@ export class AppendQueue {
   }
 
   /**
-   * Ends the queue and rejects all unacknowledged frames, by default with `reason`, though they may have been written.
+   * Ends the queue and rejects all unacknowledged frames, although they may have been written. Each frame gets the
+   * error that `reasonOf` returns, by default `reason`.
    */
   fail (reason: Error, reasonOf: (pending: PendingAppend) => Error = () => reason): void {
     if (this.#failure != null) {
@@ -325,7 +333,11 @@ export class AppendQueue {
     this.#onSettled()
   }
 
-  /** @param isRetry - true if a session has failed, so that a pause comes first */
+  /**
+   * Opens a session to the master, and sends all unacknowledged frames.
+   *
+   * @param isRetry - true if a session has just failed. The queue then pauses before it connects
+   */
   #connect (isRetry = false): void {
     if (this.#connecting || this.#failure != null || (this.#entries.length === 0 && !isRetry)) {
       return
@@ -645,8 +657,9 @@ export class AppendQueue {
   }
 
   /**
-   * Returns the producer's last sequence that has survived a recovery's cut. The queue only knows that sequence if the
-   * cut removed exactly the blocks since the last introduction.
+   * Returns the producer's last sequence that has survived a recovery's cut. The queue doesn't remember the height of
+   * every block. So it only knows that sequence if the cut has removed exactly the blocks since the producer was last
+   * introduced to a master, and otherwise returns undefined.
    */
   #sequenceBelow (cut: Height): Sequence | undefined {
     const { height, before } = this.#introduced!
@@ -667,7 +680,7 @@ export class AppendQueue {
     return !mayBeWritten && (resumes === 'always' || (resumes === 'afterNewBlock' && this.#hasNewBlock))
   }
 
-  /** Returns true if an earlier run under this name may have written the frame, anywhere in the stream. */
+  /** Returns true if an earlier writer with this producer name may have written the frame, anywhere in the stream. */
   #mayRepeatEarlierRun ({ introduces }: Entry): boolean {
     return this.#options.resumes === 'afterNewBlock' && !this.#hasNewBlock && !introduces
   }
@@ -722,8 +735,8 @@ export class AppendQueue {
       return
     }
 
-    // The oldest frame is answered first, so its `ack` determines the limit. Any answer on the session extends the
-    // wait, because the frame may be queued behind those of other streams.
+    // The oldest frame is answered first, so its option `ack` determines the time limit. Any answer on the session
+    // extends the wait, because the frame may be queued behind frames of other streams.
     const [next] = this.#entries
     this.#watch.start(this.#options.answerTimeoutMs + (next?.ack === 'all' ? next.ackTimeoutMs : 0), {
       heardMs: () => next != null && next.leftMs() > 0 ? this.#progressMs(link) : -Infinity,
@@ -732,8 +745,8 @@ export class AppendQueue {
       onSilent: why => {
         const { peerId } = link.master.peer
         if (this.#context.metadata.nodeHealth.isOverloaded(peerId) && next != null && next.leftMs() <= 0) {
-          // The session stays open for other writers. But later writers look for the master again, because the node may
-          // only pretend to be overloaded.
+          // The node is only overloaded, so the session stays open for other writers. But later writers look for the
+          // master again, because the node may only pretend to be overloaded.
           this.#context.metadata.suspect(this.#context.stream, link.master)
           this.fail(this.#timedOut(new OverloadedError()))
         } else {
@@ -754,8 +767,8 @@ export class AppendQueue {
   }
 
   /**
-   * Stops waiting for the session's answers. The session may still send the frames that it has, so the queue continues
-   * with copies of them.
+   * Stops waiting for the session's answers. The session may still send the frames that it has, so their memory must
+   * not be modified. The queue therefore continues with copies of them.
    */
   #abandon (link: Link, trouble: Error): void {
     if (this.#link !== link || link.isAbandoned) {
@@ -780,8 +793,8 @@ export class AppendQueue {
 }
 
 /**
- * Creates a frame with only the first block, which states its sequence and follows no other. A master accepts it from
- * an unknown producer.
+ * Creates the frame that introduces a producer to a master that doesn't know it. It has only the first block of
+ * `frame`, states that block's sequence, and claims no earlier block of the producer.
  */
 function introduction (frame: Frame): { readonly frame: Frame, readonly follows: Sequence } {
   const builder = new FrameBuilder({ producer: frame.producer, sequences: true, largeBytesMax: frame.length })

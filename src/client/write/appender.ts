@@ -22,7 +22,7 @@ export interface Sender<W extends Appending, O extends CheckedAppend, R> {
   check(options: AppendOptions | undefined): O
   makeWriter(): W
   send(writer: W, data: Uint8Array, options: O): Promise<R>
-  /** Sends an append with a condition. Nothing else is in flight. */
+  /** Sends an append with a condition. It is only called while the writer has no other append in flight. */
   sendIf(writer: W, data: Uint8Array, options: O): Promise<R>
 }
 
@@ -83,11 +83,14 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   #writer: W | undefined
   /** settles after the last queued append with a condition. Such an append must be the only one in flight */
   #alone: Promise<unknown> | undefined
-  /** when the last conditional append was written or rejected */
+  /** when an append that had to wait for its turn was last written or definitely rejected */
   #answeredMs = -Infinity
-  /** incremented by each `close`, so that a `close` gives up only the appends that began before it */
+  /**
+   * counts the calls of `close`. Each append notes this number as its generation, so that a `close` gives up only the
+   * appends that began before it
+   */
   #generation = 0
-  /** appends of this and earlier generations are given up */
+  /** appends whose generation (see `#generation`) is at most this number are given up */
   #givenUp = -1
 
   constructor (
@@ -152,8 +155,8 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     }
     if (this.#alone != null) {
       const copy = Uint8Array.from(data)
-      // The next append may start as soon as the writer has accepted this block. The promise is wrapped in an object,
-      // so that the turn doesn't wait for the acknowledgement.
+      // The next append may start as soon as the writer has accepted this block. The promise of the acknowledgement is
+      // wrapped in an object, because `#takeTurn` would otherwise wait for it too.
       const { written } = await this.#takeTurn(signal, async () => {
         const written = this.#appendShared(copy, options, generation)
         written.catch(() => {/* thrown below */})
@@ -169,7 +172,10 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     return await this.#sender.send(this.#current(generation), data, options)
   }
 
-  /** Appends with nothing else in flight, so that a rejection leaves no gap in the sequence. */
+  /**
+   * Calls `send` while the writer has no other append in flight. If the master rejects the append's condition, no later
+   * block has a sequence yet, so the rejection leaves no gap in the producer's sequences.
+   */
   async alone<T> (signal: AbortSignal | undefined, send: (writer: W) => Promise<T>): Promise<T> {
     const generation = this.#generation
 
@@ -184,13 +190,13 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   /**
    * Calls `append` once all earlier queued appends have finished.
    *
-   * @throws {DeadlineError} if none of them finishes within the limit of one append; the signal's reason if it aborts
-   * before
+   * @throws {DeadlineError} if no earlier append is answered within the deadline of one append
+   * @throws the signal's reason, if it aborts before this append's turn
    */
   async #takeTurn<T> (signal: AbortSignal | undefined, append: () => Promise<T>): Promise<T> {
     const calledMs = this.#clock.nowMs()
     const turn = (this.#alone ?? Promise.resolve()).then(async () => {
-      signal?.throwIfAborted() // No caller waits for it any longer, and it was never sent.
+      signal?.throwIfAborted() // The append wasn't sent yet, so an abort can still cancel it.
       if (this.#clock.nowMs() - Math.max(calledMs, this.#answeredMs) >= this.#deadlineMs) {
         throw new DeadlineError(`not sent: the previous append timed out after ${this.#deadlineMs} ms`)
       }
@@ -209,7 +215,11 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     return turn
   }
 
-  /** @throws {ClosedError} if the calls of that generation are given up */
+  /**
+   * Returns the writer, and replaces it first if it has failed.
+   *
+   * @throws {ClosedError} if a `close` has given up the appends of this generation
+   */
   #current (generation: number): W {
     if (generation <= this.#givenUp) {
       throw new ClosedError('not written: closed before it was sent')

@@ -61,8 +61,9 @@ export function bytesFor (content: Content | undefined): ToBytes {
 }
 
 /**
- * Returns the data's bytes, which alias its memory except for text. @throws {InvalidArgumentError} if it can't be
- * written
+ * Returns the data's bytes. They share memory with the data, unless it is text.
+ *
+ * @throws {InvalidArgumentError} if the data can't be written
  */
 export function bytesOf (data: BlockData): Uint8Array {
   return data instanceof Uint8Array && data.length > 0 ? data : otherBytes(data)

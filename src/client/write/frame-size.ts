@@ -10,13 +10,13 @@ import type { Settings } from '../../chain/index.js'
  */
 export const PROMPT_FRAME_BYTES = 256 * 1024
 /**
- * A writer is backlogged while this many bytes are unacknowledged. It has then used up the node's window: a finished
- * frame would only wait for credit, so the open frame keeps growing.
+ * A writer is backlogged while at least this many bytes are unacknowledged. That is as much as a node's flow control
+ * accepts, so a finished frame couldn't be sent anyway. The writer lets its open frame grow instead.
  */
 export const BACKLOG_BYTES = WINDOW_BYTES
 /**
- * the most bytes that a block takes in a frame besides its data: its length, its salt and its sequence. A pipeline's
- * copy of the block has a sequence, and must fit too
+ * the most bytes that a block takes in a frame besides its data: its length, its salt and its sequence. The sequence
+ * always counts, even if the writer stores none, because a pipeline's copy of the block has one and must fit too
  */
 const BLOCK_OVERHEAD_BYTES = 28
 

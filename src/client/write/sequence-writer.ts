@@ -1,4 +1,7 @@
-/** Writes blocks whose sequences the caller gives, so that any process can continue its work, or do it too. */
+/**
+ * Writes blocks whose sequences the caller chooses. The master writes each sequence only once, so another process can
+ * take over the writing, or even write the same blocks concurrently.
+ */
 import { unlessAborted } from '../../base/abort.js'
 import { ProducerForgottenError, SequenceGapError, TooLargeError } from '../../base/errors.js'
 import {
@@ -20,10 +23,13 @@ import type { AppendContext } from './append-queue.js'
 const DEADLINE_MS = 60_000
 const ACK_TIMEOUT_MS = 10_000
 const FRAME_BYTES = 256 * 1024
-/** a predecessor that never matches: the request only returns the producer's state */
+/**
+ * a sequence so high that no producer reaches it. The master rejects a frame with this sequence, and its error tells
+ * the producer's last sequence
+ */
 const NEVER = Number.MAX_SAFE_INTEGER - 1
 
-/** A `Partition`. */
+/** The parts of a `Partition` that a `SequenceWriter` needs. */
 export interface WrittenPartition {
   readonly context: AppendContext & { readonly options: Pick<ResolvedClientOptions, 'clock' | 'backoff'> }
   readonly frameBytesMax: number
@@ -31,28 +37,35 @@ export interface WrittenPartition {
 }
 
 export interface Producer {
-  /** as in `AppendRequest`, with its id */
+  /** the producer's name, as in `AppendRequest`. `producer` is the id that is derived from the name */
   readonly producerName: string
   readonly producer: Uint8Array
   /** the writer fails after this time without an acknowledgement, in ms @default 60_000 */
   readonly deadlineMs?: number
-  /** lets the master search the stream for the producer if its table has evicted it @default false */
+  /**
+   * lets the master search the stream for the producer's last block, if the producer was evicted from the master's
+   * table of producers
+   * @default false
+   */
   readonly isSearched?: boolean
 }
 
-/** Sequences ascend, and may have gaps. A failure is final. */
+/**
+ * Writes one producer's blocks to a partition. Their sequences must ascend, and may have gaps. After a failure, the
+ * writer can't be used again.
+ */
 export class SequenceWriter {
   /** the codec with which the blocks of the next frames have arrived; undefined if they weren't compressed */
   codec: Codec | undefined
   readonly #target: WrittenPartition
   readonly #producer: Uint8Array
   readonly #queue: AppendQueue
-  /** the first sequence of each frame that isn't acknowledged, including the open one */
+  /** the first sequence of each frame that isn't acknowledged, including the frame that is being filled */
   readonly #unacked: Sequence[] = []
   #builder: FrameBuilder | undefined
   #frameLength = 0
   #last: Sequence
-  /** the last sequence that the master knows, once the frames in flight are written */
+  /** the producer's last sequence as the master will know it once the frames in flight are written */
   #follows: Sequence
   #acked: { readonly last: Sequence, readonly end: Height } | undefined
   #settled = Promise.withResolvers<void>()
@@ -86,7 +99,7 @@ export class SequenceWriter {
     })
   }
 
-  /** the last sequence that the target has, once everything is acknowledged */
+  /** the last sequence that the target partition will have once all blocks are acknowledged */
   get last (): Sequence {
     return this.#last
   }
@@ -119,7 +132,8 @@ export class SequenceWriter {
         producer: this.#producer,
         sequences: true,
         bytesMax,
-        // the master checks the stream's own limit, which may have grown since the target was opened
+        // The largest possible limit is used here, because the stream's own limit may have grown since the target was
+        // opened. The master checks the stream's limit.
         largeBytesMax: blockBytesMax(LARGE_FRAME_BYTES_MAX),
         bytesExpected,
         clock
@@ -207,7 +221,10 @@ export async function lastSequenceOf (
   }
 }
 
-/** Returns a record that the partition accepts whatever its settings are: a table refuses the keys of others. */
+/**
+ * Returns a record that the partition accepts whatever its settings are. Its key has to belong to this partition,
+ * because a table refuses keys that belong to other partitions.
+ */
 function acceptedRecord ({ settings: { partition = 0, partitions = 1 } = {} }: WrittenPartition): Uint8Array {
   let number = 0
   while (partitionOfKey(fromText(`${number}`), Math.max(partitions, partition + 1)) !== partition) {

@@ -15,7 +15,10 @@ import type { CatalogState } from './catalog-state.js'
  */
 const NODES_MIN = 3
 
-/** Returns a sentence with the remedy for each such condition in the catalog. The sentences name no stream. */
+/**
+ * Returns a sentence with the remedy for each condition in the catalog that lets one malicious node do more harm. The
+ * sentences name no stream.
+ */
 export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
   const { members: all, tickets } = partOf(state, members)
   const { rules, groups } = partOf(state, access)

@@ -11,7 +11,7 @@ import type { BlockDetail } from '../messages.js'
 import type { Format } from '../value.js'
 import type { StreamPageProps } from './stream-page-props.js'
 
-/** data that has one of these formats can also be shown in the later ones */
+/** the formats from the most specific to the most general. Data in one of them can also be shown in the later ones */
 const FORMATS: readonly Format[] = ['json', 'text', 'hex']
 const FORMAT_TITLES: Readonly<Record<Format, string>> = { json: 'JSON', text: 'Text', hex: 'Hex' }
 

@@ -19,7 +19,10 @@ export function Blocks (
   const { isUtc } = state
   const { search, skipped, whole, settings: { content } } = stream
   const isRecord = content === 'records'
-  /** the rows that were shown when the pointer reached them: moving rows can't be clicked */
+  /**
+   * the rows that were shown when the pointer reached the list. They stay in place, because moving rows can't be
+   * clicked
+   */
   const [held, setHeld] = useState<readonly BlockRow[]>()
   const isHeld = place.search == null && held != null
   const newest = new Map(stream.rows.map(row => [row.token, row]))

@@ -50,7 +50,8 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
   )
   const wholeName = entry?.parts[0]!.whole ?? name
   const kept = entry && sizeOf(entry)
-  // the page reads a single partition itself, and so knows its end sooner than the nodes report it
+  // If it shows a single partition, the page follows that partition itself, and so knows its end sooner than the nodes
+  // report it. The blocks beyond the reported end are added to the count.
   const { open } = whole == null && entry != null ? entry.parts[0]! : {}
   const newer = open != null && open.number === stream.segments.at(-1)!.number ? Math.max(0, stream.end - open.end) : 0
   const blocks = kept == null ? '' : counted(kept.blocks + newer, 'block')
@@ -408,7 +409,10 @@ function Verdict (
   )
 }
 
-/** The page verifies what it shows. This verifies everything else, too. */
+/**
+ * The button and the progress for verifying all blocks of the stream. Otherwise the page only verifies the blocks that
+ * it shows.
+ */
 function CheckAll (
   { check, start }: { readonly check: State['check'], readonly start: () => void }
 ): JSX.Element {

@@ -95,7 +95,7 @@ export function StreamsPage ({ state }: { readonly state: State }): JSX.Element 
   )
 }
 
-/** Returns the columns that the list of streams shares with that of a stream's partitions. */
+/** Returns the columns that the list of streams shares with the list of a stream's partitions. */
 export function streamColumns (
   { rates }: State,
   groups: readonly GroupRow[]
@@ -185,7 +185,10 @@ export function streamColumns (
   }
 }
 
-/** Returns true if no node reports a copy, and nothing else is known yet: the partition may be locked. */
+/**
+ * Returns true if no node reports a copy of a partition, and its facts weren't read yet. That needn't mean that copies
+ * are missing, because nodes report no copies of a locked partition.
+ */
 function isUnknown ({ copies, facts }: StreamRow): boolean {
   return facts == null && Object.keys(copies).length === 0
 }

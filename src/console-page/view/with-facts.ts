@@ -1,7 +1,10 @@
 import type { StreamSize } from '../../client/stream-size.js'
 import type { NodeRow, StreamFacts, StreamRow } from '../worker/overview.js'
 
-/** Combines what the nodes report about a stream's open segment with the facts about the whole stream. */
+/**
+ * Combines what the nodes report about a stream's open segment with the stream's facts: its size, its settings and
+ * whether it is locked, which the page reads separately.
+ */
 export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes: readonly NodeRow[]): StreamRow {
   if (facts == null) {
     return row.open?.number === 0 ? { ...row, size: { blocks: row.open.end, bytes: row.open.bytes } } : row
@@ -26,7 +29,9 @@ export function withFacts (row: StreamRow, facts: StreamFacts | undefined, nodes
   }
 }
 
-/** Returns a stream's size: that of the facts, plus what was appended to the open segment since they were read. */
+/**
+ * Returns a stream's size: its size when the facts were read, plus what was appended to the open segment since then.
+ */
 function sizeOf ({ open: now }: StreamRow, { blocks, bytes, open: then }: StreamFacts): StreamSize {
   return now == null || now.number !== then?.number || now.end < then.end
     ? { blocks, bytes }

@@ -5,9 +5,9 @@ import type { Client } from '../../api/client.js'
 import type { Clock } from '../../base/clock.js'
 import type { CountedCopies } from './overview.js'
 
-/** the pause between two counts after a change of the cluster, in ms */
+/** the pause between two counts of the copies after a change of the cluster, in ms */
 const AFTER_CHANGE_MS = 2_000
-/** the pause between two counts while a stream is at risk, in ms */
+/** the pause between two counts while a stream lacks copies, or has an avoidable majority of them in one zone, in ms */
 const AT_RISK_MS = 5_000
 /** the pause between two counts otherwise, in ms */
 const CALM_MS = 60_000
@@ -38,7 +38,7 @@ export class CopyCounts {
 
     this.#last = { atMs: nowMs, outline }
     this.#isCounting = true
-    // without a count, the page shows the copies of the open segments, and the unreachable nodes
+    // If the count fails, the page falls back to showing the copies of the open segments, and the unreachable nodes.
     const counts = await this.#client.countCopies({ streams, signal }).catch(() => [])
     this.#isCounting = false
     this.byStream = new Map(counts.map(({ stream, copies, wanted, segments, shortSegments, zoneMajority }) => [

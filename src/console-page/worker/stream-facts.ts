@@ -10,12 +10,12 @@ const AGAIN_MS = 15_000
 const STREAMS_AT_ONCE = 64
 
 /**
- * Reads the facts of an open stream once per segment. They only change with a new segment, which every change of
- * settings, trim or compaction begins.
+ * Reads the facts of an open stream once per segment. That is enough, because every change of settings, trim or
+ * compaction begins a new segment.
  */
 export class FactReader {
   readonly #client: Client
-  /** by id: the segment that was open when the stream was read, and when that was */
+  /** by the stream's id: the number of the segment that was open when its facts were read, and when that was */
   readonly #known = new Map<string, { readonly number: number | undefined, readonly atMs: number }>()
 
   constructor (client: Client) {
@@ -50,7 +50,8 @@ export class FactReader {
     return {
       id,
       open,
-      // a first segment needs no further request, which matters with thousands of small streams
+      // In a stream's first segment, the reported end is already its size. That saves a request, which matters with
+      // thousands of small streams.
       ...open?.number === 0 ? { blocks: open.end, bytes: open.bytes } : await stream.size(signal, open),
       settings: open == null || open.number === 0
         ? stream.settings

@@ -11,12 +11,12 @@ import type { BlockRow, TableValues } from '../messages.js'
 import type { StreamBlock } from '../../client/read/block.js'
 
 /**
- * The size of the largest table that the page lists, for which it has to read the whole table. In a larger table, it
- * only finds single keys.
+ * The page lists a table only up to this size, because it has to read the whole table for that. In a larger table, it
+ * only looks up individual keys.
  */
 const TABLE_BYTES_MAX = 32 * 1024 * 1024
 const KEYS_MAX = 200_000
-/** number of keys that the page gets: the first ones */
+/** most keys that are sent to the page. These are the first keys in sorted order */
 const KEYS_SHOWN = 500
 /** how often the page gets an update, in ms */
 const UPDATE_MS = 1_000

@@ -8,7 +8,10 @@ import type { NodeConnector } from '../../client/ports.js'
 
 const VIEWING: readonly Right[] = ['describe', 'observe', 'find', 'read', 'audit']
 
-/** Returns a connector that rejects every call whose right allows more than viewing, whatever its key may do. */
+/**
+ * Returns a connector that rejects every call that needs more than a right to view, even if the client's key has that
+ * right.
+ */
 export function viewOnly (connector: NodeConnector): NodeConnector {
   return {
     ...connector,

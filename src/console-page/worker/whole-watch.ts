@@ -9,7 +9,9 @@ import type { StreamView } from '../messages.js'
 import type { Search } from '../view/address.js'
 import type { WatchOptions } from './stream-watch.js'
 
-/** most partitions whose blocks a page reads: each needs a follower, and keeps blocks in memory */
+/**
+ * most partitions whose blocks a page reads. Each partition needs a read that follows it, and keeps blocks in memory
+ */
 const PARTITIONS_READ_MAX = 64
 
 /** Watches a stream, or one of its partitions, until the signal aborts. @throws as `StreamWatch.run` does */

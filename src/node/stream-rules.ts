@@ -27,6 +27,6 @@ export interface StreamRules {
    * returned promise, which must not reject while the node runs.
    */
   beforeFence?(stream: StreamId, partitions: number): Promise<void>
-  /** Handles the appends that have `expectKey`. Other appends pass through no hook. */
+  /** Handles the appends that have a condition on keys (`expectKey`). Features aren't called for other appends. */
   appendIf?(owner: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult>
 }

@@ -7,7 +7,9 @@ import type { Storage } from '../../storage/segment-store.js'
 const CHECK_EVERY_MS = 5_000
 /** how long the disk may finish neither a check nor a sync, in ms */
 const HUNG_MS = 10_000
-/** That time is counted in steps of this length, so that a stall of the process doesn't count. */
+/**
+ * `HUNG_MS` is counted in timer steps of this length, in ms, so that a stall of the process counts as only one step.
+ */
 const STEP_MS = 250
 
 export interface DiskWatchOptions extends JobOptions {
@@ -17,7 +19,8 @@ export interface DiskWatchOptions extends JobOptions {
 
 /**
  * Checks every few seconds that the data directory can be written to, and logs when that changes. While the disk
- * doesn't answer at all, the node withdraws from replication: its heartbeats would keep it master.
+ * doesn't answer at all, the node withdraws from replication. Otherwise its heartbeats would keep it the master of
+ * segments that it can't write.
  */
 export class DiskWatch extends Job {
   readonly #options: DiskWatchOptions
@@ -45,7 +48,10 @@ export class DiskWatch extends Job {
     this.trouble = trouble
   }
 
-  /** Reports a disk that finishes nothing, until the returned function is called. One that still syncs is only slow. */
+  /**
+   * Watches the disk until the returned function is called, and reports it as hung if it finishes no sync for
+   * `HUNG_MS`. A disk that still finishes syncs is only slow.
+   */
   #watchForHang (): () => void {
     const { storage: { syncs }, clock, log, hub } = this.#options
     let syncedMs = syncs.lastMs

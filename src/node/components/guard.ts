@@ -9,7 +9,10 @@ export interface GuardOptions {
   readonly sealedSegments: Pick<SealedSegments, 'store'>
 }
 
-/** Creates the authorization check for calls to this node, which uses the stream of each call. */
+/**
+ * Creates the authorization check for calls to this node. It checks the caller's right on the stream that a call names,
+ * or on the stream of the segment that the call names.
+ */
 export function guardOf ({ access, clusterLevel, sealedSegments }: GuardOptions): Guard {
   const guard: Guard = async (caller, { right, stream, name, segment, what }) => {
     const of = segment == null ? stream : (await sealedSegments.store(segment)).header.stream

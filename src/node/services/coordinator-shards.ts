@@ -36,7 +36,10 @@ export class CoordinatorShards {
     this.#options = options
   }
 
-  /** Returns true if the peer is known as a shard of the producer's coordinator. Otherwise call `check`. */
+  /**
+   * Returns true if the peer is already known to be a shard of the coordinator that uses this producer id. If it
+   * returns false, call `check`, which looks the shards up.
+   */
   has (peer: string, producer: Uint8Array): boolean {
     const { shards, clock } = this.#options
     const stream = this.#streamOf(producer)

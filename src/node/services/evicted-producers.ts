@@ -33,18 +33,18 @@ import type { Frame, Height, ProducerEntry, StreamId, Timestamp } from '../../ch
 import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { LocalReaders } from './local-frames.js'
 
-/** A search ends once it has passed this many evicted producers. */
+/** A search for a producer gives up once it has checked this many evicted producers. */
 export const RECALLED_MAX = 262_144
 /**
  * The memory for cached ranges, in bytes, which is enough for two million producers. A range that was dropped is read
  * again when it is needed.
  */
 const CACHE_BYTES_MAX = 64 * 1024 * 1024
-/** what a range takes in the cache besides its producers */
+/** the bytes that a range takes in the cache besides its producers */
 const RANGE_BYTES = 512
-/** ranges that are read concurrently */
+/** most ranges of evicted producers that are read from streams concurrently */
 const READS_MAX = 2
-/** how long a producer should wait before it asks again, in ms */
+/** how long a producer should wait before it repeats an append for which a search is running, in ms */
 const BUSY_MS = 100
 
 export interface EvictedProducersOptions extends LocalReaders {
@@ -57,7 +57,10 @@ export interface EvictedProducersOptions extends LocalReaders {
 /** The part of a stream in which a producer may have written. */
 export type Reach = { readonly from: Height } | { readonly since: Timestamp }
 
-/** The result of a search. If neither field is set, the producer has no block within the reach. */
+/**
+ * The result of a search for a producer. If neither field is set, the producer has no block in the searched part of the
+ * stream.
+ */
 export interface Recalled {
   readonly last?: LastBlock
   /** The producer may have written before this time. That part of the stream is trimmed, or beyond `RECALLED_MAX`. */
@@ -88,12 +91,12 @@ export class SearchingError extends BusyError {
 
 export class EvictedProducers {
   readonly #options: EvictedProducersOptions
-  /** by the stream and the height at which each ends */
+  /** the cached ranges, by their stream and the height at which they end */
   readonly #ranges = new LRUCache<string, ProducerRange>({
     maxSize: CACHE_BYTES_MAX,
     sizeCalculation: ({ ids, numbers }) => RANGE_BYTES + ids.length + numbers.byteLength
   })
-  /** the streams that are being read */
+  /** the running search of each stream whose ranges are being read */
   readonly #searches = new Map<StreamId, Promise<void>>()
   readonly #reads = new PQueue({ concurrency: READS_MAX })
   readonly #stopping = new AbortController()
@@ -163,7 +166,7 @@ export class EvictedProducers {
     return {}
   }
 
-  /** Returns true if some block below this height is within the reach. */
+  /** Returns true if any block below the height `to` is in the part of the stream that has to be searched. */
   #isWithin (reach: Reach, stream: StreamId, to: Height): boolean {
     return 'from' in reach ? to > reach.from : to > 0 && this.#timeBelow(stream, to) >= reach.since
   }
@@ -176,8 +179,8 @@ export class EvictedProducers {
   }
 
   /**
-   * Returns the height from which on a table lists every producer that has written. That is 0 if the table is too small
-   * to have evicted any producer.
+   * Returns the height from which a table of producers is complete, so that it lists every producer that has written
+   * since then. That is 0 if the table has too few entries to have evicted any producer.
    */
   #completeFrom (stream: StreamId, table: readonly ProducerEntry[]): Height {
     const limitMin = producersLimit(this.#options.segments.capacityMin(stream), PRODUCERS_PER_BLOCK)

@@ -11,8 +11,8 @@ import type { Pressure } from '../../base/pressure.js'
 import type { Frame, StreamId } from '../../chain/index.js'
 
 /**
- * The longest turn, in ms. An append that takes longer probably waits for something other than CPU time, so the next
- * frame needn't wait for it.
+ * The longest time that the next large frame waits for the previous frame's acknowledgement, in ms. An append that
+ * takes longer probably waits for something other than CPU time, so the next frame needn't wait for it.
  */
 const TURN_MS_MAX = 500
 

@@ -17,7 +17,7 @@ const FOLLOW_WAIT_MS = 60_000
 export interface LocalReaders {
   /** the node's own client */
   readonly client: CoreClient
-  /** `read` reads from this node's own disk, or from its cold store */
+  /** `read` reads from this node's own disk, or from the archive */
   readonly services: { readonly read: Pick<NodeReadService, 'read'> }
 }
 
@@ -27,7 +27,11 @@ export interface LocalFramesOptions {
   readonly until?: Height
   /** the peer whose permissions and read quota apply @default the node reads for itself */
   readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count' | 'over'> }
-  /** whether local data is yielded in the field `stored`, which avoids an object for each frame @default false */
+  /**
+   * whether data from this node's disk is yielded as it is stored, in the field `stored`. That avoids creating an
+   * object for each frame
+   * @default false
+   */
   readonly asStored?: boolean
   /** as for `NodeReadService.read` */
   readonly archiveWaitMs?: number | undefined
@@ -132,7 +136,7 @@ export function heightAfter (frame: Frame): Height {
     : frame.end
 }
 
-/** Returns the frame. @throws {ProtocolError} unless it follows the last one */
+/** Returns the frame. @throws {ProtocolError} unless it continues the hash chain of the frame `last` */
 function checkFollows (last: Frame | undefined, frame: Frame): Frame {
   const reason = last == null ? undefined : follows(frame, heightAfter(last), last.lastHash, last.timestamp)
   if (reason != null) {

@@ -6,7 +6,10 @@ import type { SegmentId } from '../../chain/index.js'
 import type { Readable } from '../../actors/sealed/readable.js'
 import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
 
-/** how long a reader waits at a shard that doesn't know the segment's end, in ms. Another shard may know the end */
+/**
+ * how long a read waits at a shard that doesn't know how far the segment is committed, in ms. The wait is short,
+ * because another shard may know that
+ */
 const UNKNOWN_WAIT_MS = 1_000
 
 /** Decides what a read does once it has sent all committed blocks: report the tail, wait for more blocks, or end. */
@@ -41,7 +44,8 @@ export class TailWait {
    */
   next ({ commitEnd, endKnown, current }: Readable): ReadEvent | number {
     const nowMs = this.#clock.nowMs()
-    // A majority has confirmed the end for a fresh read, and the end stays confirmed for the rest of that read.
+    // A fresh read needn't wait here, because a majority has already confirmed the end for it, and the end stays
+    // confirmed for the rest of that read.
     if (!endKnown && !this.#isFresh) {
       this.#unknownUntilMs ??= nowMs + UNKNOWN_WAIT_MS
       const untilMs = Math.min(this.#deadlineMs, this.#unknownUntilMs)
@@ -67,8 +71,8 @@ export class TailWait {
 }
 
 /**
- * Resolves on a change, at the timeout, or when one of the signals aborts. Removes all listeners, because many readers
- * come and go on an idle stream.
+ * Resolves when the segment changes, at the timeout, or when one of the signals aborts. It then removes all its
+ * listeners, which would otherwise pile up, because many readers come and go on an idle stream.
  */
 export async function untilChanged (
   clock: Clock,

@@ -8,7 +8,7 @@ import type { DescribedSegment, Signer, StreamId, VerifySignature } from '../../
 import type { SettingsChange } from './field-types.js'
 
 const DOMAIN = fromText('catenary/request/1')
-/** most bytes of a signed request: a segment keeps only so much space for its seal */
+/** most bytes of a signed request. The request is stored in a seal, for which a segment reserves only limited space */
 const SIGNED_BYTES_MAX = 512
 
 /**
@@ -25,7 +25,12 @@ export async function signRequest (
   return SignedRequest.encode({ request, signature: await signer.sign(concat([DOMAIN, idToHash(stream), request])) })
 }
 
-/** @throws {InvalidArgumentError} unless its author has signed it for this stream; `ProtocolError` if it is invalid */
+/**
+ * Decodes a signed request, and verifies its signature.
+ *
+ * @throws {InvalidArgumentError} unless its author has signed it for this stream; `ProtocolError` if it can't be
+ * decoded
+ */
 export async function readRequest (
   bytes: Uint8Array,
   stream: StreamId,
@@ -43,7 +48,10 @@ export async function readRequest (
   return read
 }
 
-/** Returns the right that a change of settings needs. Retention and compaction determine what is deleted. */
+/**
+ * Returns the right that a change of settings needs. A change of retention or compaction needs `trim`, because these
+ * settings make the nodes delete data.
+ */
 export function rightToChange ({ retention, compact }: SettingsChange): 'alter' | 'trim' {
   return retention == null && compact == null ? 'alter' : 'trim'
 }

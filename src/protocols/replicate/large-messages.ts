@@ -11,7 +11,10 @@ import type { InboundMessage } from '../../replication/types.js'
 import type { Channel, Pieces } from '../wire/channel.js'
 
 export const MESSAGE_PART_BYTES = 256 * 1024
-/** most bytes of parts in flight. This limits how long any other message on the link has to wait behind them */
+/**
+ * most bytes of large messages' parts that are in flight. This limits how long any other message on the link has to
+ * wait behind them
+ */
 export const PARTS_WINDOW_BYTES = 1024 * 1024
 /**
  * most bytes that wait to be sent. Further messages are dropped, which the replication core treats like a loss on the
@@ -24,7 +27,10 @@ const PART_FIELD = 18
 export class LargeMessages {
   readonly #channel: Channel
   readonly #peerId: string
-  /** when the other side last granted credit, or when a message was queued while none was in flight */
+  /**
+   * when the other side last confirmed received bytes by granting credit, or when a message was queued while none was
+   * in flight
+   */
   #progressMs = 0
   readonly #window = new SendWindow(PARTS_WINDOW_BYTES)
   readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
@@ -33,7 +39,10 @@ export class LargeMessages {
   /** all bytes that were ever queued. `#grantedBytes` is how many of them the other side has handled */
   #totalBytes = 0
   #grantedBytes = 0
-  /** for each segment with a message in flight: the value of `#totalBytes` after its last message */
+  /**
+   * for each segment with a message in flight: the value of `#totalBytes` after its last message. The message is
+   * delivered once `#grantedBytes` reaches that value
+   */
   readonly #ends = new Map<SegmentId, number>()
   #receiving = Promise.resolve()
   #receivedBytes = 0

@@ -9,14 +9,14 @@
 const USUAL_GAP_MS = 150
 /** the upper limit of the expected gap between two messages, in ms, however late a node is */
 const GAP_MS_MAX = 2_500
-/** A node may be silent for this many times its longest recent gap. */
+/** Another node may be silent for this many times the longest recent gap between its messages. */
 const GAPS_TOLERATED = 4
 /**
  * One late message increases the expected gap by at most this factor. A single outage says little about the future,
  * whereas overload causes many late messages.
  */
 const GROWTH_MAX = 3
-/** The gap shrinks by this factor with each heartbeat, which halves it in seven seconds. */
+/** The expected gap between messages shrinks by this factor with each heartbeat, which halves it in seven seconds. */
 const DECAY = 0.99
 /**
  * Each open shard beyond this number lengthens the expected gap, because garbage collections and periodic checks stall
@@ -34,7 +34,10 @@ const OVERLOADED_GAP_MS = 1_000
 export class Patience {
   #gapMs = USUAL_GAP_MS
 
-  /** how long the node counts as alive after its last message, before any timeout begins, in ms; 0 if it is punctual */
+  /**
+   * how long the other node counts as alive after its last message before any timeout begins, in ms. It is 0 if that
+   * node's messages have been punctual
+   */
   get graceMs (): number {
     return GAPS_TOLERATED * (this.#gapMs - USUAL_GAP_MS)
   }

@@ -21,7 +21,7 @@ export interface SegmentMarksOptions {
 
 export class SegmentMarks {
   readonly #options: SegmentMarksOptions
-  /** the marks that aren't written yet */
+  /** for each segment, the height below which it is synced (its mark), if that isn't written to the database yet */
   readonly #synced = new Map<SegmentId, Height>()
   /** the committed heights that aren't written yet */
   readonly #decided = new Map<SegmentId, Height>()
@@ -47,7 +47,7 @@ export class SegmentMarks {
       await this.#writing.then(async () => await this.#options.state.decided(segment))
   }
 
-  /** Lowers a mark durably, if it is above `end`. */
+  /** Lowers a segment's synced height (its mark) to `end` if it is higher, and writes that to disk. */
   async lower (segment: SegmentId, end: Height): Promise<void> {
     const { state } = this.#options
     const waiting = this.#synced.get(segment)
@@ -61,14 +61,17 @@ export class SegmentMarks {
     }
   }
 
-  /** Records where a segment is sealed, which replaces both of its heights. */
+  /** Records where a segment is sealed. That replaces the segment's synced height and its committed height. */
   async putSeal (place: SealPlace): Promise<void> {
     this.forget(place.segment)
     await this.#writing // An earlier write of the mark must not arrive after the seal.
     await this.#options.state.putSeal(place)
   }
 
-  /** Makes later writes wait for a write that the caller has begun, and that includes a mark. */
+  /**
+   * Makes later writes wait for a database write that the caller has begun, and that includes a segment's synced
+   * height.
+   */
   follow (writing: Promise<void>): void {
     this.#writing = Promise.allSettled([this.#writing, writing]).then(() => {})
   }
@@ -110,7 +113,8 @@ export class SegmentMarks {
     const { state, durableEndOf } = this.#options
     const marks = new Map<SegmentId, Height>()
     for (const [segment, end] of this.#synced) {
-      // Blocks may have been cut since they were synced. That never happens to committed blocks.
+      // The log may have been truncated since it was synced, so the mark is limited to what is on disk now. The
+      // committed heights need no such limit, because committed blocks are never truncated.
       marks.set(segment, Math.min(end, durableEndOf(segment) ?? end))
     }
     const writing = state.putMarks(marks, this.#decided, false)

@@ -1,8 +1,8 @@
 /**
  * The file of a packed segment (`docs/reference/formats.md`): the header of a data file, the parts, and an ending that
- * replaces the index. A part is a pack, or a frame that doesn't get smaller. The ending has the token table, the upper
- * rows of the hash tree, and a directory of all of these. The ending is computed from the parts alone, so it can be
- * rebuilt if it is damaged.
+ * replaces the index. A part is a pack, or a frame that compression doesn't make smaller. The ending has the token
+ * table, the upper rows of the hash tree, and a directory of all of these. The ending is computed from the parts alone,
+ * so it can be rebuilt if it is damaged.
  */
 import { crc32c } from '../../base/crc32c.js'
 import {
@@ -44,7 +44,7 @@ import type { SealPlace, SegmentHeader } from '../segment-store.js'
 export const MERGED_BYTES = 256 * 1024
 /** `CTNK` */
 const MAGIC = 0x4b4e5443
-/** the number of parts, the checksum of the directory, and the magic */
+/** the size of the file's last fields: the number of parts, the checksum of the directory, and the magic number */
 const TRAILER_BYTES = 12
 /**
  * Each row of the directory has a length and a checksum. The row of a part is longer, because it also describes the
@@ -125,8 +125,8 @@ export function framesIn (stored: Pack | Frame): Uint8Array {
 
 /**
  * Merges consecutive frames into packs. Frames that fit a Kafka batch never share a pack with frames that don't. Frames
- * stay unpacked if a pack wouldn't be smaller. A seal always stays unpacked, because Kafka's Fetch reads from it where
- * the next segment begins.
+ * stay unpacked if a pack wouldn't be smaller. A seal always stays unpacked, because the Kafka gateway reads the seal
+ * during a Fetch, to find the height at which the next segment begins.
  */
 export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, codec: Codec): Array<Pack | Frame> {
   const formOf = (frame: Frame) => frame.kind === BlockKind.seal ? 'seal' : fitsBatch(frame)
@@ -151,9 +151,9 @@ export function toParts (bytes: Uint8Array, { content = 'bytes' }: Settings, cod
 }
 
 /**
- * Returns the bytes of a part without the data at the heights in `ranges`, which must be ascending. If the part has no
- * such data, these are its own bytes. A new pack doesn't store the seed of a frame with an erased block, because the
- * seed would reveal that block's salt.
+ * Returns the bytes of a part, with the data of the blocks at the heights in `ranges` erased. The ranges must be
+ * ascending. If the part has no such data, its bytes are returned unchanged. A new pack doesn't store the seed of a
+ * frame with an erased block, because the seed would reveal that block's salt.
  */
 export function partWithoutData (part: Pack | Frame, settings: Settings, ranges: readonly HeightRange[]): Uint8Array {
   const isCompanion = kindOf(settings.name).holds === 'survivors'
@@ -172,8 +172,8 @@ export function bytesOfParts (parts: ReadonlyArray<Pack | Frame>): Uint8Array {
 }
 
 /**
- * Yields the parts of a file up to the seal, without the directory. Checks the checksums of packs and the structure of
- * frames, not their hashes. Each part is a read of its own, so that other work continues.
+ * Yields the parts of a file up to the seal, without using the file's directory. Checks the checksums of packs and the
+ * structure of frames, but not their hashes. Each part is read separately, so that other work can run in between.
  *
  * @throws {CorruptSegmentError} where the next part is invalid or missing; the disk's errors
  */
@@ -230,8 +230,8 @@ export function checkSeal (path: string, found: Pick<SealPlace, 'lastHash'>, { l
 }
 
 /**
- * Returns how many consecutive parts form one chunk of the token table, which can only tell `TOKEN_CHUNKS_MAX` chunks
- * apart.
+ * Returns how many consecutive parts form one chunk of the token table. Parts have to be grouped if there are many,
+ * because the table can only distinguish `TOKEN_CHUNKS_MAX` chunks.
  */
 export function partsPerChunk (parts: readonly Part[]): number {
   return Math.ceil(parts.length / TOKEN_CHUNKS_MAX)

@@ -1,7 +1,7 @@
 /**
- * Reads the file of a packed segment. It has no maps: parts are read with positioned reads, checked against the
- * directory, and unpacked into a cache that all segments share. The offsets and lengths that it reports are those of
- * the unpacked data file, which the packed file has replaced.
+ * Reads the file of a packed segment. The file isn't memory-mapped: parts are read with positioned reads, checked
+ * against the file's directory, and unpacked into a cache that all segments share. The offsets and lengths that this
+ * class reports are those of the unpacked data file, which the packed file has replaced.
  *
  * An erasure may replace the file at any time, by a file with other offsets. So after a failed read, the directory is
  * loaded again. If the directory has changed, the read is repeated.
@@ -90,7 +90,8 @@ export class PackedSegment {
     }
     const place = known ?? await rebuild(context, path, header)
     const packed = new PackedSegment(context, files, header, place)
-    // An erasure may replace the file during the first attempt.
+    // The directory is read twice before it counts as damaged, because an erasure may replace the file during the first
+    // attempt.
     if (!packed.reload() && !packed.reload()) {
       await packed.#rebuild()
     }
@@ -222,7 +223,7 @@ export class PackedSegment {
     return tree.path(index, count)!
   }
 
-  /** Like the method of `SegmentStore`. @param stale - returns true once the file may have been replaced */
+  /** Like `SegmentStore.verify`. @param stale - returns true once the file may have been replaced */
   async *verify (file: ReadableFile, stale: () => boolean): AsyncGenerator<Verified, void, undefined> {
     const { descriptorBytes } = await readSegmentHeader(file)
     if (!bytesEqual(descriptorBytes, this.#header.descriptorBytes)) {

@@ -12,7 +12,7 @@ import type { Clock } from '../../base/clock.js'
 import type { Frame, Height } from '../../chain/index.js'
 
 const ENTRY_BYTES = 3
-/** An entry has this many bits of the hash, and as many for its chunk. */
+/** An entry has this many bits of the block's hash, and as many bits for the number of its chunk. */
 const FIELD_BITS = 12
 export const TOKEN_CHUNKS_MAX = 2 ** FIELD_BITS
 /**
@@ -22,9 +22,9 @@ export const TOKEN_CHUNKS_MAX = 2 ** FIELD_BITS
 const PAGE_ENTRIES = 4096
 const BUCKET_BITS = 6
 const BUCKETS = 2 ** BUCKET_BITS
-/** A page begins with the number of its entries up to the end of each bucket. */
+/** A page begins with a header that has a count for each bucket: the number of entries up to the end of that bucket. */
 const PAGE_HEADER_BYTES = 4 * BUCKETS
-/** Other work gets a turn after this many entries, which take a few milliseconds. */
+/** While a table is built, other work gets a turn after this many entries, which take a few milliseconds. */
 const ENTRIES_PER_TURN = 2 ** 18
 
 /** The first word of each block's hash, and the number of its chunk. */

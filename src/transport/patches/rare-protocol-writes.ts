@@ -3,13 +3,13 @@ import type { Clock } from '../../base/clock.js'
 import type { Peer, PeerStore } from '@libp2p/interface'
 
 /**
- * How long the same protocol of a peer isn't written again, in ms. An occasional write keeps the peer's record from
- * expiring.
+ * How long a repeated write of the same protocol to a peer's record is skipped, in ms. The write is still made
+ * occasionally, because it keeps the record from expiring.
  */
 const REWRITE_MS = 60_000
 
 /**
- * Keeps libp2p from writing a peer's record to its database for each new stream
+ * Keeps libp2p from writing a peer's record to its database for each new libp2p stream
  * (findings/libp2p-writes-for-each-stream.sh). No option of libp2p prevents that write.
  *
  * Both ends of a stream wait for the write, under one lock per peer. So an overloaded node would open only one stream

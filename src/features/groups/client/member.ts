@@ -268,9 +268,7 @@ export class Member implements Holder {
         if (taken.length >= most || this.#hasEnded || this.nowMs() >= untilMs) {
           return taken
         }
-        if (!await this.#waitForChange(untilMs, taken.length === 0 ? signal : undefined)) {
-          return taken
-        }
+        await this.#waitForChange(untilMs, taken.length === 0 ? signal : undefined)
       }
     } finally {
       this.#waiting--
@@ -493,11 +491,11 @@ export class Member implements Holder {
   }
 
   /**
-   * Waits until something changes or `untilMs` is reached, and returns true.
+   * Waits until something changes or `untilMs` is reached.
    *
    * @throws if the member ends or the signal aborts
    */
-  async #waitForChange (untilMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+  async #waitForChange (untilMs: number, signal: AbortSignal | undefined): Promise<void> {
     const { clock } = this.#options.context.options
     this.#news ??= Promise.withResolvers()
     const news = this.#news
@@ -505,7 +503,6 @@ export class Member implements Holder {
     const either = new AnySignal(this.#ending.signal, signal)
     try {
       await unlessAborted(news.promise, either.signal)
-      return true
     } finally {
       disarm()
       either.release()

@@ -31,7 +31,7 @@ export interface LeaseReadingOptions {
     last?: ReadBatch
   ) => AsyncIterable<ReadBatch>
   /** Resolves when the member may have new leases, or memory for more blocks. */
-  readonly waitForChange: () => Promise<unknown>
+  readonly waitForChange: () => Promise<void>
   /** Wakes the callers that wait for blocks. */
   readonly notify: () => void
   /** Returns all undelivered blocks to the group. */

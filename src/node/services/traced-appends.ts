@@ -7,7 +7,20 @@ export function tracedAppends (
   service: NodeAppendService
 ): Pick<NodeAppendService, 'checkHead' | 'append' | 'place'> {
   return tracer == null ? service : {
-    checkHead: (request, peer) => service.checkHead(request, peer),
+    checkHead (request, peer) {
+      // A pack that is refused here never reaches `append`, so it gets its span here.
+      const refuse = (err: unknown): never => {
+        if (request.traceparent != null) {
+          tracer.begin('commit', { 'catenary.stream': request.stream }, request.traceparent)?.end(err)
+        }
+        throw err
+      }
+      try {
+        return service.checkHead(request, peer)?.catch(refuse)
+      } catch (err) {
+        return refuse(err)
+      }
+    },
     place: async (request, peer) => await service.place(request, peer),
     async append (request, peer) {
       const { traceparent, stream } = request

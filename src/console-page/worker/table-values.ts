@@ -57,8 +57,8 @@ async function listValues (
   const update = (): void => {
     if (isReady && hasChanged) {
       hasChanged = false
-      const sorted = [...rows].sort(([a], [b]) => a < b ? -1 : 1)
-      send({ keys: rows.size, rows: sorted.slice(0, KEYS_SHOWN).map(([, row]) => row) })
+      const shownKeys = [...rows.keys()].sort().slice(0, KEYS_SHOWN)
+      send({ keys: rows.size, rows: shownKeys.map(key => rows.get(key)!) })
     }
   }
   const stop = systemClock.every(UPDATE_MS, update)

@@ -14,7 +14,7 @@ import { listRemoved, listStreams } from '../output/stream-list.js'
 import { formatRetention } from '../options/retention.js'
 import { formatCount, formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
-import { UnfinishedError } from '../output/unfinished-error.js'
+import { AdvisedError } from '../output/unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { eraseCommand } from './erase.js'
 import { erasuresCommand } from './erasures.js'
@@ -137,8 +137,7 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
       run: ({ stream: name }) => async ({ client, terminal, output }) => {
         const stream = await client.undeleteStream(name, { signal: terminal.interrupt }).catch((err: unknown) => {
           if (err instanceof StreamNotFoundError) {
-            const advice = 'to list the streams that can be undeleted: catenary stream list --removed'
-            throw new UnfinishedError(err, [advice], {})
+            throw new AdvisedError(err, 'to list the streams that can be undeleted: catenary stream list --removed')
           }
           if (err instanceof StreamUnavailableError) {
             output.note(

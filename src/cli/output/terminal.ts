@@ -1,7 +1,7 @@
 import { CatenaryError, StreamNotFoundError } from '../../base/errors.js'
 import { withNodeNames } from '../../base/node-names.js'
 import { onOneLine, withVisibleControls } from '../../base/visible.js'
-import { UnfinishedError } from './unfinished-error.js'
+import { AdvisedError, UnfinishedError } from './unfinished-error.js'
 import { UsageError } from '../syntax/usage-error.js'
 import type { Readable, Writable } from 'node:stream'
 import type { NameOfNode } from '../../base/node-names.js'
@@ -122,9 +122,10 @@ export class Output {
   error (err: unknown): void {
     const { lines, facts, cause } = err instanceof UnfinishedError ? err : { lines: [], facts: {}, cause: err }
     const { name, code, retryable, message } = describeError(cause)
-    const advice = lines.length > 0 ? lines : adviceOn(cause)
+    const advice = err instanceof AdvisedError ? [] : adviceOn(cause)
     this.say({ error: name, code, retryable, message, ...facts }, [
       `catenary: ${name}: ${withoutName(message, name)}`,
+      ...lines,
       ...advice
     ], 'error')
   }

@@ -12,3 +12,10 @@ export class UnfinishedError extends Error {
     this.facts = facts
   }
 }
+
+/** A failure for which the command has better advice than the usual one for its cause. */
+export class AdvisedError extends UnfinishedError {
+  constructor (cause: unknown, advice: string) {
+    super(cause, [advice], {})
+  }
+}

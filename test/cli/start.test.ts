@@ -114,7 +114,7 @@ describe('what is quick to start', () => {
     const code = ['src/bin/catenary.js', 'src/web/client.js', 'src/web/chain.js', 'src/web/archive.js'].map(read)
     const parts = new Set<string>()
     for (const text of code) {
-      for (const [part] of text.matchAll(/part-\w+\.js/g)) {
+      for (const [part] of text.matchAll(/part-[A-Z0-9]{8}\.js/g)) {
         if (!parts.has(part)) {
           parts.add(part)
           code.push(read(`src/bin/${part}`))

@@ -32,18 +32,21 @@ export class Login {
   readonly #onCode: (code: string) => void
   /** when each unused code expires */
   readonly #codes = new Map<string, number>()
-  /** the last code that was printed for the user */
+  /** the last sign-in code that was printed for the user */
   #told = ''
   #file: { readonly folder: string, readonly origin: string, readonly stopTimer: () => void } | undefined
   #writing: Promise<void> = Promise.resolve()
 
-  /** @param onCode - shows the user a code to type */
+  /** @param onCode - shows the user a sign-in code to type into the browser */
   constructor (clock: Clock, onCode: (code: string) => void) {
     this.#clock = clock
     this.#onCode = onCode
   }
 
-  /** Creates the file that signs a browser in, and keeps a valid code in it. Returns its URL. */
+  /**
+   * Creates a file that signs in the browser that opens it, and keeps a valid sign-in code in that file. Returns the
+   * file's URL.
+   */
   async start (origin: string): Promise<string> {
     const folder = await mkdtemp(join(tmpdir(), 'catenary-console-'))
     const stopTimer = this.#clock.every(CODE_MS / 2, () => {
@@ -65,14 +68,14 @@ export class Login {
     }
   }
 
-  /** Returns true if the request has the cookie. */
+  /** Returns true if the request has the cookie of a signed-in browser. */
   admits ({ headers: { cookie = '' } }: IncomingMessage): boolean {
     return cookie.split(/; */).some(each => digestOf(each) === digestOf(`${COOKIE}=${this.#secret}`))
   }
 
   /**
-   * Answers a request without the cookie. Sets the cookie if the request has a valid code, and otherwise asks for a
-   * code.
+   * Answers a request from a browser that isn't signed in. If the request has a valid sign-in code, the response sets
+   * the cookie. Otherwise, the response is a page that asks for such a code.
    */
   async answer (request: IncomingMessage, response: ServerResponse): Promise<void> {
     const isPost = request.method === 'POST'
@@ -86,8 +89,8 @@ export class Login {
       this.#codes.delete(code)
       await this.#renew()
       response.setHeader('set-cookie', `${COOKIE}=${this.#secret}; Path=${this.path}; HttpOnly; SameSite=Strict`)
-      // The page navigates instead of a redirect. A redirect would belong to the navigation that the local file has
-      // started, and browsers omit the cookie from such requests.
+      // The response is a page that navigates to the console, and not an HTTP redirect. A redirect would be part of the
+      // navigation that the local sign-in file has started, and browsers omit the cookie from such requests.
       response.end(pageWith(`<meta http-equiv="refresh" content="0; url=${this.path}">`))
       return
     }

@@ -8,7 +8,7 @@ import type { CoreClient } from '../../client/core-client.js'
 import type { HttpAddress } from '../../observe/http-address.js'
 
 export interface NodeConsoleOptions extends HttpAddress {
-  /** host names under which the page may be opened, for example behind a proxy, besides IP addresses */
+  /** the host names under which the page may be opened, for example behind a proxy. IP addresses are always allowed */
   readonly names: readonly string[]
   /** address of a dashboard that the page links to */
   readonly dashboard?: string | undefined

@@ -14,17 +14,20 @@ import type { Clock } from '../../base/clock.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 
 /**
- * The most pipes that may be open. A pipe connects one WebSocket of the page to the port of one node. A page needs one
- * pipe for each node. Beyond this limit, the address with the most pipes loses its oldest pipe.
+ * The maximum number of pipes that may be open. A pipe connects one WebSocket of the page to the port of one node. A
+ * page needs one pipe for each node. Beyond this limit, the IP address with the most pipes loses its oldest pipe.
  */
 export const PIPES_MAX = 256
 /**
- * The most pipes that one IP address may open per second. The nodes can't apply this limit, because to them all pipes
- * come from this machine.
+ * The maximum number of pipes that one IP address may open per second. The nodes can't apply this limit, because to
+ * them all pipes come from this machine.
  */
 const PIPES_PER_SECOND = 50
 const CONNECT_TIMEOUT_MS = 3_000
-/** the most bytes of a WebSocket message, into which the page's libp2p packs several smaller messages of its own */
+/**
+ * The maximum number of bytes of a WebSocket message, into which the page's libp2p packs several smaller messages of
+ * its own.
+ */
 const MESSAGE_BYTES_MAX = 16 * 1024 * 1024
 
 export class Pipes {

@@ -26,12 +26,13 @@ export interface ConsoleOptions {
   /** address of a dashboard that the page links to */
   readonly dashboard?: string | undefined
   /**
-   * If true, browsers need no code, and the page gets none of the user's permissions. This is meant for open clusters.
+   * If true, browsers need no sign-in code, and the page gets none of the user's permissions. This is meant for open
+   * clusters.
    *
    * @default false
    */
   readonly isPublic?: boolean | undefined
-  /** shows the user a code to type into a browser that asks for a code */
+  /** shows the user a sign-in code, when a browser has asked the user to type one */
   readonly onCode?: (code: string) => void
   readonly clock?: Clock
 }

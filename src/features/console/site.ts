@@ -24,7 +24,7 @@ import type { Login } from './login.js'
 
 /** What the page needs to connect, as JSON. */
 export interface ConsoleSession {
-  /** position of the cluster's catalog, which identifies the cluster */
+  /** a segment of the cluster's catalog, by which the page recognizes the cluster */
   readonly catalog: CatalogPlace
   readonly peers: readonly PeerAddresses[]
   /**
@@ -37,15 +37,15 @@ export interface ConsoleSession {
 }
 
 export interface SiteOptions {
-  /** decides which browsers may use the site @default all */
+  /** decides which browsers may use the site @default all browsers may */
   readonly login?: Login | undefined
   /** host names under which the page may be opened, besides `localhost` and IP addresses */
   readonly names: readonly string[]
   /** the only nodes that the page can connect to */
   readonly nodes: () => readonly PeerAddresses[]
-  /** @param holder - peer id of the page's key */
+  /** Returns what the page needs to connect. @param holder - the peer id of the page's key */
   readonly session: (holder: string) => Promise<ConsoleSession>
-  /** directory with a page of the user's own @default the console's */
+  /** a directory with the user's own page, which is served instead of the console @default the console's directory */
   readonly page?: string | undefined
 }
 
@@ -55,7 +55,7 @@ interface ServedFile {
   zipped: Promise<Uint8Array> | undefined
 }
 
-/** the most HTTP connections that the server keeps open, not counting WebSockets. One browser opens six */
+/** the maximum number of HTTP connections that the server keeps open, not counting WebSockets. One browser opens six */
 export const HTTP_CONNECTIONS_MAX = 1_024
 /** how long a new connection may stay silent, in ms. Browsers may connect a few seconds before their first request */
 const FIRST_BYTE_TIMEOUT_MS = 10_000
@@ -97,8 +97,8 @@ export class ConsoleSite {
   readonly #server: Server
   readonly #pipes: Pipes
   /**
-   * Closes idle connections. A request doesn't exempt its connection from this, because anyone can send a request. It
-   * only restarts the connection's timeout.
+   * Closes idle connections. A request doesn't exempt its connection from this, because anyone can send a request. A
+   * request only restarts the connection's timeout.
    */
   readonly #silent = new SilentConnections({
     most: HTTP_CONNECTIONS_MAX,
@@ -184,8 +184,8 @@ export class ConsoleSite {
     const path = this.#pathIn(request)
     const file = path == null ? undefined : (await this.#files)?.get(path.pathname || 'index.html')
     const { login } = this.#options
-    // Only a request for a page starts a login. A browser that is still open from an earlier run may request other
-    // files, and that shouldn't print a code.
+    // Only a request for a page starts a login. A browser that is still open from an earlier run of this server may
+    // request other files. Such a request shouldn't make the server print a new sign-in code in the user's terminal.
     if (login != null && path == null && request.url?.split('?')[0]?.endsWith('/') === true) {
       await login.answer(request, response)
     } else if (path == null) {
@@ -212,7 +212,7 @@ export class ConsoleSite {
 
   /**
    * Returns the part of a request's URL after the page's path. Returns undefined if the request is for another path, or
-   * lacks the cookie.
+   * lacks the cookie of a signed-in browser.
    */
   #pathIn (
     request: IncomingMessage

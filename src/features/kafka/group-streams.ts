@@ -10,7 +10,10 @@ import type { Partition } from '../../client/partition.js'
 /** the number of streams. The hash of a group's name selects the stream that stores the group */
 const STREAMS = 16
 const SEGMENT_BYTES = 8 * 1024 * 1024
-/** The retention of each stream. It exceeds what a new coordinator has to read to load the state of the groups. */
+/**
+ * The retention of each stream, in bytes. It exceeds what a new coordinator has to read to load the state of the
+ * groups.
+ */
 const KEPT_BYTES = 64 * 1024 * 1024
 
 export const GROUP_STREAMS: readonly string[] = Array.from(

@@ -1,4 +1,4 @@
-/** What the gateway uses of its node. */
+/** The parts of a node that the Kafka gateway uses. */
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
@@ -82,7 +82,12 @@ export interface GatewayRuntime {
     readonly transaction: {
       /** Returns the stream of the coordinator with this number, and creates it if necessary. */
       findCoordinator(number: number): Promise<StreamId>,
-      /** @throws {NotMasterError} if another node has the coordinator; {@link BusyError} while it is loading */
+      /**
+       * Returns the transaction coordinator whose state is in a stream.
+       *
+       * @throws {NotMasterError} if another node runs the coordinator; {@link BusyError} while the coordinator is
+       * loading
+       */
       coordinator(stream: StreamId, peer: string): Promise<Coordinating>,
       /** commits the offsets of a transaction in one of Kafka's groups. The gateway sets this function */
       offsetsCommitter: ((request: CommitOffsetsRequest) => Promise<void>) | undefined
@@ -98,7 +103,10 @@ export interface GatewayRuntime {
     readonly read: {
       /** @param archiveWaitMs - how long to wait for the archive, before `ArchiveSlowError` */
       read(request: ReadRequest, peer: string, signal: AbortSignal, archiveWaitMs?: number): AsyncIterable<ReadEvent>,
-      /** Returns the last frames of a stream if that needs no waiting. The caller has checked the peer's permission. */
+      /**
+       * Returns the last frames of a stream, or undefined if they can't be read without waiting. The caller has checked
+       * the peer's permission.
+       */
       readTail(
         stream: StreamId,
         range: { readonly from: Height, readonly to: Height, readonly bytesMax: number },

@@ -40,7 +40,10 @@ function obstacleToArchiving (hasArchive: boolean, hasKeyIndex: boolean): string
   return undefined
 }
 
-/** Returns the archive configs of a new topic that differ from the defaults, and so need a command in the catalog. */
+/**
+ * Returns the names of a new topic's archive configs that differ from the defaults. Setting these configs takes a
+ * command in the catalog.
+ */
 export function nonDefaultArchiveConfigs (configs: Configs): string[] {
   return ARCHIVE_CONFIGS.filter(name => !['true', `${DEFAULT}`].includes(configs.get(name)?.toLowerCase() ?? 'true'))
 }

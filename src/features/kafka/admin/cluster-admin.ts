@@ -83,7 +83,8 @@ export class ClusterAdmin {
     const { access, catalog } = this.#runtime
     const { peer } = session
     const unseen = distinctPartitions<number>(index => index)
-    // If a request is for all topics, Kafka leaves out the partitions that need no election.
+    // If a request is for all topics, Kafka leaves out the partitions that need no election. No election is ever held
+    // here, so each topic is listed without partitions.
     const asked = topicPartitions ?? allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream }))
       .map(({ name }) => ({ topic: name, partitions: [] }))
     const replicaElectionResults = await Promise.all(asked.map(async ({ topic, partitions }) => ({

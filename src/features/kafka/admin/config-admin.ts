@@ -279,14 +279,14 @@ export class ConfigAdmin {
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))
     const { retention, segmentBytes, compact, compression } = settingsFor(configs)
-    // A stream's limit for the size of blocks can never be lowered again. So that limit is only raised if the new
-    // `max.message.bytes` exceeds it.
+    // A stream's limit for the size of blocks can never be lowered again. So the limit is only raised when necessary,
+    // which is when the new `max.message.bytes` exceeds it.
     const needsLargerBlocks = named.includes('max.message.bytes') &&
       Number(configs.get('max.message.bytes')) > blockBytesMaxOf((await partition()).settings)
     const settings = {
       ...isNamed(RETENTION_CONFIGS) ? { retention } : {},
       ...isNamed(COMPACT_CONFIGS) ? { compact } : {},
-      // Ending compaction also drops the key index, so that the topic can get more partitions again.
+      // Turning compaction off also drops the key index, so that the topic can get more partitions again.
       ...compact === false && cleanupOf(stored).includes('compact') ? { keyIndex: false, compact } : {},
       ...isNamed(['segment.bytes']) ? { segmentBytes } : {},
       ...needsLargerBlocks ? { blockBytesMax: LARGE_BLOCK_BYTES_MAX } : {},

@@ -122,7 +122,8 @@ export class DeleteRecords {
     }
     const lowWatermark = startOf(this.#runtime, stream)
 
-    // If the start hasn't moved, it may have been sent with another request's command to the catalog, which has failed.
+    // The partition's new start may have been sent to the catalog in another request's command. If that command has
+    // failed, the start hasn't moved, and the client gets a timeout.
     return lowWatermark < height ? { errorCode: KAFKA.requestTimedOut } : { lowWatermark }
   }
 

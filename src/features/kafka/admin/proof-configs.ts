@@ -28,7 +28,10 @@ export const PROOF_TIMEOUT_MS = 20_000
  * response.
  */
 export const PROOF_COST_BYTES = 256 * 1024
-/** the most proofs that a node makes at a time. Each proof may hold several copies of a large record in memory */
+/**
+ * The maximum number of proofs that a node makes at a time. Each proof may hold several copies of a large record in
+ * memory.
+ */
 const CONCURRENCY = 8
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'segments'>
@@ -83,7 +86,7 @@ export class ProofConfigs {
     }))
   }
 
-  /** Returns the file with the proof of a record. */
+  /** Returns the contents of a proof file for the record that a resource's name identifies. */
   async #prove (name: string, session: Session): Promise<Uint8Array> {
     const { access: { rates }, client, clock } = this.#runtime
     const { peer } = session

@@ -39,7 +39,7 @@ type Runtime = Pick<
 type Request = RequestOf<'AlterPartitionReassignments'>
 type Asked = ItemOf<ItemOf<Request['topics']>['partitions']> & { readonly topic: string }
 
-/** The nodes and the number of replicas with which a partition continues. */
+/** The nodes and the number of replicas that a partition gets for its future segments. */
 interface Layout {
   /** the partition's nodes, the preferred leader first; empty if the cluster chooses them */
   readonly peers: readonly string[]
@@ -146,7 +146,9 @@ export class Reassignments {
     const { all, move } = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
     const isSame = this.#metadata.idsOf(all).join() === replicas?.join() && move == null
     if (isSame && isAdminOf(this.#runtime, peer, whole) && !access.may(self, 'alter', { stream: whole.stream })) {
-      return named // Tools repeat the present assignment. That changes nothing, so the nodes need no permission for it.
+      // Tools may send the current assignment again. That changes nothing, so this node needs no permission to alter
+      // the topic.
+      return named
     }
     demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
     const peers = replicas == null ? undefined : peersOf(this.#runtime, replicas)
@@ -219,13 +221,13 @@ export class Reassignments {
     return { peers: canReturn ? peers : [], replication }
   }
 
-  /** Returns the last segment before a partition's move to its assigned nodes began. */
+  /** Returns the last segment that a partition had before it began to move to its assigned nodes. */
   async #segmentBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Descriptor> {
     const target = (named.assigned?.peers ?? []).map(peerId => ({ peerId }))
     const newest = await partition.provenDescriptor(signal)
     const inSync = this.#metadata.counts.get(named.stream)?.nodes.filter(node => node.hasNewest && node.hasHistory)
     if (!areOnSameNodes(newest.shards, target) && areOnSameNodes(newest.shards, inSync ?? [])) {
-      return newest // The partition has not left its nodes yet.
+      return newest // The partition has not left its former nodes yet.
     }
 
     const from = Math.max(0, newest.number - LOOK_BACK_SEGMENTS)

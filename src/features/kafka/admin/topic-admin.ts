@@ -146,7 +146,12 @@ export class TopicAdmin {
     }
   }
 
-  /** Returns the numbers of a new topic's partitions and replicas, and their nodes. @throws {KafkaError} */
+  /**
+   * Returns how many partitions and replicas a new topic gets, and the nodes that the client has assigned them to, if
+   * any.
+   *
+   * @throws {KafkaError}
+   */
   #layoutOf (
     { name, numPartitions, replicationFactor, assignments }: NewTopic
   ): { count: number, replication: number, assigned: Assignments | undefined } {

@@ -11,7 +11,7 @@ import type { Clock } from '../../../base/clock.js'
 import type { RequestOf } from '../wire/apis.js'
 import type { ItemOf } from '../wire/schema.js'
 
-/** most partitions in all sessions of a node: further consumers fetch without a session */
+/** the maximum number of partitions in all sessions of a node: further consumers fetch without a session */
 export const SESSION_PARTITIONS_MAX = 131_072
 /** the id that stands for no session */
 const NO_SESSION = 0
@@ -49,7 +49,7 @@ export interface Outcome {
 /** The partitions of one request, including those that its session remembers. */
 export interface Fetching<Memo> {
   readonly sessionId: number
-  /** in the order in which they are served */
+  /** the topics and their partitions, in the order in which they are served */
   readonly topics: ReadonlyArray<{ readonly topic: string, readonly partitions: ReadonlyArray<Wanted<Memo>> }>
   /** true if the response leaves out unchanged partitions, and topics whose partitions are all unchanged */
   readonly isIncremental: boolean
@@ -60,9 +60,9 @@ export interface Fetching<Memo> {
 interface FetchSession<Memo> {
   readonly id: number
   readonly hasIds: boolean
-  /** the epoch that the next request must have */
+  /** the session epoch that the session's next request must have */
   epoch: number
-  /** the session's partitions by number and topic, in the order in which they are served */
+  /** the session's partitions by partition number and topic, in the order in which they are served */
   readonly partitions: Map<string, Wanted<Memo>>
   readonly stopWatching: () => void
 }

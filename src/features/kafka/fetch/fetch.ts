@@ -1,4 +1,7 @@
-/** Answers Fetch: looks at the client's partitions, and waits until they have enough records or the time is over. */
+/**
+ * Answers Fetch: looks at the client's partitions, and waits until they have enough records or the request's maximum
+ * wait is over.
+ */
 import { onAbort } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { BATCH_HEADER_BYTES } from '../../../chain/kafka-records.js'
@@ -23,7 +26,7 @@ import type { TopicPartition } from '../topics/topic-access.js'
 import type { Found } from './response-filler.js'
 import type { Served, ServedPartitions } from './served-partitions.js'
 
-/** the most bytes of records in a response. Only the first batch may exceed this limit */
+/** the maximum number of bytes of records in a response. Only the first batch may exceed this limit */
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
 const READ_COMMITTED = 1
 /** what asking for a partition that doesn't exist costs a client's `RequestBudget`, in addition to the response */
@@ -51,9 +54,9 @@ interface Look {
   /** the partition, or the error code for the client */
   readonly served: Served | number
   readonly offset: Height
-  /** the change counter of the partition's segment owner before anything was read */
+  /** the value that the change counter of the partition's segment owner had before this attempt read anything */
   readonly changes: number
-  /** a signal from before anything was read, which aborts when a permission changes */
+  /** aborts if any permission has changed since this attempt began */
   readonly unchanged: AbortSignal
   /** the result; undefined until the partition has been read */
   found: Found | undefined
@@ -128,7 +131,8 @@ export class Fetch {
         }
       }
       if (lost.aborted) {
-        // This error makes the client ask again for the cluster's nodes, and for its coordinator.
+        // A node has stopped serving Kafka clients. The error below makes the client look up the cluster's nodes and
+        // its group's coordinator again.
         this.#lost.delete(session.signal)
         looks.forEach(look => {
           look.found = nothing({ end: -1, error: KAFKA.notLeader })
@@ -160,7 +164,8 @@ export class Fetch {
    * the partition or the permission is new, and returns its result.
    */
   async #noteRefused (refused: readonly TopicPartition[], session: Session): Promise<boolean> {
-    // The charge comes before any await, so that an exhausted budget immediately pauses the client's other connections.
+    // The budget is charged before any await, so that an exhausted budget immediately pauses the client's other
+    // connections.
     const missing = refused.filter(({ topic, partition }) =>
       partitionOf(this.#runtime.catalog, topic, partition) == null
     )
@@ -233,9 +238,9 @@ export class Fetch {
   }
 
   /**
-   * Waits for a reason to read again, and resolves with true: a stream may have more records, a load from the archive
-   * has ended, a permission has changed, a node is lost, or the request is interrupted. Resolves with false when the
-   * time is over.
+   * Waits for a reason to read the partitions again, and then resolves with true. These are the reasons: a stream may
+   * have more records, a load from the archive has ended, a permission has changed, a node has stopped serving Kafka
+   * clients, or the request is interrupted. Resolves with false if `ms` passes first.
    */
   async #change (
     looks: readonly Look[],

@@ -27,7 +27,7 @@ const NEAR_BYTES_MAX = 64 * 1024
 const HISTORY_BYTES_MIN = 4 * 1024 * 1024
 /** what `#hasMissedNothing` costs a client's `RequestBudget` when it has to search below a partition's start */
 const BELOW_START_COST_BYTES = 64 * 1024
-/** the most results of `#hasMissedNothing` that are cached */
+/** the maximum number of results of `#hasMissedNothing` that are cached */
 const SEARCHES_MAX = 65_536
 
 type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'segments' | 'client'> & {

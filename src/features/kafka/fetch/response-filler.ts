@@ -22,11 +22,14 @@ import type { Session } from '../session.js'
 import type { Served } from './served-partitions.js'
 import type { Clock } from '../../../base/clock.js'
 
-/** the most bytes of converted batches that are cached for other consumers at the same position */
+/** the maximum number of bytes of converted batches that are cached for other consumers at the same position */
 const CACHE_BYTES_MAX = 32 * 1024 * 1024
 /** the size from which a frame's batches are cached. Converting a smaller frame again costs less than caching it */
 const CACHED_BYTES_MIN = 4 * 1024
-/** the most bytes that Kafka batches take for each byte of the frames that they are converted from; see `toBatches` */
+/**
+ * The maximum number of bytes that Kafka batches take for each byte of the frames that they are converted from; see
+ * `toBatches`.
+ */
 const BATCHES_GROWTH = 1.02
 /** the first version of Fetch whose clients know zstd */
 const ZSTD_VERSION = 10
@@ -44,7 +47,7 @@ export interface Found extends Outcome {
   loading?: Promise<unknown>
 }
 
-/** What a response may still take of a partition. */
+/** The limits for the records that may still be added to a response from one partition. */
 export interface Limits {
   readonly bytesMax: number
   /** the client's limit for the partition, however full the response is */
@@ -62,8 +65,8 @@ export interface Taken extends Omit<Limits, 'isFirst'> {
   /** true if the next batch is added even if it exceeds the limits, because the response has no record yet */
   needsRecord: boolean
   /**
-   * The last batch that was left out because its records were erased or compacted; undefined once another batch
-   * follows.
+   * The last batch that was left out because its records were erased or removed by a compaction; undefined once another
+   * batch follows.
    */
   emptied?: Emptied
 }
@@ -161,7 +164,7 @@ export class ResponseFiller {
       () => recodeBatch(packed, codec)
     )
     if (found.bytes + batch.length > bytesMax) {
-      // A pack may combine several batches of its producer. A pack that doesn't fit is split into its frames in two
+      // A pack may combine several batches of one producer. A pack that doesn't fit is split into its frames in two
       // cases: if it would be the response's first batch, or if it is too large to ever fit into the partition's limit.
       const isSplit = needsRecord || (found.bytes === 0 && batch.length > partitionBytesMax)
       const frames = isSplit ? receivedFrames(pack.bytes, Infinity) : []
@@ -210,7 +213,7 @@ export class ResponseFiller {
       try {
         this.#converted(served, frame, taken)
       } catch {
-        // the request for this frame gets the error
+        // The error is ignored here. The request that later asks for this frame gets the same error.
       }
     })
   }

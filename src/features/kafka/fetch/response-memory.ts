@@ -6,9 +6,12 @@
 import { allocate } from '../../../chain/native.js'
 import type { Session } from '../session.js'
 
-/** the size of a slab, the unit in which memory is lent. It is enough for the batch of the largest frame */
+/**
+ * The size of a slab, the unit in which memory is lent. It is enough for the Kafka batch that the largest frame is
+ * converted to.
+ */
 const SLAB_BYTES = 1280 * 1024
-/** the most slabs that a node keeps for reuse, and the most that one response gives back */
+/** the maximum number of slabs that a node keeps for reuse, and the maximum number that one response gives back */
 const SLABS_MAX = 16
 
 interface Borrowed {

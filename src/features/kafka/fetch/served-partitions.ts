@@ -13,7 +13,7 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
 import type { TopicPartition } from '../topics/topic-access.js'
 
-/** the most streams whose ends are cached */
+/** the maximum number of streams whose ends are cached */
 const ENDS_MAX = 65_536
 
 type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'shards' | 'segments' | 'client'> & {

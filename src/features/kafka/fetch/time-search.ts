@@ -14,20 +14,23 @@ import type { Frame, Height, StreamId } from '../../../chain/index.js'
 
 /** the bytes that a search reads at a time, which form one stretch */
 export const SEARCHED_BYTES = 4 * 1024 * 1024
-/** how many stretches at the start of a partition are always searched, whenever they were written: 64 MiB */
+/**
+ * How many stretches at the start of a partition are always searched, no matter when they were written. Together they
+ * are 64 MiB.
+ */
 export const OLDEST_STRETCHES = 16
 /**
- * The most by which a record's timestamp is assumed to be later than the time of its append, in ms. The clocks of nodes
- * may differ by the same amount.
+ * The maximum amount by which a record's timestamp is assumed to be later than the time of its append, in ms. The
+ * clocks of nodes may differ by the same amount.
  */
 export const AHEAD_MS_MAX = 60_000
-/** the most stretches that a node remembers. Together they describe 1 TiB of records */
+/** the maximum number of stretches that a node remembers. Together they describe 1 TiB of records */
 const STRETCHES_MAX = 262_144
 
 /** A partition's records from `start` up to `end`. */
 export interface Searched {
   readonly stream: StreamId
-  /** false if each record has the time of its block */
+  /** true if records carry their own timestamps; false if each record has the time at which its block was appended */
   readonly hasOwnTimes: boolean
   readonly start: Height
   readonly end: Height
@@ -88,7 +91,8 @@ export class TimeSearch {
   }
 
   /**
-   * Checks each record from a height on. Skips the stretches whose records are known to be earlier than `timestamp`.
+   * Searches for the first record, from the height `from` on, whose time is at least `timestamp`. Skips the stretches
+   * whose records are known to be earlier than `timestamp`.
    */
   async #search (
     partition: Searched,
@@ -141,7 +145,7 @@ export class TimeSearch {
   }
 }
 
-/** Returns a height below which all blocks were written before a time, in ms. The times of blocks never decrease. */
+/** Returns a height below which all blocks were written before `timeMs`. The times of blocks never decrease. */
 async function firstWrittenSince (partition: Searched, timeMs: number): Promise<Height> {
   let low = partition.start
   let high = partition.end
@@ -179,8 +183,9 @@ export async function withGreatestTime (partition: Searched): Promise<TimedOffse
     return false
   }
   const { next, blocks } = await scan(partition, partition.start, SEARCHED_BYTES, compare)
-  // This scans as many of the newest blocks as the first scan has read of the oldest. If the newest blocks are much
-  // larger, a scan stops before the end, and each further scan covers half as many of the newest blocks.
+  // The scan above has read a number of the oldest blocks. This loop scans the same number of the newest blocks. If the
+  // newest blocks are much larger, a scan reaches its byte limit before the partition's end. Each further scan then
+  // covers half as many of the newest blocks.
   for (let from = next, count = blocks; from < partition.end; count = Math.ceil(count / 2)) {
     from = (await scan(partition, Math.max(from, partition.end - count), SEARCHED_BYTES, compare)).next
   }
@@ -189,8 +194,9 @@ export async function withGreatestTime (partition: Searched): Promise<TimedOffse
 }
 
 /**
- * Passes records to `isLast` until it returns true, or `bytesMax` bytes were read. Returns the height after the last
- * frame, or the partition's end if nothing follows, and the number of blocks that were passed.
+ * Passes records to `isLast` until it returns true, or `bytesMax` bytes were read. In the result, `next` is the height
+ * after the last frame that was read, or the partition's end if no frame follows. `blocks` is the number of blocks that
+ * were passed to `isLast`.
  */
 async function scan (
   partition: Searched,

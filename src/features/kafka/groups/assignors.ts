@@ -110,8 +110,8 @@ function uniform (subscribers: readonly Subscriber[]): Partition[][] {
     return shares
   })
 
-  // `Shares.balance` first takes away the partitions that a member was given last. So the partitions that a member owns
-  // are given to it first, and those that it doesn't own yet afterwards.
+  // When `Shares.balance` takes partitions from a member, it starts with those that the member was given last. So a
+  // member is first given the partitions that it already owns, which makes them the last to move.
   for (const kept of ['assigned', 'target'] as const) {
     subscribers.forEach((subscriber, member) => {
       for (const partition of subscriber[kept]) {
@@ -146,7 +146,7 @@ class Shares {
   readonly #counts: number[]
   /** the members that had the fewest partitions when `poorest` last compared all members */
   #poorest: number[] = []
-  /** how many partitions those members had */
+  /** how many partitions each member in `#poorest` had */
   #fewest = 0
 
   constructor (members: readonly number[], counts: number[]) {
@@ -167,8 +167,8 @@ class Shares {
   }
 
   /**
-   * Returns a subscriber with the fewest partitions. The result is only right if no member's count has fallen below
-   * that minimum since the last call.
+   * Returns a subscriber with the fewest partitions. The result is only right if no member's number of partitions has
+   * fallen below `#fewest` since the last call.
    */
   poorest (): number {
     while (this.#poorest.length > 0 && this.#counts[this.#poorest.at(-1)!] !== this.#fewest) {
@@ -182,7 +182,10 @@ class Shares {
     return this.#poorest.at(-1)!
   }
 
-  /** Moves partitions from the members with the most. Returns true if it has moved any. */
+  /**
+   * Moves partitions from the members with the most partitions to those with the fewest. Returns true if it has moved
+   * any.
+   */
   balance (): boolean {
     const counts = this.#counts
     const owners = [...this.held]

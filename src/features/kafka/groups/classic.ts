@@ -12,9 +12,9 @@ import type { ResponseOf } from '../wire/apis.js'
 import type { ItemOf } from '../wire/schema.js'
 
 export const MEMBERS_MAX = 1_000
-/** most protocols that a member offers: clients have two or three */
+/** the maximum number of protocols that a member may offer. Real clients offer two or three */
 export const PROTOCOLS_MAX = 32
-/** longest time that a new member has to join with the id that it was given, in ms */
+/** the maximum time between giving a new member its id and the member's join with that id, in ms */
 const INVITED_MS_MAX = 60_000
 export const SESSION_MS_MIN = 1_000
 export const SESSION_MS_MAX = 30 * 60_000
@@ -24,7 +24,7 @@ export const SESSION_MS_MAX = 30 * 60_000
  */
 const FIRST_JOIN_MS = 300
 /**
- * The least time that members get to ask for their assignments, in ms. It is needed because some clients send a
+ * The minimum time that members get to ask for their assignments, in ms. It is needed because some clients send a
  * rebalance timeout of 0.
  */
 const SYNC_MS_MIN = 1_000
@@ -51,7 +51,7 @@ export interface Member {
   assignment: Uint8Array
   /** the number of the member's JoinGroup request that waits for the end of the join phase */
   joining?: number
-  /** the version of that JoinGroup request */
+  /** the version of the JoinGroup request in `joining` */
   joinVersion: number
   /** the number of the member's SyncGroup request that waits for the leader's assignment */
   syncing?: number
@@ -112,7 +112,7 @@ export type GroupEvent =
   | Sender & {
     readonly type: 'sync',
     readonly request: number,
-    /** the group's type and protocol, as far as the member states them */
+    /** the group's type and protocol, if the member's request includes them */
     readonly kind?: string | null,
     readonly protocol?: string | null,
     readonly assignments: ReadonlyArray<{ readonly member: string, readonly assignment: Uint8Array }>
@@ -180,7 +180,7 @@ export function step (group: ClassicGroup, event: GroupEvent, nowMs: number): Gr
   return { answers: run.answers, isChanged: run.isChanged }
 }
 
-/** Returns when the group needs the next `tick`, in ms; Infinity if it doesn't. */
+/** Returns the time at which the group needs its next `tick` event, in ms; Infinity if it needs none. */
 export function nextTickMs ({ deadlineMs, members, invited }: ClassicGroup): number {
   let next = deadlineMs
   for (const member of members.values()) {
@@ -193,7 +193,7 @@ export function nextTickMs ({ deadlineMs, members, invited }: ClassicGroup): num
   return next
 }
 
-/** Returns the error for a request of a member; 0 if it may commit offsets. */
+/** Returns the error code for a member's request to commit offsets; 0 if the member may commit them. */
 export function commitError (group: ClassicGroup, { generation, member, instance }: Sender, nowMs: number): number {
   if (generation < 0 && group.phase === 'empty') {
     return KAFKA.none
@@ -207,7 +207,7 @@ export function commitError (group: ClassicGroup, { generation, member, instance
   return group.phase === 'syncing' ? KAFKA.rebalanceInProgress : KAFKA.none
 }
 
-/** Returns the sender of a request, or the error for it. */
+/** Returns the member that has sent a request, or the error code if the sender isn't a current member. */
 function memberOf (
   { members, generation: current }: ClassicGroup,
   { generation, member, instance }: Sender
@@ -417,7 +417,10 @@ class Run {
     return before == null && places >= MEMBERS_MAX ? KAFKA.groupMaxSizeReached : KAFKA.none
   }
 
-  /** Adds a member. If it is the restart of a static member, it replaces and fences the member's previous run. */
+  /**
+   * Adds a member. If a static member has restarted, the new member replaces the member from before the restart, and
+   * fences it.
+   */
   #admit (event: Join, before: Member | undefined): Member {
     const group = this.#group
     const member: Member = {
@@ -506,7 +509,8 @@ class Run {
     group.phase = 'syncing'
     group.deadlineMs = this.#nowMs + Math.max(SYNC_MS_MIN, this.#longestRebalanceMs())
     group.protocol = electProtocol(members)
-    // A static member keeps its place while it restarts, but it can't be the leader unless it has joined.
+    // A static member stays in the group while it restarts. But the leader is chosen among the members that have joined
+    // in this rebalance, if there are any.
     const joined = members.filter(({ joining }) => joining != null)
     group.leader = joined.some(({ id }) => id === group.leader) ? group.leader : (joined[0] ?? members[0]!).id
     for (const member of members) {
@@ -546,8 +550,9 @@ class Run {
       generationId: generation,
       protocolType: type,
       protocolName: protocol,
-      // A restarted leader with an old version can't be told to skip the assignment, and would compute a new one. So
-      // the answer names its former id as the leader, which makes the client act as an ordinary member.
+      // A restarted leader that uses an old version of JoinGroup can't be told to skip the assignment, and would
+      // compute a new one. So the answer names its former id as the leader, which makes the client act as an ordinary
+      // member.
       leader: leader === id && !isLeader ? formerId : leader,
       skipAssignment: isLeader && isReturn,
       memberId: id,
@@ -578,7 +583,10 @@ class Run {
   }
 }
 
-/** Returns the protocol that most members put first, of those that all support. */
+/**
+ * Chooses among the protocols that all members support. Each member votes for the first of these in its own list, and
+ * the protocol with the most votes wins.
+ */
 function electProtocol (members: readonly Member[]): string {
   const common = (members[0]?.protocols ?? []).map(({ name }) => name).filter(name =>
     members.every(member => supports(member, name))

@@ -14,7 +14,7 @@ export function memberKey (group: string, member: string): string {
   return [group, MEMBER, member].join(SEPARATOR)
 }
 
-/** Groups partitions by their topics, each in ascending order. */
+/** Groups partitions by topic. Within each topic, the partition numbers are sorted in ascending order. */
 export function byTopic (partitions: Iterable<Partition>): Array<{ topicId: string, partitions: number[] }> {
   return Array.from(
     groupBy(Array.from(partitions, splitPartitionId), ([topicId]) => topicId),

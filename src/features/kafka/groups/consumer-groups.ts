@@ -13,15 +13,18 @@ import type { ConsumerMember, Heartbeat, HeartbeatAnswer } from './consumer.js'
 import type { KeyCharges } from './key-charges.js'
 import type { Matches, SubscribedTopics } from './subscribed-topics.js'
 
-/** most different regular expressions in a group */
+/** the maximum number of different regular expressions in a group */
 export const PATTERNS_MAX = 16
-/** most bytes of a stored member, which must fit into a block */
+/** the maximum number of bytes of a stored member, which must fit into a block */
 const MEMBER_BYTES_MAX = 896 * 1024
-/** the bytes that each member counts against its login's share of the space (`KeyCharges`), besides its stored bytes */
+/**
+ * The bytes that each member counts against its login's share of the coordinator's storage (`KeyCharges`), besides its
+ * stored bytes.
+ */
 const MEMBER_COST_BYTES = 256
 /**
- * The bytes that each partition of a member counts against the same share. Each partition takes memory, although
- * consecutive partitions are stored as one range.
+ * The bytes that each partition of a member counts against its login's share of the coordinator's storage. Each
+ * partition takes memory, although consecutive partitions are stored as one range.
  */
 const PARTITION_COST_BYTES = 16
 
@@ -30,7 +33,7 @@ export interface ConsumerHost {
   readonly clock: Clock
   readonly topics: SubscribedTopics
   readonly charges: KeyCharges
-  /** Checks that a group may get a member of this protocol. @throws {KafkaError} */
+  /** Checks that a group may get a member of the consumer protocol. @throws {KafkaError} */
   admit(group: string, payer: string): void
   /** Returns true if a transaction is about to commit the group's offset in a stream. */
   isPending(group: string, stream: StreamId): boolean
@@ -72,7 +75,7 @@ export class ConsumerGroups {
     this.#arm(group)
   }
 
-  /** Returns a group if its last members have used this protocol. */
+  /** Returns a group if its current or most recent members use the consumer protocol; otherwise undefined. */
   get (group: string): ConsumerGroup | undefined {
     return this.#groups.get(group)?.state
   }
@@ -112,9 +115,9 @@ export class ConsumerGroups {
   async heartbeat (group: string, request: Heartbeat): Promise<HeartbeatAnswer> {
     const { topics } = this.#host
     const fresh = entryOf(new ConsumerGroup())
-    // The matches of a regular expression are recent enough if they belong to this snapshot of the catalog, or are
-    // computed during this call. If the loop always demanded the newest snapshot, a catalog that keeps changing could
-    // make it run forever.
+    // The matches of a regular expression are recent enough if they belong to the snapshot of the catalog that is taken
+    // here, or are computed during this call. If the loop below always demanded the newest snapshot, a catalog that
+    // keeps changing could make it run forever.
     const { snapshot } = topics
     const computed = new WeakSet<Matches>()
     const isOutdated = (found: Matches | undefined): boolean =>

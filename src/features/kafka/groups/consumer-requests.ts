@@ -1,4 +1,4 @@
-/** Converts between the messages of Kafka's consumer protocol and its groups. */
+/** Converts requests of Kafka's consumer protocol into calls of a `ConsumerGroup`, and the results into responses. */
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { allowedPartition, awaitPartitions } from '../topics/topic-access.js'
 import { isTopicName } from '../topics/topics.js'
@@ -15,7 +15,10 @@ import type { Partition } from './assignors.js'
 import type { ConsumerGroup, Heartbeat, HeartbeatAnswer } from './consumer.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
 
-/** the most characters of a member's id and of its instance id. A longer `client.id` is truncated to this length */
+/**
+ * The maximum number of characters of a member's id and of its instance id. A longer `client.id` is truncated to this
+ * length.
+ */
 const ID_LENGTH_MAX = 255
 const NEW_ID_BYTES = 16
 /** Kafka's number for the type of a member that uses the consumer protocol */
@@ -42,7 +45,7 @@ type DescribedMember = ItemOf<DescribedConsumerGroup['members']>
 export async function heartbeatOf (runtime: Runtime, request: Request, session: Session): Promise<Heartbeat> {
   const { memberEpoch: epoch, rebalanceTimeoutMs, serverAssignor, subscribedTopicNames, topicPartitions } = request
   const { peer, version, clientId, host } = session
-  // in version 0, the coordinator chooses the id
+  // In version 0 of the request, the coordinator chooses the id of a new member.
   const isNew = version === 0 && epoch === JOIN && request.memberId === ''
   const member = isNew ? runtime.clock.randomHex(NEW_ID_BYTES) : request.memberId
   const fault = faultOf({ ...request, memberId: member })

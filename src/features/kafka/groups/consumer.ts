@@ -3,9 +3,10 @@
  * assigns the partitions.
  *
  * The coordinator computes a target, which says who should own each partition. A partition moves in two steps: its
- * owner is told to give it up (`revoking`), and only after the owner has confirmed that is it `assigned` to the next
- * member. So each partition is assigned or revoking at one member at most. This rule alone keeps two members from
- * reading the same partition. So the target needn't be stored: a new coordinator computes its own.
+ * owner is told to give it up (`revoking`), and the owner confirms that it has done so. Only then is the partition
+ * `assigned` to the next member. So at most one member has a partition in its `assigned` or `revoking`. This rule alone
+ * keeps two members from reading the same partition. So the target needn't be stored: a new coordinator computes its
+ * own.
  */
 import { KAFKA } from '../wire/errors.js'
 import { ASSIGNORS } from './assignors.js'
@@ -22,7 +23,7 @@ export const AWAY = -2
 export interface Subscription {
   readonly peer: string
   readonly topics: readonly string[]
-  /** a regular expression; empty for none */
+  /** a regular expression for the names of further topics; empty if there is none */
   readonly pattern: string
 }
 
@@ -50,7 +51,7 @@ export interface LiveMember extends ConsumerMember {
   heardMs: number
   revokingSinceMs: number
   target: ReadonlySet<Partition>
-  /** the topics for which the target was computed */
+  /** the topics for which the member's `target` was computed */
   topics: readonly Topic[]
   /**
    * False from when the coordinator has loaded this member from storage until the member's next heartbeat. During that
@@ -95,7 +96,7 @@ export class ConsumerGroup {
   /** the highest epoch that was given to any member */
   epoch: number
   readonly members = new Map<string, LiveMember>()
-  /** the partitions that are assigned or revoking */
+  /** the partitions that any member has in its `assigned` or `revoking` */
   readonly #taken = new Set<Partition>()
   /** the ids of the members to save or delete, in the order of their changes */
   readonly #changed = new Set<string>()
@@ -113,7 +114,7 @@ export class ConsumerGroup {
     }
   }
 
-  /** the assignor that most members name */
+  /** the assignor that the largest number of members ask for; `uniform` in a tie */
   get assignor (): AssignorName {
     const votes = Array.from(this.members.values(), ({ assignor }) => assignor)
     const count = (name: AssignorName): number => votes.filter(vote => vote === name).length
@@ -133,7 +134,7 @@ export class ConsumerGroup {
     return !this.#isTargetStale && [...this.members.values()].every(isSettled) ? 'Stable' : 'Reconciling'
   }
 
-  /** when the group needs the next `expire`, in ms; Infinity if it doesn't */
+  /** the time at which `expire` has to be called next, in ms; Infinity if nothing can expire */
   get nextExpiryMs (): number {
     return Math.min(...Array.from(this.members.values(), expiryOf))
   }
@@ -232,8 +233,8 @@ export class ConsumerGroup {
   }
 
   /**
-   * Adds a member. If it replaces a member with the same id, or an absent member with the same instance id, it inherits
-   * that member's partitions as its target.
+   * Adds a member. If it replaces a member with the same id, or an absent member with the same instance id, the new
+   * member inherits the replaced member's partitions as its target.
    */
   #join ({ member: id, instance, client, host, peer }: Heartbeat, nowMs: number): LiveMember | number {
     const twin = this.withInstance(instance)
@@ -322,8 +323,8 @@ export class ConsumerGroup {
   }
 
   /**
-   * Moves a member towards its target. Returns true if `assigned` has changed; newly assigned partitions have the epoch
-   * 0, until the caller gives them the member's next epoch.
+   * Revokes and assigns partitions, to bring a member closer to its `target`. Returns true if `assigned` has changed.
+   * Newly assigned partitions have the epoch 0, until the caller gives them the member's next epoch.
    */
   #reconcile (member: LiveMember, surroundings: Surroundings, nowMs: number): boolean {
     const { assigned, revoking, target } = member

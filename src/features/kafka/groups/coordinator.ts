@@ -25,13 +25,16 @@ import type { Inquire } from './pending-offsets.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
 
 /**
- * The bytes that each group counts against its login's share of the space (`KeyCharges`), besides its members. This
- * limits one stream to 15,360 groups.
+ * The bytes that each group counts against its login's share of the coordinator's storage (`KeyCharges`), besides its
+ * members. This limits one stream to 15,360 groups.
  */
 const GROUP_COST_BYTES = 1024
-/** the bytes that a member or an offset counts against that share, besides the bytes of its strings */
+/**
+ * The bytes that a member or an offset counts against its login's share of the coordinator's storage, besides the bytes
+ * of its strings.
+ */
 const ENTRY_COST_BYTES = 64
-/** most bytes of a group's members with their assignments, which must fit into a block */
+/** the maximum number of bytes of a group's members with their assignments, which must fit into a block */
 export const GROUP_BYTES_MAX = 896 * 1024
 const CLEAN_EVERY_MS = 60_000
 
@@ -200,7 +203,10 @@ export class Coordinator {
     }
   }
 
-  /** Stores offsets of a group. Returns the error code if the sender isn't a member, or has used up its space. */
+  /**
+   * Stores offsets of a group. Returns 0, or an error code if the sender isn't a member or has used up its share of the
+   * coordinator's storage.
+   */
   async commit (
     group: string,
     sender: Sender & { readonly peer: string },
@@ -236,8 +242,8 @@ export class Coordinator {
     offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>
   ): Promise<void> {
     this.#connections.check(group + SEPARATOR + id, producer, session)
-    // As in Kafka, a producer needn't name a member of the group. It may also commit while the members are fetching
-    // their assignments.
+    // As in Kafka, a producer needn't name a member of the group. Unlike a consumer, a producer may commit even while
+    // the members are fetching their assignments.
     const isAnonymous = sender.generation < 0 && sender.member === '' && sender.instance == null
     const error = isAnonymous
       ? KAFKA.none
@@ -357,7 +363,7 @@ export class Coordinator {
     }
   }
 
-  /** Deletes a group with its offsets. Returns the error code if it has members or doesn't exist. */
+  /** Deletes a group with its offsets. Returns 0, or an error code if the group has members or doesn't exist. */
   async delete (group: string): Promise<number> {
     const entry = this.#groups.get(group)
     if (entry == null || entry.state.members.size > 0 || this.consumers.hasMembers(group)) {
@@ -550,8 +556,8 @@ function groupBytes (
 }
 
 /**
- * Returns the size that a group's members and assignments would have after a request; undefined if the request can't
- * add anything.
+ * Returns the size in bytes that a group's members and assignments would have after a request; undefined if the request
+ * can't add anything.
  */
 function bytesAfter ({ members, invited }: ClassicGroup, event: Request): number | undefined {
   const all = event.type === 'heartbeat' ? [] : [...members.values()]

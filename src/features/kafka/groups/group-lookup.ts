@@ -19,11 +19,11 @@ export const LOAD_TIMEOUT_MS = 30_000
 /** how long a request waits for its coordinator to load the state, in ms */
 const LOAD_PATIENCE_MS = 2_000
 /**
- * The most characters of a group's name, an instance id and a group's type. A longer `client.id` is truncated to this
- * length.
+ * The maximum number of characters of a group's name, of an instance id, and of a group's type. A longer `client.id` is
+ * truncated to this length.
  */
 export const NAME_LENGTH_MAX = 255
-/** how often a request looks whether this node has become the coordinator, in ms */
+/** how often a request checks whether this node has become the coordinator, in ms */
 const STARTING_EVERY_MS = 20
 
 export type GroupsRuntime =
@@ -185,7 +185,7 @@ export class GroupLookup {
     return KAFKA.notCoordinator
   }
 
-  /** Returns the streams with the state of all groups, as far as they exist. */
+  /** Returns those streams for the state of groups that have been created so far. */
   streams (): NamedStream[] {
     return GROUP_STREAMS.map(name => this.#runtime.catalog.byName(name)).filter(named => named != null)
   }

@@ -28,7 +28,7 @@ import type { DescribedConsumerGroup } from './consumer-requests.js'
 import type { Request } from './coordinator.js'
 import type { GroupsRuntime } from './group-lookup.js'
 
-/** how often this node looks for streams whose master it has become, in ms */
+/** how often this node looks for streams of groups whose master it has become, in order to load their groups, in ms */
 const TAKE_OVER_EVERY_MS = 1_000
 const NEW_ID_BYTES = 16
 /** the types of coordinators */
@@ -118,8 +118,9 @@ export class Groups {
 
   /**
    * Loads groups as soon as this node becomes their coordinator, before any member asks, because loading starts the
-   * members' session timeouts. Otherwise, a client that comes back late as a new member would only then start the
-   * timeout of its old session, and would have to wait for all of it.
+   * members' session timeouts. Suppose that a client comes back late, as a new member. If only its request loaded the
+   * group, the timeout of its old session would start at that moment, and the client would have to wait for the whole
+   * timeout.
    */
   start (): void {
     this.#stopTakingOver = this.#runtime.clock.every(TAKE_OVER_EVERY_MS, () => {
@@ -141,7 +142,7 @@ export class Groups {
   }
 
   /**
-   * Makes the pending offsets of a committed transaction their group's position.
+   * Turns the pending offsets of a committed transaction into the group's committed offsets.
    *
    * @throws {NotMasterError} if this node isn't the group's coordinator, or no longer is
    */
@@ -282,7 +283,7 @@ export class Groups {
   ): Promise<ResponseOf<'ListGroups'>> {
     const here = await Promise.all(
       this.#lookup.streams().map(async named =>
-        // Loading fails for the streams of other coordinators, whose nodes list those groups.
+        // Loading fails for a stream that another node coordinates. That node lists the stream's groups.
         await this.#lookup.load(named).then(listedBy, () => [])
       )
     )

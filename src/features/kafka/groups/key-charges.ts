@@ -1,20 +1,21 @@
 /**
- * Charges each stored key of one coordinator to a login, so that each login gets a fair share of the space. A change
- * that adds no bytes is always admitted, so existing groups can always commit.
+ * Charges each stored key of one coordinator to a login, so that each login gets a fair share of the coordinator's
+ * storage. A change that adds no bytes is always admitted, so existing groups can always commit.
  */
 import { FairShares } from '../../../base/fair-shares.js'
 import { fromText, sha256, toHex } from '../../../chain/index.js'
 
 /**
  * The limits for the bytes of all groups in one stream, as `FairShares` applies them. `KeyedLog` needs a retention of
- * 3.5 times its largest state, which is `shared` plus `reserve`. The streams of groups keep more than that.
+ * 3.5 times the largest state that it stores, which here is `shared` plus `reserve`. The streams of groups keep more
+ * than that.
  */
 export const STATE_BYTES = { shared: 10 * 1024 * 1024, reserve: 5 * 1024 * 1024, reservePerUser: 128 * 1024 }
 const PAYER_BYTES = 8
 
 /**
  * Returns the payer for a peer: a short hash of its id. It is stored with each value that the peer has written, and
- * tells whose share of the space the value uses.
+ * tells whose share of the coordinator's storage the value uses.
  */
 export function payerOf (peer: string): string {
   return toHex(sha256(fromText(peer)).subarray(0, PAYER_BYTES))

@@ -7,7 +7,7 @@ import type { Clock } from '../../../base/clock.js'
 const DAY_MS = 24 * 3_600_000
 /** how long an offset is kept after its commit, and after the group's last member has left, in ms */
 const OFFSETS_KEPT_MS = 7 * DAY_MS
-/** how long no offset expires after this node has started, in ms, so that consumers have time to return */
+/** the time after this node's start during which no offset expires, in ms. It gives consumers time to return */
 const GRACE_MS = DAY_MS
 
 export class OffsetClock {
@@ -27,8 +27,8 @@ export class OffsetClock {
   }
 
   /**
-   * Returns the time before which a stored commit time counts as expired. An offset only expires if both the wall clock
-   * and the monotonic clock say so.
+   * Returns a time, in ms since 1970. Offsets that were committed before that time are old enough to expire. An offset
+   * only expires if both the wall clock and the monotonic clock say so.
    */
   expiredBeforeMs (): number {
     if (this.#clock.nowMs() - this.#startedMs < GRACE_MS) {

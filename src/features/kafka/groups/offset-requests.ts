@@ -103,7 +103,7 @@ export class OffsetRequests {
   /**
    * Checks the offsets of a request, and builds the response.
    *
-   * @param store - stores the valid offsets, and returns their error code
+   * @param store - stores the valid offsets, and returns one error code for all of them
    */
   async #store (
     topics: RequestOf<'TxnOffsetCommit'>['topics'],
@@ -265,7 +265,7 @@ export class OffsetRequests {
     }))
   }
 
-  /** Returns the topics and partitions of these streams, as far as the client may see them. */
+  /** Returns the topics and partitions of these streams. Leaves out those that the client may not see. */
   #topicsWith (streams: Iterable<StreamId>, { peer }: Session): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
     for (const stream of streams) {

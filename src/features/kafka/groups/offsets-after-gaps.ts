@@ -12,7 +12,7 @@ import type { Session } from '../session.js'
 
 /** how many partitions are looked up concurrently */
 const CONCURRENCY = 16
-/** the time limit for all lookups together, in ms */
+/** the time limit for the lookups of all partitions of one request together, in ms */
 const LOOKUP_MS = 2_000
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock'>
@@ -42,7 +42,7 @@ export async function offsetsAfterGaps (
             moved.set(`${stream} ${offset}`, reportedOffset(recoveries, { offset, next: height, last }))
           }
         } catch {
-          // The committed offset is then reported unchanged, which is correct for consumers.
+          // If the lookup fails, the committed offset is reported unchanged, which is correct for consumers.
         }
       })
   )
@@ -51,12 +51,12 @@ export async function offsetsAfterGaps (
 }
 
 /**
- * Returns the offset to report: that of the next record if a gap lies between `offset` and that record, and otherwise
- * `offset`.
+ * Returns the offset to report: the offset of the next record if the gap of a recovery lies between `offset` and that
+ * record, and otherwise `offset` itself.
  *
  * @param last - the height of the partition's last record. It is only given for a client that may not read the
  * partition, such as a monitor. The sizes of all later gaps up to that record are then added to the result, so that the
- * lag counts no gap. A consumer would skip records with such an offset
+ * lag counts no gap. A consumer must not get such a result, because it would skip records
  */
 export function reportedOffset (
   recoveries: ReadonlyArray<Pick<Recovery, 'cut' | 'resumeAt'>>,

@@ -1,4 +1,4 @@
-/** Reads the positions of groups without coordinating them, for displays. */
+/** Reads the committed offsets of groups without being their coordinator, so that tools can display them. */
 import { systemClock } from '../../../base/clock.js'
 import { decodeOffset, SEPARATOR } from './offset-codec.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'

@@ -16,13 +16,13 @@ import type { KeyCharges } from './key-charges.js'
 const ASK_EVERY_MS = 1_000
 /** how often a transaction's coordinator is asked while a member waits for the transaction, in ms */
 const ASK_WAITING_EVERY_MS = 200
-/** how long a member waits for an open transaction before the transaction is aborted, in ms */
+/** how long a member waits for the pending offsets of an open transaction before the transaction is aborted, in ms */
 const ABORT_AFTER_MS = 5_000
-/** most bytes of one transaction's offsets for a group, which must fit into a block */
+/** the maximum number of bytes of one transaction's offsets for a group, which must fit into a block */
 const PENDING_BYTES_MAX = 896 * 1024
 /**
- * The bytes that each pending offset counts against its login's share of the space (`KeyCharges`), besides the bytes of
- * its strings. A committed offset costs the same.
+ * The bytes that each pending offset counts against its login's share of the coordinator's storage (`KeyCharges`),
+ * besides the bytes of its strings. A committed offset costs the same.
  */
 const OFFSET_COST_BYTES = 64
 
@@ -138,7 +138,7 @@ export class PendingOffsets {
     return this.#of(group).map(pending => this.#remove(pending))
   }
 
-  /** Drops a group's offsets whose transactions are over. Waits a second at most. */
+  /** Drops those pending offsets of a group whose transactions have ended. Waits a second at most. */
   async refresh (group: string): Promise<void> {
     if (this.has(group)) {
       const asking = Promise.all(
@@ -209,7 +209,7 @@ export class PendingOffsets {
     if (before != null && isSame(transaction, before.transaction)) {
       before.offsets = offsets
     } else {
-      before?.gone.resolve() // an id has one transaction at a time
+      before?.gone.resolve() // A transactional id has one transaction at a time, so the earlier one has ended.
       ofGroup.set(id, {
         group,
         id,
@@ -244,7 +244,10 @@ export class PendingOffsets {
     return [keyOf(group, id), undefined]
   }
 
-  /** Drops the offsets if their transaction is over. Never rejects. */
+  /**
+   * Asks a transaction's coordinator whether the transaction has ended, and drops its pending offsets if so. Never
+   * rejects.
+   */
   async #ask (pending: Pending, aborts = false): Promise<void> {
     const { inquire, write } = this.#options
     const { group, id, transaction } = pending

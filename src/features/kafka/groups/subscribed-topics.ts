@@ -15,7 +15,7 @@ const SLICE_MS = 5
 
 type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'clock'>
 
-/** The topics of one state of the catalog, each as its partition 0. */
+/** The topics in the catalog at one moment. Each topic is represented by its partition 0. */
 interface Snapshot {
   readonly byName: ReadonlyMap<string, NamedStream>
   readonly byId: ReadonlyMap<string, NamedStream>
@@ -52,9 +52,10 @@ export class SubscribedTopics {
   }
 
   /**
-   * Returns the names that match a regular expression as a whole. Its syntax is that of RE2, which takes linear time.
+   * Returns the topic names that a regular expression matches from start to end. The expression has the syntax of RE2,
+   * which matches in linear time.
    *
-   * @param before - an earlier result, whose names aren't matched again
+   * @param before - an earlier result for the same expression. The names that were tested for it aren't tested again
    * @throws {KafkaError} if the expression is invalid or too large
    */
   async match (pattern: string, before: Matches | undefined): Promise<Matches> {
@@ -102,8 +103,8 @@ export class SubscribedTopics {
   }
 
   /**
-   * Returns the partition id of a stream. If the stream belongs to no topic, returns an empty string, which no member
-   * owns.
+   * Returns a stream's topic id and partition number, as a `Partition`. If the stream belongs to no topic, returns an
+   * empty string, which no member owns.
    */
   partitionOf (stream: StreamId): Partition {
     const { catalog } = this.#runtime

@@ -30,8 +30,9 @@ export class BatchTurns {
   }
 
   /**
-   * Calls `write` after the calls for earlier batches: immediately, unless earlier batches still wait, the quota is
-   * exceeded, or the connection has converted so many bytes that other work gets a turn first.
+   * Calls `write` for a batch, in the order of the batches. Usually the call is immediate. It is delayed if earlier
+   * batches still wait, if the client's quota is exceeded, or if the connection has converted so many bytes that other
+   * work gets a turn first.
    *
    * @param quotaMs - returns how long the batch still has to wait for its client's quota
    * @throws the signal's reason if the connection is dropped while its client waits for its budget

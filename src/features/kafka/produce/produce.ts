@@ -57,14 +57,17 @@ const QUOTA_LOOK_EVERY_MS = 100
 /** the longest time that a write may take, whatever the request's timeout is, in ms */
 const TIMEOUT_MS_MAX = 600_000
 /**
- * How much work a zstd batch may cause beyond the bytes of its records without a charge to the client's budget, in
- * bytes (see `windowWork`). This is enough for two zstd blocks with the largest window, which an ordinary batch may
- * need.
+ * Decompressing a zstd batch may take more work than the size of its records suggests (see `windowWork`). Up to this
+ * much extra work, in bytes, isn't charged to the client's budget. This is enough for two zstd blocks with the largest
+ * window, which an ordinary batch may need.
  */
 const FREE_WINDOW_WORK = 256 * 1024
 /** how long a request may wait for an overloaded node before its client is told to pause, in ms */
 const THROTTLED_AFTER_MS = 1_000
-/** how long that client is told to pause, in ms. The pause is short, so that the node doesn't run out of work */
+/**
+ * How long a client is told to pause after its request has waited for `THROTTLED_AFTER_MS`, in ms. The pause is short,
+ * so that the node doesn't run out of work.
+ */
 const THROTTLE_MS = 100
 /**
  * The node's `Admission` limits how many requests begin together, and counts a batch as this fraction of a request. A
@@ -114,8 +117,8 @@ interface Writing {
   readonly awaitCatalog: () => Promise<boolean>
   /**
    * Returns true if the client was within its quotas when the request's first batch was written. All batches of the
-   * request may then exceed the quotas. A request waits for its quotas as a whole, so its first batch must not use them
-   * up for the others.
+   * request may then exceed the quotas. A request waits for its quotas as a whole, so its later batches must not be
+   * refused because its first batch has used the quotas up.
    */
   readonly mayOverdraw: () => boolean
 }
@@ -181,7 +184,8 @@ export class Produce {
     { topics }: RequestOf<'DescribeProducers'>,
     { peer, signal }: Session
   ): Promise<ResponseOf<'DescribeProducers'>> {
-    // Flink aborts the transactions that it finds here, so an incomplete list must be answered with an error
+    // Flink aborts the transactions that this response lists. So if the list would be incomplete, the client gets an
+    // error instead.
     const unfinished = this.#runtime.access.may(peer, 'describe')
       ? await this.#options.staging.unfinished(signal).catch(() => undefined)
       : []
@@ -276,7 +280,8 @@ export class Produce {
       return waitedMs < THROTTLED_AFTER_MS ? { responses } : { responses, throttleTimeMs: THROTTLE_MS }
     }
     if (responses.some(({ partitionResponses }) => partitionResponses.some(({ errorCode }) => errorCode != null))) {
-      // This closes the connection, which is the only way to make a client without responses look for the new leader.
+      // Throwing closes the connection. With `acks=0` the client gets no responses, so this is the only way to make it
+      // look for the new leader.
       throw new KafkaError(KAFKA.unknownServerError, 'A request with acks 0 failed')
     }
 
@@ -363,7 +368,8 @@ export class Produce {
     } catch (err) {
       this.#refused(place, records, produceCode(err))
       if (err instanceof SearchingError) {
-        // Waiting for the search lets the client's next attempt get a definite answer.
+        // The node is searching the partition for the producer's earlier batches. Waiting for that search lets the
+        // client's next attempt get a definite answer.
         await request.deadline.within(SEARCH_WAIT_MS, err.ended).catch(() => {})
       }
       throw err
@@ -597,8 +603,8 @@ function checkFitsSegment (batch: Batch, frames: readonly Frame[], batchBytes: n
 }
 
 /**
- * Checks the records for a stream with a key index in advance. The append checks each frame too, but it would already
- * have written the frames before an invalid frame.
+ * If a stream has a key index, checks all records of a batch before any frame is appended. The append checks each frame
+ * too, but by the time it found an invalid frame, it would already have written the earlier frames.
  */
 function checkKeys (batch: Batch, frames: readonly Frame[], settings: Settings): void {
   if (settings.keyIndex === true && (batch.isTransactional || frames.length > 1)) {

@@ -1,16 +1,16 @@
 /**
  * Applies Kafka's rules for the epochs and first sequences of idempotent producers, per partition. The stream itself
- * stores the sequences: each Kafka producer id and epoch is one producer of Catenary. This class only saves lookups,
- * and describes the producers that have written since this node became the leader.
+ * stores the sequences: each Kafka producer id and epoch is one producer of Catenary. This class only avoids repeated
+ * lookups, and describes the producers that have written since this node became the leader.
  *
- * As in Kafka, a partition knows a producer for a day after its last batch, even if the master has evicted the producer
- * from its limited table of recent producers.
+ * As in Kafka, a partition knows a producer for a day after the producer's last batch, even if the master has evicted
+ * the producer from its limited table of recent producers.
  *
  * A producer that a partition doesn't know may begin with a sequence above 0, for example because its topic was created
  * again. But such a batch may also have overtaken earlier batches that still wait at a former leader. The batch is
- * therefore refused once. Clients repeat their batches in order, so if the same batch comes again first, nothing is
- * missing before it, and it *resumes* the producer. A resumed producer has a different name in Catenary. That name
- * records that its earlier sequences may never have been written.
+ * therefore refused once. Clients repeat their batches in order, so if the refused batch is the first to arrive again,
+ * nothing is missing before it, and it *resumes* the producer. A resumed producer has a different name in Catenary.
+ * That name records that its earlier sequences may never have been written.
  */
 import { lruCache } from '../../../base/lru-cache.js'
 import { BusyError } from '../../../base/errors.js'
@@ -23,7 +23,7 @@ import type { EvictedProducers } from '../../../node/services/evicted-producers.
 import type { LastBlock } from '../../../chain/log/producers-table.js'
 import type { BatchProducer } from '../wire/batch.js'
 
-/** the most producers that are remembered, in all partitions together */
+/** the maximum number of producers that are remembered, in all partitions together */
 export const PRODUCERS_NOTED_MAX = 65_536
 /** Kafka's sequences start at 0 again after 2³¹ - 1 */
 const SEQUENCES = 2 ** 31
@@ -33,8 +33,8 @@ const RETRY_MS_MAX = 30_000
 const PRODUCER_KNOWN_MS = 24 * 3_600_000
 /**
  * A producer's earlier batches may be in a part of the partition that can't be searched. A batch with a sequence above
- * 0 is then refused until that part is this old, in ms. Clients give up a batch within this time, so the batch can then
- * no longer be a repeat.
+ * 0 is then refused until the newest block of that part is this old, in ms. Clients give up a batch within this time,
+ * so the batch can then no longer be a repeat.
  */
 export const UNCERTAIN_MS = 5 * 60_000
 /** how far a record's timestamp may be ahead of this node's clock and still count as its creation time, in ms */
@@ -45,9 +45,9 @@ export interface LastBatch {
   readonly stream: StreamId
   readonly id: number
   readonly epoch: number
-  /** the sequence of the batch's last record, in Kafka's numbers */
+  /** the sequence of the batch's last record, as Kafka numbers it */
   readonly sequence: number
-  /** when it was written, in ms since 1970 */
+  /** when the batch was written, in ms since 1970 */
   readonly atMs: number
 }
 
@@ -55,11 +55,11 @@ export interface LastBatch {
 export interface Numbers {
   readonly name: string
   readonly producer?: Uint8Array
-  /** 0 if the records aren't numbered */
+  /** the sequence of the batch's first record; 0 if the records have no sequences */
   readonly sequence: Sequence
   /** the producer's last block in the partition */
   readonly recalled?: LastBlock | undefined
-  /** true if the producer may begin with this sequence although the partition doesn't know it */
+  /** true if the producer may begin with this sequence although the partition doesn't know the producer */
   readonly mayIntroduce?: boolean
   /** true if the producer's first batch in this partition had a sequence above 0 */
   readonly isResumed?: boolean
@@ -67,7 +67,7 @@ export interface Numbers {
   readonly isNewEpoch?: boolean
 }
 
-/** Identifies a batch's partition and login. */
+/** The partition that a batch is for, and the peer that has sent it. */
 export interface Place {
   readonly peer: string
   readonly topic: string
@@ -121,7 +121,8 @@ export class Producers {
       throw new KafkaError(KAFKA.invalidRecord, `A batch of producer ${id} has no sequence or no epoch`)
     }
     if (!Number.isSafeInteger(id)) {
-      // Two such ids could round to the same number, and one producer's batch would count as a repeat of the other's.
+      // Two ids beyond 53 bits could round to the same number, and one producer's batch would count as a repeat of the
+      // other's.
       throw new KafkaError(KAFKA.invalidRecord, `The producer id ${id} is too large. Get one with InitProducerId`)
     }
     const isKnown = ({ producer }: Identity): boolean => owner.lastSequenceOf(producer) > 0
@@ -129,8 +130,8 @@ export class Producers {
       const { whole, resumed } = this.#producerOf(place.peer, id, epoch)
       return isKnown(whole) || isKnown(resumed)
     }
-    // A new leader doesn't remember the producer's epoch, so it looks in the stream for the next and the previous
-    // epoch.
+    // A new leader doesn't remember the producer's epoch, so it looks in the stream for records of the epochs just
+    // after and just before the batch's epoch.
     const known = this.#last.get(`${owner.stream} ${place.peer} ${id}`)?.epoch ??
       [epoch + 1, epoch - 1].find(other => other >= 0 && hasEpoch(other)) ?? epoch
     if (epoch < known) {
@@ -156,7 +157,8 @@ export class Producers {
   }
 
   /**
-   * Returns the first of these identities that has written to the partition, with its last block.
+   * Returns the first of these identities that has written to the partition, together with the last block that it has
+   * written.
    *
    * @throws {BusyError} if the batch may have been written to a part of the partition that can't be searched
    */
@@ -224,8 +226,8 @@ export class Producers {
   }
 
   /**
-   * Returns true if this batch repeats the producer's oldest refused batch. That refusal is forgotten once this batch
-   * or an earlier batch arrives.
+   * Returns true if this batch repeats the producer's oldest refused batch. The refusal is forgotten once the refused
+   * batch, or a batch with a lower sequence, arrives.
    */
   #isRepeatOfOldest (batch: BatchProducer, place: Place): boolean {
     const refused = this.#refused.size === 0 ? undefined : this.#refused.get(refusedKey(batch, place))
@@ -245,8 +247,8 @@ export class Producers {
 
 /**
  * Returns true if a batch was created after the time `than`, so that it can't have been written before that time. The
- * timestamp of its first record is the only evidence. A batch with a sequence above 0 only counts once `UNCERTAIN_MS`
- * have passed since that time, so that its client has given up any earlier batches.
+ * timestamp of its first record is the only evidence. For a batch with a sequence above 0, the result is only true once
+ * `UNCERTAIN_MS` have passed since `than`, because by then its client has given up any earlier batches.
  */
 function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: Timestamp): boolean {
   if (1000 * timeMs <= than || 1000 * (timeMs - CLOCK_SKEW_MS_MAX) > nowMicros) {

@@ -16,7 +16,7 @@ import type { CertificateFiles } from '../../../node/start/options.js'
 
 /** how long a client may take to send its first byte and, with TLS, to complete its handshake, in ms */
 const OPENING_MS = 10_000
-/** the most connections that are still waiting for their first byte or their handshake */
+/** the maximum number of connections that are still waiting for their first byte or their handshake */
 export const UNOPENED_MAX = 512
 const RELOAD_MS = 60_000
 /**
@@ -38,7 +38,7 @@ export interface AcceptorOptions {
   readonly log: Logger
 }
 
-/** What the gateway needs of an acceptor. */
+/** The methods of an acceptor that the gateway uses. */
 export type Accepting = Pick<Acceptor, 'start' | 'close' | 'stop'>
 
 export class Acceptor {
@@ -76,7 +76,7 @@ export class Acceptor {
     })
   }
 
-  /** @throws {InvalidArgumentError} if it can't listen there, or can't use the certificate */
+  /** @throws {InvalidArgumentError} if the acceptor can't listen on its address, or can't use the certificate */
   async start (): Promise<void> {
     const { listener: { host, port }, certificate, clientCa, clock, log } = this.#options
     if (certificate != null) {

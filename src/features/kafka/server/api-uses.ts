@@ -14,7 +14,7 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   Fetch: { right: 'read', does: 'read', charge: 'rate' },
   ListOffsets: reports('find'),
   DescribeProducers: reports('read'),
-  // The right `find` is enough, unless the request creates a topic.
+  // For Metadata, the right `find` is enough, unless the request creates a topic.
   Metadata: stores('create', 'room'),
   CreateTopics: stores('create', 'room'),
   CreatePartitions: stores('manage', 'room'),
@@ -23,8 +23,8 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   AlterPartitionReassignments: changes('manage', 'changes'),
   DeleteRecords: changes('manage', 'budget'),
   DeleteTopics: changes('manage', 'budget'),
-  // For a transactional id, the request needs `transact`. A client that has only `monitor` on a group gets an answer
-  // too, but its request creates no stream for the coordinator.
+  // For a transactional id, FindCoordinator needs `transact`. A client that has only `monitor` on a group gets an
+  // answer too, but its request creates no stream for the coordinator.
   FindCoordinator: changes('join', 'budget'),
   JoinGroup: stores('join', 'share'),
   SyncGroup: stores('join', 'share'),
@@ -52,7 +52,7 @@ export const API_USES: Readonly<Record<ApiName, Use>> = {
   ListGroups: reports('describe'),
   ListPartitionReassignments: reports('describe'),
   ListTransactions: reports('describe'),
-  // Besides observers, admins may send the next three requests.
+  // Both observers and admins may send the next three requests.
   DescribeAcls: reports('observe'),
   DescribeClientQuotas: reports('observe'),
   DescribeUserScramCredentials: reports('observe'),

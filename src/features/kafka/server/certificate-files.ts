@@ -7,9 +7,9 @@ import type { SecureContextOptions } from 'node:tls'
 import type { CertificateFiles } from '../../../node/start/options.js'
 
 /**
- * Reads a certificate, its key, and the CAs of clients.
+ * Reads a certificate, its key, and the CAs that issue client certificates.
  *
- * @throws {InvalidArgumentError} if they can't be read, or don't match
+ * @throws {InvalidArgumentError} if a file can't be read, or the key doesn't match the certificate
  */
 export async function readCertificate (
   { cert, key }: CertificateFiles,
@@ -30,8 +30,8 @@ export async function readCertificate (
 }
 
 /**
- * Reads the CAs of clients, and checks that the file has a certificate. Without one, Node.js would trust the public
- * CAs, whose customers could then log in as any user.
+ * Reads the CAs that issue client certificates, and checks that the file has a certificate. If it had none, Node.js
+ * would trust the public CAs, whose customers could then log in as any user.
  */
 async function readClientCa (file: string): Promise<string> {
   try {

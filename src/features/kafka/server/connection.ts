@@ -27,25 +27,25 @@ import type { RequestMemory } from './request-memory.js'
 import type { Handlers, Session } from '../session.js'
 
 /**
- * The most bytes of a request other than Produce. Without a limit, the first bytes of a port scan could announce a
- * request of a gigabyte.
+ * The maximum number of bytes of a request other than Produce. Without a limit, the first bytes of a port scan could
+ * announce a request of a gigabyte.
  */
 export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 /**
- * The most bytes of a Produce request. It is high because clients put the batches for all partitions of a node into one
- * request, and repeat a refused request unchanged.
+ * The maximum number of bytes of a Produce request. It is high because clients put the batches for all partitions of a
+ * node into one request, and repeat a refused request unchanged.
  */
 export const PRODUCE_BYTES_MAX = 64 * 1024 * 1024
-/** the most bytes of a request from a client without any permission */
+/** the maximum number of bytes of a request from a client without any permission */
 export const STRANGER_BYTES_MAX = 64 * 1024
 /**
- * The most requests of a connection that are being processed or wait for their responses. At this limit, the connection
- * stops reading. A client without any permission may only have one request.
+ * The maximum number of requests of a connection that are being processed or wait for their responses. At this limit,
+ * the connection stops reading. A client without any permission may only have one request.
  */
 const REQUESTS_MAX = 32
 /**
- * The most bytes of a connection's requests in flight. Catenary's own clients have the same limit for unacknowledged
- * writes. Further requests would only wait in memory, which slows the node down.
+ * The maximum number of bytes of a connection's requests in flight. Catenary's own clients have the same limit for
+ * unacknowledged writes. Further requests would only wait in memory, which slows the node down.
  */
 export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
 /**
@@ -61,12 +61,12 @@ const REQUESTS_A_TURN = 8
 const SMALL_BYTES_MAX = 4 * 1024
 const FIRST_REQUEST_MS = 10_000
 const IDLE_MS = 10 * 60_000
-/** how long a client may take to send the rest of a request, whose memory is reserved meanwhile */
+/** how long a client may take to send the rest of a request, in ms. The request's memory stays reserved meanwhile */
 const INCOMPLETE_MS_MAX = 30_000
-/** how long a client may leave a response unread */
+/** how long a client may leave a response unread, in ms */
 const UNREAD_MS_MAX = 60_000
 
-/** how long the gateway waits for running requests when it stops */
+/** how long the gateway waits for running requests when it stops, in ms */
 const LAST_RESPONSES_MS = 500
 
 /** each request begins with its length */
@@ -106,12 +106,12 @@ export class Connection {
   /** when it was opened, by the monotonic clock */
   readonly openedMs: number
   exchange: Session['connection']['exchange']
-  /** peer id that the client has proven */
+  /** the peer id that the client has logged in as; the anonymous peer id until then */
   #peer: string
   readonly #host: string
   #endLogin = (): void => {}
   readonly #options: ConnectionOptions
-  /** aborts when no further request is carried out */
+  /** aborts when the connection stops carrying out requests */
   readonly #end = new AbortController()
   /** aborts when no further bytes will arrive */
   readonly #leaving = new AbortController()
@@ -210,7 +210,7 @@ export class Connection {
     return !this.#options.hasAnyRight(this.#peer)
   }
 
-  /** Calls `call` once the socket is closed, and no further request of the client is carried out. */
+  /** Calls `call` once the socket is closed and the connection has stopped carrying out the client's requests. */
   onEnd (call: () => void): void {
     onAbort(this.#closed.signal, () => {
       onAbort(this.#end.signal, call)
@@ -257,7 +257,7 @@ export class Connection {
 
   /**
    * Calls `call` once the next response is written. The next response is the caller's own only if its request began
-   * after all earlier responses were sent. That applies to all requests except Produce and Heartbeat.
+   * after all earlier responses were sent. That is true of all requests except Produce and Heartbeat.
    */
   afterResponse (call: () => void): void {
     this.#afterResponse = call
@@ -275,7 +275,10 @@ export class Connection {
     }
   }
 
-  /** Processes all requests that have arrived completely, and reads on if the connection can take more. */
+  /**
+   * Processes all requests that have arrived completely, and continues reading from the socket if the connection can
+   * take more requests.
+   */
   #receive (): void {
     const { socket } = this.#options
     const { isStranger } = this
@@ -296,7 +299,8 @@ export class Connection {
     if (this.#received.length >= bytesMax || this.#isWaiting || this.#isBusy(isStranger)) {
       socket.pause()
     } else if (!socket.destroyed) {
-      socket.resume() // A destroyed socket isn't resumed, because it would discard the bytes that it has read ahead.
+      // A destroyed socket isn't resumed, because resuming would discard the bytes that the socket has read ahead.
+      socket.resume()
       this.#onReading()
     }
   }
@@ -489,7 +493,8 @@ export class Connection {
     const run = async (): Promise<ResponseOf<Name> | undefined> => {
       const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
       if (api.name === 'Fetch') {
-        await admission.pass(lane, {}) // A Fetch may wait long, so it mustn't count as in progress meanwhile.
+        // A Fetch may wait a long time for records, so it passes the admission without counting as in progress.
+        await admission.pass(lane, {})
       }
       const response = await admission.run(
         api.name === 'Fetch' ? undefined : lane,

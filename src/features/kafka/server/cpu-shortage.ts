@@ -43,14 +43,18 @@ export class CpuShortage {
   }
 }
 
-/** @param before - undefined at the first sample */
+/**
+ * Returns true if a resource was used for more than `BUSY_SHARE` of the time between two samples.
+ *
+ * @param before - the previous sample; undefined if there is none
+ */
 function isBusy (before: Usage | undefined, [used, available]: Usage): boolean {
   return before != null && used - before[0] > BUSY_SHARE * (available - before[1])
 }
 
 /**
- * Measures the main thread, the machine and the container. A figure that this system lacks is NaN, which never counts
- * as busy.
+ * Measures the CPU usage of the main thread, the machine and the container. A value that this system doesn't provide is
+ * NaN, which never counts as busy.
  */
 function systemUsages (nowMs: number): readonly Usage[] {
   const { active, idle } = performance.eventLoopUtilization()
@@ -69,7 +73,7 @@ function systemUsages (nowMs: number): readonly Usage[] {
   ]
 }
 
-/** Returns the fields of a file's first line; none if there is no such file. */
+/** Returns the fields of a file's first line as numbers; an empty list if there is no such file. */
 function numbersIn (path: string): number[] {
   try {
     return readFileSync(path, 'latin1').replace(/\n.*/s, '').split(/ +/).map(Number)

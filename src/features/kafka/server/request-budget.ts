@@ -12,7 +12,7 @@ import type { Session } from '../session.js'
 
 export const BUDGET_BYTES = 32 * 1024 * 1024
 const BYTES_PER_SECOND = 8 * 1024 * 1024
-/** the least cost of a request. With it, a client can send about a thousand requests per second */
+/** the minimum cost of a request. At this cost, a client can send about a thousand requests per second */
 export const REQUEST_COST_BYTES = 8 * 1024
 /**
  * The cost of each error in a response. The size of the request wouldn't cover it, because a few bytes can cause an
@@ -53,8 +53,8 @@ export class RequestBudget {
   /** Counts work that the size of the request doesn't show. */
   charge (client: Client, bytes: number): void {
     this.#limiter.use(keyOf(client), bytes)
-    // All clients share the anonymous peer until they log in. It has no budget across addresses, because one client
-    // could use that up for all others.
+    // All clients share the anonymous peer until they log in. That peer has no common budget for all its addresses,
+    // because one client could use up such a budget and block all others.
     if (client.peer !== ANONYMOUS) {
       this.#logins.use(client.peer, bytes)
     }

@@ -5,8 +5,8 @@
 import { FairShares } from '../../../base/fair-shares.js'
 
 /**
- * The most bytes that one peer can have from the reserve. That is enough for clients with their default settings, whose
- * requests have up to 1 MiB.
+ * The maximum number of bytes that one peer can have from the reserved half of the memory. That is enough for clients
+ * with their default settings, whose requests have up to 1 MiB.
  */
 export const RESERVED_BYTES_PER_PEER = 2 * 1024 * 1024
 

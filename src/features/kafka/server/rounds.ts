@@ -7,8 +7,8 @@
 import type { Clock } from '../../../base/clock.js'
 
 /**
- * The size from which a request waits for a round. A smaller request shows that its client has no backlog, so it begins
- * immediately, unless a larger request is already waiting.
+ * A request of at least this many bytes waits for a round. A smaller request shows that its client has no backlog, so
+ * it begins immediately, unless a larger request is already waiting.
  */
 export const ROUND_BYTES_MIN = 12 * 1024
 /**

@@ -9,7 +9,7 @@ export const CONFIG_TYPE = { boolean: 1, string: 2, int: 3, long: 5, double: 6, 
 
 /** how often a member of a group with the consumer protocol sends a heartbeat, in ms. Clients read it as a config */
 export const HEARTBEAT_EVERY_MS = 3_000
-/** how long such a member stays in its group without a heartbeat, in ms */
+/** how long a member of a group with the consumer protocol stays in its group without a heartbeat, in ms */
 export const SESSION_MS = 45_000
 
 const INT_MAX = 2n ** 31n - 1n

@@ -24,9 +24,9 @@ import type { NamedStream } from '../../../cluster/catalog.js'
 const LOOKUPS_MAX = 16
 /** how long a request waits for the lookup of a leader, in ms. After that, it gets the last known leader */
 const LOOKUP_WAIT_MS = 2_000
-/** most partitions in a response to DescribeTopicPartitions, as in Kafka */
+/** the maximum number of partitions in a response to DescribeTopicPartitions, as in Kafka */
 const PAGE_PARTITIONS_MAX = 2_000
-/** the kinds of nodes that DescribeCluster asks for */
+/** Kafka's numbers for the kinds of nodes that DescribeCluster can ask for */
 const BROKERS = 1
 const CONTROLLERS = 2
 /**
@@ -35,7 +35,7 @@ const CONTROLLERS = 2
  */
 const NEW_MICROS = 10_000_000
 const NO_LEADER = -1
-/** the most problems that are remembered in order to log each only once */
+/** the maximum number of problems that are remembered, so that each problem is logged only once */
 const PROBLEMS_MAX = 1024
 
 type Runtime = Pick<
@@ -70,7 +70,7 @@ type DescribedTopic = ItemOf<ResponseOf<'DescribeTopicPartitions'>['topics']>
 interface FoundTopic {
   readonly name: string
   readonly all: readonly NamedStream[]
-  /** the index of the first described partition */
+  /** the number of the first partition in `page` */
   readonly from: number
   readonly page: readonly NamedStream[]
 }
@@ -112,8 +112,8 @@ export class Metadata {
   }
 
   /**
-   * Returns the peer id of a partition's leader, if this node knows it. With a session, an unknown leader is looked up
-   * on other nodes.
+   * Returns the peer id of a partition's leader, if this node knows it. If `session` is given, an unknown leader is
+   * looked up on other nodes.
    */
   async leaderOf (stream: string, session?: Session): Promise<string | undefined> {
     const { self, shards, catalog, clock, directory } = this.#runtime
@@ -153,7 +153,10 @@ export class Metadata {
     return peers.flatMap(peer => this.#runtime.catalog.member(peer)?.number ?? [])
   }
 
-  /** Asks other nodes for a leader. A lookup serves all clients, and continues after they have stopped waiting. */
+  /**
+   * Asks other nodes who a partition's leader is. One lookup serves all clients that wait for it, and continues after
+   * they have stopped waiting.
+   */
   async #lookUp (stream: StreamId): Promise<string | undefined> {
     const { self, catalog, clock, directory, findMaster, shards } = this.#runtime
     const lookup = this.#lookups.get(stream) ?? this.#queue.add(async () => {
@@ -178,7 +181,8 @@ export class Metadata {
     const { self, cluster, catalog, access } = this.#runtime
     const { peer } = session
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
-    // A peer without permissions sees no topics. It may just have been granted some, so the catalog is checked first.
+    // A peer without permissions sees no topics. It may just have been granted a permission, so this node catches up
+    // with the catalog first.
     const asked = partitionsIn(isAll && !access.may(peer, 'describe') ? [{}] : topics)
     const isCurrent = await awaitPartitions(this.#runtime, peer, 'find', asked)
     if (!access.isFollowed) {
@@ -306,7 +310,7 @@ export class Metadata {
     return { topics: described, nextCursor }
   }
 
-  /** Counts the copies of all partitions of a response together. */
+  /** Counts the copies of all partitions in a response, with one call for all of them. */
   async #countCopies (topics: readonly object[]): Promise<void> {
     await this.counts.refresh(topics.filter(isFound).flatMap(({ page }) => page.map(({ stream }) => stream)))
   }

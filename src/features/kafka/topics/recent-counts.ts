@@ -11,15 +11,15 @@ import type { GatewayRuntime } from '../runtime.js'
 
 /** number of partitions whose last counts are remembered: as many as a cluster can have */
 const REMEMBERED_MAX = 65_536
-/** how long a count is reused if it found all replicas complete, in ms */
+/** how long a count of a partition's copies is reused if it found all replicas complete, in ms */
 const COMPLETE_FOR_MS = 1_000
-/** how long a count is reused if it found a replica that lags or lacks segments, in ms */
+/** how long a count of a partition's copies is reused if it found a replica that lags or lacks segments, in ms */
 const SHORT_FOR_MS = 50
-/** how long a request waits for the first count of a partition, in ms */
+/** how long a request waits for the first count of a partition's copies, in ms */
 const FIRST_WAIT_MS = 1_000
 /**
- * How long a request waits for a new count of a partition that was counted before, in ms. After that, it uses the old
- * count. The wait is short, so that a frozen node doesn't keep clients from finding the next leader.
+ * How long a request waits for a new count of a partition's copies if there is an older count, in ms. After that, it
+ * uses the old count. The wait is short, so that a frozen node doesn't keep clients from finding the next leader.
  */
 const RECOUNT_WAIT_MS = 100
 
@@ -37,7 +37,7 @@ export class RecentCounts {
     this.#runtime = runtime
   }
 
-  /** Returns the last count of a partition, if there is one. */
+  /** Returns the last count of a partition's copies, if there is one. */
   get (stream: StreamId): CopyCount | undefined {
     return this.#counted.get(stream)?.count
   }
@@ -64,7 +64,7 @@ export class RecentCounts {
       })
   }
 
-  /** Counts partitions now, however long that takes. */
+  /** Counts the copies of partitions now, however long that takes. */
   async recount (streams: readonly StreamId[]): Promise<void> {
     const { census, clock } = this.#runtime
     const askedMs = clock.nowMs()

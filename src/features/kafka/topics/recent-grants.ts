@@ -47,7 +47,8 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
 
 /**
  * Returns handlers that first catch up with the catalog if the client lacks a permission, or a partition is unknown. If
- * that fails, they throw a {@link BusyError}. That closes the connection, and the client tries another node.
+ * catching up fails, they throw a {@link BusyError}. This error closes the connection, and the client tries another
+ * node.
  */
 export function withRecentGrants (runtime: Runtime, handlers: Handlers): Handlers {
   const waiting = <Name extends ApiName>(name: Name): Handler<Name> => async (request, session) => {

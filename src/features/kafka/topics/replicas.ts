@@ -16,7 +16,7 @@ export interface PartitionFacts {
   /** the nodes that an admin has chosen for it */
   readonly assigned: readonly string[] | undefined
   readonly leader: string | undefined
-  /** undefined if its copies couldn't be counted yet */
+  /** the result of counting the partition's copies; undefined if they couldn't be counted yet */
   readonly count: CopyCount | undefined
   readonly members: readonly PlacementMember[]
   readonly isUp: (peer: string) => boolean
@@ -41,7 +41,7 @@ export interface Replicas {
 export interface Move {
   /** the assigned nodes that don't have all records yet */
   readonly adding: readonly string[]
-  /** the other nodes that still have records which are needed */
+  /** the nodes that aren't assigned, but still have records that are needed */
   readonly removing: readonly string[]
 }
 
@@ -77,7 +77,10 @@ function placedReplicas (facts: PartitionFacts): Replicas {
   return { all, inSync: current.filter(peer => best.includes(peer)) }
 }
 
-/** Describes a partition whose assignment applies. A replica is in sync once it has all of the partition's records. */
+/**
+ * Describes a partition whose assignment can be followed: it names one node for each shard, and all of these nodes are
+ * active members. A replica is in sync once it has all of the partition's records.
+ */
 function assignedReplicas (facts: PartitionFacts, assigned: readonly string[]): Replicas {
   const { shards, leader, count } = facts
   const peers = shards.map(({ peerId }) => peerId)
@@ -101,7 +104,7 @@ function assignedReplicas (facts: PartitionFacts, assigned: readonly string[]): 
   return { all: [...assigned, ...removing], inSync, move: { adding, removing } }
 }
 
-/** Returns the counted copies of a node, unless it has gone down since. */
+/** Returns which segments a node had when the copies were last counted; undefined if the node is down now. */
 function copiesOn (peer: string, { count, isUp }: PartitionFacts): NodeCopies | undefined {
   return isUp(peer) ? count?.nodes.find(({ peerId }) => peerId === peer) : undefined
 }

@@ -71,7 +71,7 @@ export function allowedPartition (
 /**
  * Catches up with the catalog if one of a request's partitions is unknown here or forbidden to the peer, or if this
  * node has never read the catalog. Returns false if catching up fails. The caller must then report neither "unknown"
- * nor "forbidden", because the client would give up its records or its position.
+ * nor "forbidden", because the client would drop the records that it is producing, or lose its position as a consumer.
  */
 export async function awaitPartitions (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>,
@@ -83,7 +83,8 @@ export async function awaitPartitions (
   if (refused == null && runtime.access.isFollowed) {
     return true
   }
-  // A peer without the right goes through `knowsGrants`, which limits how often it can make the node catch up.
+  // A peer without the right goes through `knowsGrants`, which limits how often such a peer can make this node catch
+  // up.
   const knowing = refused == null || runtime.access.may(peer, right, { name: refused.topic })
     ? runtime.catalogStream.catchUp().then(() => true)
     : knowsGrants(runtime, peer, right, refused.topic)
@@ -126,7 +127,7 @@ export async function awaitTopic (
   topic: string
 ): Promise<NamedStream> {
   const { access, catalog, catalogStream } = runtime
-  await access.check(peer, 'describe') // so that a client without permissions causes no further work
+  await access.check(peer, 'describe') // This comes first, so that a client without permissions causes no further work.
   await catalogStream.catchUp()
   const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
   if (!access.may(peer, 'find', whole == null ? { name: topic } : { stream: whole.stream })) {
@@ -154,11 +155,12 @@ export function isAdminOf (
 }
 
 /**
- * Checks that a client may alter, purge and delete a topic, and that this node may do so for it. The node uses its own
- * key, because it doesn't have the client's.
+ * Checks that a client may alter, purge and delete a topic, and that this node may do so on the client's behalf. The
+ * node uses its own key, because it doesn't have the client's.
  *
- * @throws {NotAllowedError} if the client may not
- * @throws {KafkaError} with the given code if the node may not, naming the command that allows it
+ * @throws {NotAllowedError} if the client lacks the permission
+ * @throws {KafkaError} with the given code if the node lacks the permission. The message names the command that grants
+ * it
  */
 export function demandAdmin (
   runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'self'>,
@@ -215,7 +217,7 @@ export function clusterOperations ({ access }: Pick<GatewayRuntime, 'access'>, p
  * were committed before the call. A leader whose process was paused may have been replaced without knowing it.
  */
 export async function isConfirmedLeader (owner: SegmentOwner): Promise<boolean> {
-  // A sealed segment doesn't count, because the next segment may already have records, even on other nodes.
+  // The result is false for a sealed segment, because the next segment may already have records, even on other nodes.
   return await owner.confirm(CONFIRM_TIMEOUT_MS).then(() => owner.certificate == null, () => false)
 }
 

@@ -18,9 +18,9 @@ import type { KafkaDefaults } from '../../../protocols/admin/service.js'
 export const REPLICATION_DEFAULT = 3
 /** where a config's value comes from, by Kafka's numbers */
 export const SOURCE = { topic: 1, cluster: 3, default: 5 } as const
-/** the configs from which a stream's retention follows */
+/** the configs that determine a stream's retention */
 export const RETENTION_CONFIGS: readonly string[] = ['cleanup.policy', 'retention.bytes', 'retention.ms']
-/** the configs from which the setting `compact` follows */
+/** the configs that determine a stream's setting `compact` */
 export const COMPACT_CONFIGS: readonly string[] = [
   'cleanup.policy',
   'delete.retention.ms',
@@ -33,7 +33,7 @@ const COMPRESSION_OF = new Map<string | undefined, Compression>([
   ['uncompressed', 'none'],
   ['zstd', 'zstd']
 ])
-/** the configs of brokers that have no default in Kafka, so that they aren't listed as synonyms */
+/** matches the broker configs that have no default in Kafka, and therefore aren't listed as synonyms */
 const UNSET_IN_BROKERS = /^log\.(flush\.interval|retention|roll|roll\.jitter)\.ms$/
 const OFFSETS_RETENTION_MINUTES = 7 * 24 * 60
 
@@ -124,8 +124,8 @@ export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockByt
 }
 
 /**
- * Returns the setting `compact` for a topic's configs. Lags below Catenary's minimum are raised to it. Without a
- * maximum lag, Catenary's default applies instead of Kafka's, which is infinite.
+ * Returns the setting `compact` for a topic's configs. A compaction lag below Catenary's minimum is raised to that
+ * minimum. If `max.compaction.lag.ms` isn't set, Catenary's default applies instead of Kafka's, which is infinite.
  */
 function compactFor (configs: Configs): Compact {
   const ms = (name: string): number | undefined =>
@@ -204,7 +204,10 @@ export function describeTopic (
   })
 }
 
-/** Returns where a config gets its value from, in the order of precedence: a topic's own, and then the broker's. */
+/**
+ * Returns the sources of a config's value, in the order of precedence: first the topic's own config, and then the
+ * broker's config.
+ */
 export function synonymsOf (
   { name, value, configSource: source }: DescribedConfig,
   isOfTopic: boolean
@@ -220,7 +223,7 @@ export function synonymsOf (
   ]
 }
 
-/** Returns the configs of any group, which can't be changed. */
+/** Returns the configs of a group. They are the same for all groups, and can't be changed. */
 export function describeGroup (): DescribedConfig[] {
   return Object.entries({
     'consumer.heartbeat.interval.ms': HEARTBEAT_EVERY_MS,

@@ -7,7 +7,7 @@ import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
 
 export interface TopicPolicy {
-  /** most bytes of a batch as it is sent */
+  /** the maximum number of bytes of a batch as it is sent */
   readonly batchBytesMax: number
   /** how far a record's timestamp may be before and after this node's clock, in ms */
   readonly beforeMsMax: number
@@ -16,7 +16,7 @@ export interface TopicPolicy {
   readonly hasAppendTime: boolean
   readonly needsKeys: boolean
   readonly mayDeleteRecords: boolean
-  /** least number of replicas that have a record when it is acknowledged with `acks=all` */
+  /** the minimum number of replicas that must have a record before it is acknowledged with `acks=all` */
   readonly replicasMin: number
 }
 
@@ -63,8 +63,8 @@ function parse (stored: KafkaConfigs): TopicPolicy {
 }
 
 /**
- * Applies the default of `max.message.bytes` to a batch that has a record of more than 1 MiB. Batches of smaller
- * records may exceed the default.
+ * Checks a batch against the default of `max.message.bytes`, if the topic doesn't set that config. Only a batch with a
+ * record of more than 1 MiB is checked. Batches of smaller records may exceed the default.
  *
  * @param sentBytes - the size of the batch as it was sent
  * @throws {KafkaError}

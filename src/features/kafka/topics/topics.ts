@@ -65,7 +65,10 @@ export function topicId ([first]: readonly NamedStream[]): string {
   return first == null ? '' : ids.get(first)!
 }
 
-/** the names of a catalog's topics by their ids, and the catalog's end when they were listed */
+/**
+ * For each catalog, the names of its topics by topic id, and the catalog's end height at the time when they were
+ * listed.
+ */
 const indexes = new WeakMap<object, { readonly end: Height, readonly names: ReadonlyMap<string, string> }>()
 
 /** Returns partition 0 of the topic with an id. The index of ids is only rebuilt if it lacks this id. */
@@ -83,7 +86,10 @@ export function topicById (
   return first != null && topicId([first]) === id ? first : undefined
 }
 
-/** Returns the topic that a stream belongs to, and its partition; undefined if clients don't see it as one. */
+/**
+ * Returns the topic that a stream belongs to, and the stream's partition number; undefined if Kafka clients don't see
+ * the stream as a partition of a topic.
+ */
 export function topicOf (
   catalog: Pick<CatalogActor, 'byName' | 'byStream' | 'partitionCount'>,
   stream: StreamId

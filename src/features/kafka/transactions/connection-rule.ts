@@ -20,7 +20,7 @@ interface Heard {
 
 export class ConnectionRule {
   readonly #clock: Pick<Clock, 'nowMs'>
-  /** the latest time at which an id that isn't in `#heard` may have sent a request */
+  /** the latest time at which a transactional id that isn't in `#heard` may have sent a request */
   #unknownMs: number
   readonly #heard = lruCache<string, Heard>(IDS_HEARD_MAX, ({ atMs }) => {
     this.#unknownMs = Math.max(this.#unknownMs, atMs)

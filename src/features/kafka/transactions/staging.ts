@@ -34,7 +34,7 @@ export interface TransactionalBatch {
   readonly id: string
   readonly producer: BatchProducer
   readonly target: StreamId
-  /** the committed end of the target */
+  /** the height after the last committed block of the target */
   readonly end: Height
   readonly frames: readonly Frame[]
   /** true if the batch may exceed the client's quota, because its request began within the quota */
@@ -142,7 +142,8 @@ export class Staging {
       } catch (err) {
         const isFinal = err instanceof KafkaError && err.code !== KAFKA.coordinatorNotAvailable
         const failure = isFinal ? err : new KafkaError(KAFKA.notEnoughReplicas, (err as Error).message)
-        // Unless the error is final, the waiting batches fail too, because they would only be refused as out of order.
+        // If the client will repeat the failed batches, the batches that wait behind them fail too. The coordinator
+        // would refuse those as out of order anyway.
         for (const { reject } of [...sent, ...isFinal ? [] : queue.splice(0)]) {
           reject(failure)
         }

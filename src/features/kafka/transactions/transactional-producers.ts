@@ -1,4 +1,7 @@
-/** Serves the requests of transactional producers to their coordinators, and those of tools that describe them. */
+/**
+ * Serves the requests that transactional producers send to their coordinators, and the requests with which tools list
+ * and describe transactions.
+ */
 import { CatenaryError, NotAllowedError, StreamRemovedError } from '../../../base/errors.js'
 import { TRANSACTION_STREAMS } from '../../transactions/rules/coordinator-streams.js'
 import { TIMEOUT_MS_MAX } from '../../transactions/rules/limits.js'
@@ -114,7 +117,7 @@ export class TransactionalProducers {
       partitions.map(partition => allowedPartition(this.#runtime, session.peer, 'append', { topic, partition }))
     )
     const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : named.stream)
-    // as in Kafka, either all are added or none
+    // As in Kafka, either all partitions are added to the transaction, or none.
     const errorCode = await this.#code(
       session,
       streams.length === found.flat().length
@@ -182,7 +185,7 @@ export class TransactionalProducers {
     await coordinator.finished(kafkaKey(request.id), WRITTEN_WAIT_MS)
   }
 
-  /** Returns the error for a client that may no longer use one of a transaction's partitions or groups. */
+  /** Returns an error if the client has lost its permission for any of a transaction's partitions or groups. */
   async #denial (stored: StoredId | undefined, session: Session): Promise<KafkaError | undefined> {
     try {
       for (const stream of stored?.targets ?? []) {

@@ -22,7 +22,7 @@ const PATTERN = { match: 2, literal: 3, prefixed: 4 } as const
 const DENY = 2
 const ALLOW = 3
 const CLUSTER_NAME = 'kafka-cluster'
-/** most filters of a request, each of which is compared with every ACL */
+/** the maximum number of filters of a request, each of which is compared with every ACL */
 const FILTERS_MAX = 256
 
 type Filter = RequestOf<'DescribeAcls'>

@@ -6,7 +6,7 @@ import { AsnConvert } from '@peculiar/asn1-schema'
 import { Certificate } from '@peculiar/asn1-x509'
 import type { AttributeTypeAndValue } from '@peculiar/asn1-x509'
 
-/** the attributes that RFC 2253 has names for */
+/** the short names that RFC 2253 defines for the attributes of a subject, by OID */
 const KEYWORDS: Readonly<Record<string, string>> = {
   '2.5.4.3': 'CN',
   '2.5.4.6': 'C',

@@ -67,8 +67,8 @@ export class Delegation {
   }
 
   /**
-   * Returns true if the client may change what a pattern covers. Without a pattern, returns true if the client may
-   * change anything.
+   * Returns true if the client may change the ACLs or users that a pattern covers. Without a pattern, returns true if
+   * the client may do so for at least one pattern.
    */
   mayChange (pattern?: string): boolean {
     return pattern == null ? !this.#ofClient.isEmpty : this.#ofClient.covers(pattern)
@@ -82,7 +82,7 @@ export class Delegation {
     return this.mayChange(pattern) || this.#runtime.access.may(this.#peer, 'observe')
   }
 
-  /** Returns the error for a client that is not an admin of a pattern. */
+  /** Returns the error for a client that lacks the permission `admin` on a pattern of names. */
   refusal (pattern = ALL): KafkaError {
     return new KafkaError(
       KAFKA.clusterAuthorizationFailed,
@@ -90,7 +90,7 @@ export class Delegation {
     )
   }
 
-  /** @throws {KafkaError} unless the client and this node may change what a pattern covers */
+  /** @throws {KafkaError} unless both the client and this node may change the ACLs or users that a pattern covers */
   demand (pattern: string): void {
     if (!this.mayChange(pattern)) {
       throw this.refusal(pattern)
@@ -104,11 +104,11 @@ export class Delegation {
   }
 
   /**
-   * Applies the valid items of a request with one command, and returns the result of each.
+   * Applies the valid items of a request with one command to the catalog, and returns the result of each item.
    *
-   * @param check - returns an item's part of the command, or throws why it is refused
-   * @param invalid - the code for invalid input
-   * @param commandOf - returns undefined if there is nothing to change
+   * @param check - returns an item's part of the command, or throws the reason why the item is refused
+   * @param invalid - Kafka's error code for invalid input
+   * @param commandOf - builds the command from the parts. It returns undefined if there is nothing to change
    */
   async apply<Item, Part> (
     items: readonly Item[],

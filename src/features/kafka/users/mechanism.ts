@@ -9,7 +9,7 @@ export interface Identity {
   readonly peer: string
   /** `User:` and the name, or the peer id of a key */
   readonly principal: string
-  /** how long the proof is valid, in ms; `Infinity` if it has no end */
+  /** how long the login is valid, in ms; `Infinity` if it never expires */
   readonly lifetimeMs: number
   /** the password with which the client has logged in, if it is stored in the catalog */
   readonly password?: UserPassword
@@ -18,7 +18,8 @@ export interface Identity {
 /**
  * Answers the client's next message, and either continues or completes the login.
  *
- * @throws {LoginError} if the login is wrong. Any other error closes the connection, so that the client retries
+ * @throws {LoginError} if the client's credentials or messages are invalid. Any other error closes the connection, so
+ * that the client retries
  */
 export type Exchange = (message: Buffer, session: Session) => Promise<
   { readonly reply?: string } & ({ readonly next: Exchange } | { readonly identity: Identity })

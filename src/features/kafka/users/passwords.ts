@@ -23,7 +23,8 @@ import type { Exchange, Identity } from './mechanism.js'
  */
 export const WRONG_PASSWORD_MS = 1_000
 /**
- * The most password hashes that are computed concurrently. The other threads of Node.js's pool stay free for file I/O.
+ * The maximum number of password hashes that are computed concurrently. The other threads of Node.js's pool stay free
+ * for file I/O.
  */
 const DERIVATIONS_MAX = 2
 /** how long a login waits for the catalog, in ms */
@@ -32,7 +33,10 @@ const NONCE_BYTES = 18
 /** These patterns parse the client's two messages of SCRAM, each in linear time. */
 const CLIENT_FIRST = /^(n,(?:a=([^,]+))?,)(n=([^,]+),r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]*)*)$/
 const CLIENT_FINAL = /^(c=([^,]+),r=([^,]+)(?:,[A-Za-z]+=[^,]*)*),p=([^,]+)$/
-/** the most bytes of a message. It fits the longest name twice with every byte escaped, and the nonces */
+/**
+ * The maximum number of bytes in a login message. This leaves room for the nonces, and for the longest user name twice
+ * with every byte escaped.
+ */
 const MESSAGE_BYTES_MAX = 8 * 1024
 
 export type PasswordsRuntime = Pick<
@@ -158,7 +162,7 @@ export class Passwords {
 
   /**
    * Catches up with the catalog, and returns false if that fails. Logins call this for known users too, so that the
-   * time doesn't reveal whether a user exists.
+   * duration of a login doesn't reveal whether a user exists.
    */
   async #isCurrent (): Promise<boolean> {
     const { catalogStream, clock } = this.#runtime

@@ -14,9 +14,9 @@ const FORM = /^(\d{1,12})\.([\w-]{86})$/
 const SIGNATURE_BYTES = 64
 
 /**
- * Returns the password of a key for Kafka clients. The user name is its peer id.
+ * Returns a password with which a Kafka client can log in as the signer. The user name is the signer's peer id.
  *
- * @param untilMs - when it expires, in ms since 1970
+ * @param untilMs - when the password expires, in ms since 1970
  */
 export async function makePassword (signer: Signer, cluster: StreamId, untilMs: number): Promise<string> {
   const until = Math.floor(untilMs / 1000)

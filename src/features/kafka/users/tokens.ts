@@ -1,4 +1,4 @@
-/** Logins with OAUTHBEARER (RFC 7628), whose token is a JWT that the issuer has signed. */
+/** Logins with OAUTHBEARER (RFC 7628), whose token is a JWT that the configured issuer has signed. */
 import { createRemoteJWKSet, errors, jwtVerify } from 'jose'
 import { isUserName } from '../../../access/users.js'
 import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
@@ -15,7 +15,7 @@ import type { Exchange } from './mechanism.js'
  * could sign.
  */
 const ALGORITHMS = [...['RS', 'PS', 'ES'].flatMap(kind => [256, 384, 512].map(bits => kind + bits)), 'EdDSA', 'Ed25519']
-/** how far the issuer's clock may be ahead, in s, as in Kafka */
+/** how far the token issuer's clock may be ahead of this node's clock, in seconds. Kafka allows the same */
 const SKEW_SECONDS = 30
 /**
  * The shortest time between two downloads of the issuer's keys, in ms. Each token with an unknown key would otherwise
@@ -28,7 +28,10 @@ export class Tokens {
   readonly #options: OauthOptions
   readonly #keyOf: JWTVerifyGetKey
 
-  /** @throws {InvalidArgumentError} if a third party could replace the keys on their way */
+  /**
+   * @throws {InvalidArgumentError} if a third party could replace the issuer's keys in transit, because their URL is
+   * neither HTTPS nor loopback
+   */
   constructor (options: OauthOptions) {
     const url = new URL(options.jwks)
     if (url.protocol !== 'https:' && !isLoopback(url.hostname.replaceAll(/[[\]]/g, ''))) {
@@ -84,7 +87,7 @@ export class Tokens {
         clockTolerance: SKEW_SECONDS,
         currentDate: new Date(clock.nowMicros() / 1000)
       })
-      // The lifetime is limited, because clients can't handle longer sessions.
+      // The login's lifetime is limited to `PASSWORD_MS_MAX`, because clients can't handle longer sessions.
       const lifetimeMs = Math.min(exp * 1000 - clock.nowMicros() / 1000, PASSWORD_MS_MAX)
       if (lifetimeMs < 1) {
         return 'it has expired, or has no "exp"'

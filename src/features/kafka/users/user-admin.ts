@@ -15,7 +15,10 @@ import type { Logins } from './logins.js'
 const RATES = new Map([['producer_byte_rate', 'producerByteRate'], ['consumer_byte_rate', 'consumerByteRate']] as const)
 const USER = 'user'
 const ENTITY_TYPES = [USER, 'client-id', 'ip']
-/** how a part of a filter selects entities: by name, the default, or all of its type */
+/**
+ * Kafka's numbers for how a component of a quota filter selects entities: the entity with a name, the default entity,
+ * or all entities of the component's type.
+ */
 const MATCH = { exact: 0, default: 1, any: 2 } as const
 
 type PasswordChanges = RequestOf<'AlterUserScramCredentials'>

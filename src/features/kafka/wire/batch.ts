@@ -33,13 +33,14 @@ import type { Content, Frame, Sequence, Survivor } from '../../../chain/index.js
 
 interface NativeBatches {
   /**
-   * Writes a frame of data as one batch, and returns its length. Returns 0 if the batch doesn't fit, the frame isn't
-   * valid, or one batch isn't enough.
+   * Writes a frame of data into `batch` as one Kafka batch, and returns the batch's length. Returns 0 if the batch
+   * doesn't fit, the frame isn't valid, or the frame's records need more than one batch.
    */
   toBatch(frame: Uint8Array, hasRecords: boolean, batch: Uint8Array): number
   /**
    * Works like `toBatch`, for consecutive frames. It stops before the first frame that it can't convert or that has an
-   * erased block. `converted` receives the bytes of the converted frames, and the number of their blocks.
+   * erased block. `converted` receives two numbers: the total size of the converted frames in bytes, and the number of
+   * their blocks.
    */
   toBatches(frames: Uint8Array, hasRecords: boolean, batches: Uint8Array, converted: Uint32Array): number
   /**
@@ -57,7 +58,10 @@ interface NativeBatches {
   ): boolean
 }
 
-/** undefined where the addon can't be used, or the processor computes no CRC-32C */
+/**
+ * The addon's functions for batches; undefined if the addon can't be used, or the processor has no instruction for
+ * CRC-32C.
+ */
 export const nativeBatches = addon.kafka as NativeBatches | undefined
 
 const CODEC_BITS = 7
@@ -69,7 +73,7 @@ const BATCHES_FROM = 3
 /** the first version of Produce that allows zstd */
 const ZSTD_FROM = 7
 
-/** most bytes that a block needs besides those of its record in the batch */
+/** the maximum number of bytes that a block needs in addition to the bytes that its record takes in the Kafka batch */
 const BLOCK_EXTRA_BYTES = 64
 /**
  * The size at which a batch of survivors (the records that a compaction has kept) ends. It is small, so that even a
@@ -77,8 +81,9 @@ const BLOCK_EXTRA_BYTES = 64
  */
 const SURVIVORS_BATCH_BYTES = 16 * 1024
 /**
- * A frame's size times this factor is nearly always enough for its batch. A batch encodes lengths as zigzag varints,
- * which may take one more byte each than in a frame. On the other hand, it omits the salts of the blocks.
+ * A frame's size times this factor is nearly always enough for the Kafka batch that the frame is converted to. A batch
+ * encodes lengths as zigzag varints, which may take one more byte each than in a frame. On the other hand, a batch
+ * omits the salts of the blocks.
  */
 const GROWTH_MAX = 1.02
 
@@ -101,11 +106,11 @@ export interface Emptied {
 /** A batch that a client sent. Its records are still compressed. */
 export interface Batch {
   readonly count: number
-  /** undefined if the records aren't numbered */
+  /** the idempotent producer that has sent the batch; undefined if the records have no sequences */
   readonly producer?: BatchProducer
   readonly isTransactional?: boolean
   readonly codec: number
-  /** time of the first record, from which the others are counted, in ms */
+  /** the timestamp of the first record, in ms. The timestamps of the other records are relative to it */
   readonly baseTime: number
   readonly records: Uint8Array
 }
@@ -168,7 +173,10 @@ export function producerOf (bytes: Uint8Array): BatchProducer | undefined {
   return id < 0 ? undefined : { id, epoch: view.getInt16(51), sequence: view.getInt32(53) }
 }
 
-/** Returns true if a batch is sent as a single record that needs a large frame. It doesn't check the batch. */
+/**
+ * Returns true if a batch consists of a single record, and its size as sent requires a large frame. It doesn't check
+ * the batch.
+ */
 export function isLargeRecord (bytes: Uint8Array): boolean {
   return bytes.length > FRAME_BYTES_MAX && new DataView(bytes.buffer, bytes.byteOffset).getInt32(57) === 1
 }
@@ -176,7 +184,7 @@ export function isLargeRecord (bytes: Uint8Array): boolean {
 export interface FramesOptions {
   readonly content: Content
   readonly frameBytesMax: number
-  /** the most bytes of a record that gets a large frame of its own, as for `FrameBuilder` */
+  /** the maximum number of bytes of a record that gets a large frame of its own, as for `FrameBuilder` */
   readonly largeBytesMax?: number
   readonly producer?: Uint8Array
   /** the sequence of the first record; 0 if the records aren't numbered */
@@ -213,8 +221,8 @@ export function toFrames (batch: Batch, options: FramesOptions): Frame[] {
 }
 
 /**
- * Where the addon continues its conversion: the index of the next record, its position in the batch's records, and its
- * block's position in the frame.
+ * Where the addon continues its conversion: the index of the next record, that record's byte position in the batch's
+ * records, and the byte position of its block in the frame.
  */
 const PROGRESS = new Uint32Array(3)
 /**
@@ -294,8 +302,8 @@ export function toFramesEach (
 
 /**
  * Converts a frame of data to batches. That is one batch, unless the records' timestamps are too far apart. The first
- * offset is the frame's height. Erased blocks are left out in the way of Kafka's log cleaner: the batch still covers
- * their offsets.
+ * offset is the frame's height. Erased blocks are left out as Kafka's log cleaner does it: the batch still covers their
+ * offsets.
  */
 export function toBatches (frame: Frame, content: Content): Uint8Array {
   if (nativeBatches != null && !frame.hasErased) {
@@ -311,7 +319,7 @@ export function toBatches (frame: Frame, content: Content): Uint8Array {
 
 /**
  * Returns a copy of a pack's zstd batch, compressed with the given codec. The copy is uncompressed if there is no
- * encoder for that codec, which applies to gzip, to snappy, and without the addon to lz4.
+ * encoder for that codec. There is none for gzip and snappy, and the encoder for lz4 needs the addon.
  */
 export function recodeBatch (batch: Uint8Array, codec: Codec): Uint8Array {
   if (codec === Codec.zstd) {
@@ -441,7 +449,10 @@ export function emptyBatch ({ from, to, timeMs }: Emptied, hasAppendTime: boolea
   return bytes
 }
 
-/** Returns the time of each record of a frame, in ms: its own, or that of its block; -1 if it is erased. */
+/**
+ * Returns the time of each record of a frame, in ms. That is the record's own timestamp if it has one, and otherwise
+ * the time of its block. An erased record gets -1.
+ */
 export function timesOf (frame: Frame, content: Content): number[] {
   const frameTime = Math.floor(frame.timestamp / 1000)
   const times: number[] = []

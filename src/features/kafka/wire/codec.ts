@@ -5,8 +5,8 @@ import { hasVersion } from './schema.js'
 import type { Api, Decoded, Encodable, Field, Fields, NamedField, Struct, Wire } from './schema.js'
 
 /**
- * The most items in all lists of a request together. Two bytes on the wire can become an object in memory, so the size
- * of the request isn't a sufficient limit.
+ * The maximum number of items in all lists of a request together. Two bytes on the wire can become an object in memory,
+ * so the size of the request isn't a sufficient limit.
  */
 export const ITEMS_MAX = 65_536
 
@@ -68,8 +68,8 @@ export function encodeResponse<Response extends Fields> (
   writer.int(0, 4)
   writer.int(correlation, 4)
   if (isFlexible && api.name !== 'ApiVersions') {
-    // The header has no tagged fields. ApiVersions omits even their count, because clients read it before they know the
-    // server's versions.
+    // This is the number of tagged fields in the header. The response to ApiVersions omits even this number, because
+    // clients read that response before they know the server's versions.
     writer.varint(0)
   }
   writer.structure(api.response, response)
@@ -124,7 +124,7 @@ class Reader {
     }
   }
 
-  /** Reads a signed integer of up to 8 bytes. Beyond 53 bits, it isn't exact. */
+  /** Reads a signed integer of up to 8 bytes. Beyond 53 bits, the result isn't exact. */
   int (size: number): number {
     const at = this.#skip(size)
     switch (size) {
@@ -182,7 +182,7 @@ class Reader {
     return Array.from({ length }, () => this.#value(item, version, false))
   }
 
-  /** Reads a length, -1 for null. Flexible versions have the length plus one as a varint. */
+  /** Reads a length, -1 for null. Flexible versions encode the length plus one, as a varint. */
   #length (size: number): number {
     return this.isFlexible ? this.#varint() - 1 : this.int(size)
   }
@@ -204,7 +204,7 @@ class Reader {
     return this.#bytes.subarray(this.#skip(length), this.#at)
   }
 
-  /** Returns the position of the bytes that were skipped. */
+  /** Skips `length` bytes, and returns the position of the first skipped byte. */
   #skip (length: number): number {
     const at = this.#at
     if (length < 0 || length > this.#bytes.length - at) {
@@ -270,7 +270,7 @@ class Writer {
     this.#buffer[this.#at++] = left
   }
 
-  /** Returns all parts, after writing their length into the first four bytes. */
+  /** Returns all parts of the response, after writing the response's length into its first four bytes. */
   finish (): Uint8Array[] {
     this.#endPart()
     const { buffer, byteOffset } = this.#parts[0]!
@@ -344,7 +344,10 @@ class Writer {
     this.#append(pieces)
   }
 
-  /** Copies small pieces, and sends large ones as parts of their own. */
+  /**
+   * Adds bytes to the response. Small pieces are copied into the current part, and each large piece becomes a part of
+   * its own.
+   */
   #append (pieces: readonly Uint8Array[]): void {
     for (const piece of pieces) {
       if (piece.length < INITIAL_BYTES) {

@@ -7,7 +7,7 @@ import { nativeCodecs } from '../../../chain/native.js'
 import { KAFKA, KafkaError } from './errors.js'
 import type { Decompressed } from '../../../chain/native.js'
 
-/** most bytes of a batch's records */
+/** the maximum number of bytes of a batch's records after decompression */
 export const UNPACKED_BYTES_MAX = LARGE_FRAME_BYTES_MAX
 
 const CODECS: ReadonlyArray<((bytes: Uint8Array) => Uint8Array) | undefined> = [
@@ -30,8 +30,8 @@ const LZ4_MAGIC = 0x184d2204
 const LZ4_MATCH_MIN = 4
 
 /**
- * The snappy decoder, which is created on first use. Its WebAssembly memory stays as large as the largest block and its
- * output.
+ * The snappy decoder, which is created on first use. Its WebAssembly memory never shrinks, so it stays large enough for
+ * the largest block so far and that block's output.
  */
 let uncompressSnappy: ReturnType<typeof snappyUncompressor> | undefined
 
@@ -205,7 +205,7 @@ function lz4Block (bytes: Uint8Array, output: Output): void {
   }
 }
 
-/** Collects the bytes that LZ4 decodes, up to the limit. */
+/** Collects the bytes that LZ4 decodes, up to `UNPACKED_BYTES_MAX`. */
 class Output {
   #bytes = new Uint8Array(64 * 1024)
   #at = 0

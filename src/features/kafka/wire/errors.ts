@@ -108,7 +108,10 @@ export const KAFKA = {
   rebootstrapRequired: 129
 } as const
 
-/** the most characters of an error message, which may quote a request and must fit into a string of the protocol */
+/**
+ * The maximum number of characters of an error message, which may quote a request and must fit into a string of the
+ * protocol.
+ */
 const MESSAGE_LENGTH_MAX = 1024
 
 /** An error with the code that the client gets. */
@@ -181,12 +184,15 @@ export function adminFailure (err: unknown, invalid: number): { errorCode: numbe
   return { errorCode, errorMessage: messageOf(err) }
 }
 
-/** Returns an error's message, cut to a length that a response can have. */
+/** Returns an error's message, truncated so that it fits into a response. */
 export function messageOf (err: unknown): string {
   return (err as Error).message.slice(0, MESSAGE_LENGTH_MAX)
 }
 
-/** Returns a `KafkaError`'s own code, or that of the first class in the list that the error has. */
+/**
+ * Returns Kafka's error code for an error. A `KafkaError` has its own code. Any other error gets the code of the first
+ * class in `codes` of which it is an instance.
+ */
 export function codeOf (err: unknown, codes: typeof BOTH): number | undefined {
   return err instanceof KafkaError ? err.code : codes.find(([Class]) => err instanceof Class)?.[1]
 }

@@ -13,9 +13,11 @@ export interface FieldOptions {
   readonly versions?: Versions
   /** Versions in which the field may be null. @default none */
   readonly nullable?: Versions
-  /** Makes it a tagged field with this number, which is sent only if it is set. */
+  /** Makes the field a tagged field with this tag number. A tagged field is only sent if it is set. */
   readonly tag?: number
-  /** Value of the field where it is absent. @default null if it is nullable, otherwise zero or empty */
+  /**
+   * The value that the field has if a message lacks it. @default null if the field is nullable, otherwise zero or empty
+   */
   readonly default?: number | boolean
 }
 
@@ -42,7 +44,7 @@ export interface Field<In = unknown, Out = unknown> {
   readonly nullable: VersionRange
   readonly tag: number | undefined
   readonly default: number | boolean | undefined
-  /** Is never set, and only carries the types. */
+  /** This property is never set. It only carries the types for the compiler. */
   readonly types?: { readonly in: In, readonly out: Out }
 }
 

@@ -16,11 +16,11 @@ import type { SaltedPassword } from '../../protocols/admin/service.js'
 const CIPHER = 'aes-256-gcm'
 const NONCE_BYTES = 12
 const TAG_BYTES = 16
-/** the fewest characters of the secret. Someone with a copy of the catalog could guess a shorter secret */
+/** the minimum number of characters of the secret. Someone with a copy of the catalog could guess a shorter secret */
 const SECRET_LENGTH_MIN = 32
 const SALT_BYTES_MAX = 1024
 
-/** What verifies a password, with the names of RFC 5802. */
+/** The values with which a password is verified. The fields are named as in RFC 5802. */
 export interface Verifier {
   readonly iterations: number
   readonly salt: Uint8Array
@@ -84,7 +84,10 @@ export class PasswordVault {
     return { user, mechanism, iterations, encrypted: Buffer.concat([nonce, cipher.getAuthTag(), ...text]) }
   }
 
-  /** Returns undefined if the password was encrypted with another secret, or for another user. */
+  /**
+   * Decrypts the verifier of a stored password. Returns undefined if the password was encrypted with another secret, or
+   * for another user.
+   */
   decrypt (password: UserPassword): Verifier | undefined {
     const { mechanism, iterations, encrypted } = password
     const { bytes } = SCRAM[mechanism as ScramNumber]

@@ -75,7 +75,7 @@ export function formatCheckpoint ({ body, signatures }: Pick<Checkpoint, 'body' 
   return `${body}\n${signatures.join('')}`
 }
 
-/** Returns a key as text: its name, id, and base64 of type and key. */
+/** Returns a key as text: its name, its id, and the base64 of its type and its public key, joined by `+`. */
 export function formatNoteKey (key: NoteKey): string {
   return `${key.name}+${toHex(idOf(key))}+${toBase64(typedKey(key))}`
 }
@@ -96,12 +96,12 @@ export function parseNoteKey (text: string, type: NoteKey['type']): NoteKey {
   return key
 }
 
-/** Returns the line of a signature. */
+/** Formats a signature as a line of a checkpoint. */
 export function signatureLine (key: NoteKey, signature: Uint8Array): string {
   return `— ${key.name} ${toBase64(concat([idOf(key), signature]))}\n`
 }
 
-/** Returns the line with a valid signature by this key; undefined if there is none. */
+/** Returns the checkpoint's line that has a valid signature by this key; undefined if there is none. */
 export function findSignature (body: string, signatures: readonly string[], key: NoteKey): string | undefined {
   return signatures.find(line => {
     const [, name, encoded = ''] = line.trimEnd().split(' ')

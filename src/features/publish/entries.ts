@@ -9,7 +9,7 @@ export interface EntriesOptions {
   /** the height of the first block, and the height to stop before. No gap of a recovery may lie between them */
   readonly from: Height
   readonly until: Height
-  /** wait for blocks that a node doesn't know yet */
+  /** if true, the read waits for blocks that the answering node doesn't have yet */
   readonly follow: boolean
   readonly signal: AbortSignal | undefined
   /** receives the tiles that have become full, by path, before more blocks are read */
@@ -77,8 +77,8 @@ function addTrimmed (builder: TileBuilder, offset: number, until: Height, seals:
 }
 
 /**
- * Adds the entries below the index `until` from the log's own files. This is needed for blocks that a recovery has cut
- * off, because the stream no longer has them.
+ * Reads the entries below the index `until` from the log's own files, and adds them to the builder. This is needed for
+ * blocks that a recovery has cut off, because the stream no longer has them.
  */
 export async function addStored (
   builder: TileBuilder,

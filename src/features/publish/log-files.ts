@@ -12,7 +12,7 @@ import { writeInstead } from '../../base/files/fresh-file.js'
 export interface LogFiles {
   /** Returns a file's content; undefined if it doesn't exist. */
   read(path: string): Promise<Uint8Array | undefined>
-  /** Creates a file or replaces it. The file is durable when this resolves, unless there is `sync`. */
+  /** Creates a file or replaces it. If `sync` isn't implemented, the file must be durable when this resolves. */
   write(path: string, bytes: Uint8Array): Promise<void>
   /** Makes all files durable that were written before. Called before a checkpoint refers to them. */
   sync?(): Promise<void>
@@ -37,8 +37,8 @@ const TEMPORARY = /^(?:checkpoint|log\.vkey)\.[0-9a-f]{12}$/
 /** Returns the files in a local directory, which is created if necessary. */
 export function folder (path: string): Required<LogFiles> {
   const tiles = new FileBatch(path)
-  // Tiles are written in place. Every version of a tile has the same bytes, so readers see no difference if another
-  // publisher has already written it.
+  // Tiles are written in place. A tile's path always gets the same bytes, so readers see no difference if this
+  // overwrites a tile that another publisher has written.
   const writeTile = async (target: string, bytes: Uint8Array): Promise<void> => {
     tiles.write(target, bytes, MODE)
   }
@@ -112,7 +112,9 @@ export function bucket (url: string, env?: Readonly<Record<string, string | unde
     },
     tidy: async folder => {
       if (folder === '') {
-        return // A bucket has no temporary files, and a listing of its root would include every tile.
+        // There is nothing to tidy at the root: a bucket has no temporary files, and listing its root would return
+        // every tile.
+        return
       }
       const keys = new Set<string>()
       for await (const { key } of store.list(`${folder}/`)) {

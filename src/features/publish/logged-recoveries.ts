@@ -11,15 +11,15 @@ import type { LogFiles } from './log-files.js'
 export const RECOVERIES_FILE = 'recoveries.json'
 
 /**
- * One recovery. From the entry `index` on, the log has the blocks with the heights `[from, end)`, and then those from
- * `resumeAt` on.
+ * One recovery. Starting at the entry with the index `index`, the log has the blocks with the heights `[from, end)`,
+ * and then those from `resumeAt` on.
  */
 export interface LoggedRecovery {
   readonly id: string
   readonly index: number
   /**
    * The height at which the recovery has cut off the stream. If this recovery has replaced an earlier recovery that cut
-   * at a lower height, it is that lower height.
+   * at a lower height, `from` is that lower height.
    */
   readonly from: Height
   readonly end: Height
@@ -65,7 +65,10 @@ export function spansOf (recoveries: readonly LoggedRecovery[]): EntrySpan[] {
   )
 }
 
-/** Returns the index of the block at a height; in a gap, that of the next block. */
+/**
+ * Returns the index of the log entry for the block at a height. For a height in the gap of a recovery, returns the
+ * index for the first block after the gap.
+ */
 export function indexOf (recoveries: readonly LoggedRecovery[], height: Height): number {
   const { index, from } = spansOf(recoveries).find(({ to }) => height < to)!
 
@@ -90,7 +93,10 @@ function isRecovery (value: unknown): value is LoggedRecovery {
     end < resumeAt
 }
 
-/** Returns true if a recovery begins after the entries of the previous one, and leaves out no height. */
+/**
+ * Returns true if the recovery `list[at]` begins after the entries of the previous recovery, and skips no height
+ * between the log's earlier entries and its own.
+ */
 function follows (list: readonly LoggedRecovery[], at: number): boolean {
   const before = list.slice(0, at)
   const { index, from } = list[at]!

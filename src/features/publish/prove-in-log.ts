@@ -27,7 +27,7 @@ import type { LogFiles } from './log-files.js'
 import type { StreamHandle } from '../../client/partitions/partitions.js'
 
 export interface LogOptions {
-  /** the log's URL or directory, or its files */
+  /** the log's URL or directory, or an object that reads its files */
   readonly log: string | Pick<LogFiles, 'read'>
   readonly signal?: AbortSignal | undefined
 }

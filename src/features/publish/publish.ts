@@ -52,8 +52,8 @@ export const CHECKPOINT_FILE = 'checkpoint'
 export const KEY_FILE = 'log.vkey'
 
 /**
- * While the log is far behind, a checkpoint is written after about this many blocks. After a crash, the publisher
- * repeats at most this much work.
+ * While the log is far behind its stream, a checkpoint is written after about this many blocks. After a crash, the
+ * publisher repeats at most this much work.
  */
 const ROUND_BLOCKS = 1_000_000
 /**
@@ -64,7 +64,10 @@ const COMPACT_LAG_MS = 3_600_000
 const ORIGIN_BYTES_MAX = 255
 const PATH_LENGTH_MAX = 4096
 const POLICY_LENGTH_MAX = 1_000_000
-/** how often witnesses sign a checkpoint again if there are no new blocks, which shows that the log is maintained */
+/**
+ * How often witnesses sign a checkpoint again if there are no new blocks, in ms. The new signatures show that the log
+ * is still maintained.
+ */
 const RENEW_MS = 10 * 60_000
 
 export interface PublishOptions {
@@ -82,8 +85,8 @@ export interface PublishOptions {
    */
   readonly policy?: string | undefined
   /**
-   * The ids of the stream's recoveries that the log may follow, which the stream's owner has confirmed. Recoveries that
-   * the log's checkpoint already includes needn't be given again. @default none
+   * The ids of the stream's recoveries that the stream's owner has confirmed. The log only continues past a recovery
+   * that is listed here. Recoveries that the log's checkpoint already includes needn't be given again. @default none
    */
   readonly recoveries?: readonly string[] | undefined
   /** time between checkpoints, in ms @default 10000 */
@@ -93,7 +96,9 @@ export interface PublishOptions {
   readonly signal?: AbortSignal | undefined
   /** receives each new checkpoint */
   readonly onCheckpoint?: ((checkpoint: Checkpoint) => void) | undefined
-  /** receives errors after which the publisher continues or tries again, such as those of single witnesses */
+  /**
+   * receives errors after which the publisher continues or tries again, such as the failure of an individual witness.
+   */
   readonly onFailure?: ((error: Error) => void) | undefined
 }
 
@@ -126,7 +131,7 @@ interface Publication {
   readonly key: NoteKey
   readonly signer: Signer
   readonly policy: Policy | undefined
-  /** ids of the recoveries that may be followed */
+  /** the ids of the recoveries past which the log may continue */
   readonly accepted: readonly string[]
   readonly signal: AbortSignal
   readonly onCheckpoint: PublishOptions['onCheckpoint']
@@ -230,7 +235,7 @@ function checkPublishable (stream: Partition): void {
 }
 
 /**
- * Writes the log's public key. If the log has a key already, it must be the same.
+ * Writes the log's public key. If the log has a key already, that key must be the same as ours.
  *
  * @throws {InvalidLogError}
  */
@@ -268,7 +273,7 @@ async function extend (
   }
   const recoveries = await stream.recoveries({ signal })
   const listed = await readRecoveries(to)
-  // The list of recoveries is written before the checkpoint, so it may have entries that no checkpoint includes yet.
+  // The list of recoveries is written before the checkpoint, so it may have recoveries that no checkpoint includes yet.
   const logged = listed.filter(({ index }) => index < builder.size)
   const added = recoveries.filter(({ id }) => logged.every(each => each.id !== id))
   const unknown = added.find(({ id }) => !accepted.includes(id))
@@ -387,14 +392,17 @@ interface NewRecoveries {
   readonly recoveries: readonly Recovery[]
   /** the recoveries that the log's checkpoint doesn't include */
   readonly added: readonly Recovery[]
-  /** the recoveries in the log's file. It may have some of the added ones, from a round that wasn't completed */
+  /**
+   * The recoveries in the log's `recoveries.json`. They may include some of `added`, if an earlier round of publishing
+   * was interrupted.
+   */
   readonly listed: readonly LoggedRecovery[]
 }
 
 /**
- * Adds the blocks up to the seal of the last recovery, and returns the log's new list of recoveries. The log's files
- * may already have entries for blocks that a recovery has cut off. These entries stay. That holds even if no published
- * checkpoint includes them, because a witness may have signed them.
+ * Adds the stream's blocks to the log, up to the seal of the last recovery, and returns the log's new list of
+ * recoveries. The log's files may already have entries for blocks that a recovery has cut off. These entries stay. That
+ * holds even if no published checkpoint includes them, because a witness may have signed them.
  */
 async function addRecoveries (
   { stream, to }: Publication,

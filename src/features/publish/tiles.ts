@@ -26,7 +26,7 @@ export function tilePath (level: number | 'entries', index: number, width = TILE
   return `tile/${level}/${folders}${width === TILE_WIDTH ? '' : `.p/${width}`}`
 }
 
-/** Computes the tiles of a growing log. It only keeps the last tile of each level, and hands out the full ones. */
+/** Computes the tiles of a growing log. It only keeps the last tile of each level, and hands out the full tiles. */
 export class TileBuilder {
   /** number of entries */
   size = 0
@@ -91,7 +91,7 @@ export class TileBuilder {
     }
   }
 
-  /** Returns the files that have become full since the last call, by path. */
+  /** Returns the tiles and entry bundles that have become full since the last call, by path. */
   takeFull (): ReadonlyMap<string, Uint8Array> {
     const full = this.#full
     this.#full = new Map()
@@ -99,7 +99,7 @@ export class TileBuilder {
     return full
   }
 
-  /** Returns the files that aren't full, by path. */
+  /** Returns the tiles and the entry bundle that aren't full, by path. */
   partial (): ReadonlyMap<string, Uint8Array> {
     const files = new Map<string, Uint8Array>()
     let count = this.size
@@ -205,12 +205,15 @@ export class TileTree {
       }
     }
 
-    // The verifier knows the old root. The hash of the last subtree is only added if that subtree isn't the whole old
-    // tree.
+    // If the last subtree is the whole old tree, its hash is left out, because that hash is the old root, which the
+    // verifier already knows.
     return from === 0 || size === 0 ? path : [await this.#hashOf(from, to), ...path]
   }
 
-  /** Returns the hash of a subtree, which begins at a multiple of its size rounded up to a power of two. */
+  /**
+   * Returns the hash of the subtree over the entries `[from, to)`. `from` must be a multiple of the smallest power of
+   * two that is at least `to - from`.
+   */
   async #hashOf (from: number, to: number): Promise<Uint8Array> {
     const size = to - from
     const height = Math.log2(size)
@@ -297,7 +300,7 @@ async function readTile (
   return tile
 }
 
-/** Returns the bundle of a tile's entries, in which each entry follows its length. */
+/** Returns the bundle of a tile's entries, in which each entry is preceded by its length. */
 function bundleOf (entries: Uint8Array): Uint8Array {
   const words = new Uint16Array(entries.buffer, entries.byteOffset, entries.length / 2)
   const bundle = new Uint16Array(TILE_WIDTH * BUNDLED_BYTES / 2)

@@ -14,13 +14,13 @@ import type { StreamHandle } from '../../client/partitions/partitions.js'
 
 export interface VerifiedLog {
   readonly origin: string
-  /** the key that signed the log's checkpoint, as the log itself states it */
+  /** the key that signed the log's checkpoint. It is read from the log's own files */
   readonly key: string
   /** number of blocks in the log */
   readonly size: number
-  /** the first height that was compared: earlier blocks were trimmed */
+  /** the first height whose block was compared with the log. Earlier blocks were trimmed */
   readonly from: Height
-  /** number of entries whose blocks a recovery has cut off, and which couldn't be compared either */
+  /** the number of entries that couldn't be compared with their blocks, because a recovery has cut those blocks off */
   readonly lost: number
 }
 

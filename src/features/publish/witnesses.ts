@@ -8,7 +8,7 @@ import type { Checkpoint } from './checkpoint.js'
 import type { Policy, Witness } from './policy.js'
 import type { TileTree } from './tiles.js'
 
-/** how long a witness may take to answer */
+/** how long a witness may take to answer, in ms */
 const ANSWER_MS = 10_000
 /** the number of characters of a witness's answer that an error quotes */
 const REASON_LENGTH_MAX = 200
@@ -16,7 +16,7 @@ const REASON_LENGTH_MAX = 200
 interface Request {
   readonly checkpoint: Checkpoint
   readonly tree: TileTree
-  /** size of the last checkpoint that the witnesses have probably signed */
+  /** the size (number of entries) of the last checkpoint that the witnesses have probably signed */
   readonly known: number
   readonly signal: AbortSignal
   /** receives the error of each witness that doesn't sign, even if enough others do */
@@ -96,7 +96,7 @@ async function askWitness (witness: Witness, { checkpoint, tree, known, signal }
   }
 }
 
-/** Explains an answer of a witness that has no valid signature. */
+/** Explains why a witness's answer has no valid signature. */
 function whyUnsigned ({ key }: Witness, { ok, status }: Response, answer: string): string {
   if (ok) {
     return `its answer has no valid signature by ${formatNoteKey(key)}`

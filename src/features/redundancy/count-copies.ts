@@ -29,7 +29,7 @@ export interface CountedStream {
   readonly name: string
   /** the stream's newest segment according to the directory. It is used if none of that segment's shards answers */
   readonly newest: NewestListed
-  /** the number of its first segment that isn't archived */
+  /** the number of the stream's first segment that isn't archived */
   readonly archivedBelow: number
   readonly answers: readonly Answer[]
 }
@@ -100,16 +100,16 @@ export function covers (ranges: readonly SegmentRange[], { from, to }: SegmentRa
 
 function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream): Survey {
   const inventories = answers.flatMap(({ inventory }) => inventory ?? [])
-  // The newest segment is chosen by its height, because a recovery uses the numbers of lost segments again, but never
-  // their heights.
+  // The newest segment is chosen by its base height, because a recovery uses the numbers of lost segments again, but
+  // never their heights.
   const newest = inventories.map(inventory => inventory.newest)
     .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, announced)
   const firstKept = Math.min(newest.number, Math.max(0, ...inventories.map(inventory => inventory.firstKept)))
   const needed = { from: Math.max(firstKept, archivedBelow), to: newest.number + 1 }
   const settledEnd = Math.max(0, ...inventories.map(inventory => inventory.settledEnd))
   const last = { from: newest.number, to: needed.to }
-  // Shards need a moment to open a new segment. So all its shards count as having it, until it has a committed block
-  // that is older than `LAG_MICROS_MAX`.
+  // Shards need a moment to open a new segment. So all shards of the newest segment count as having that segment, until
+  // the segment has a committed block that is older than `LAG_MICROS_MAX`.
   const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))
 
   const holders = answers.map(({ node, inventory }): Holder => {
@@ -132,7 +132,7 @@ function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream)
   }
 }
 
-/** Cuts ranges to a limit, sorts them, and joins those that touch. */
+/** Clips ranges to the range `limit`, sorts them, and merges those that overlap or touch. */
 function mergedWithin (ranges: readonly SegmentRange[], limit: SegmentRange): SegmentRange[] {
   const merged: Array<{ from: number, to: number }> = []
   for (const range of ranges.toSorted((a, b) => a.from - b.from)) {

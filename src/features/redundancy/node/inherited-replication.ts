@@ -32,8 +32,9 @@ export class InheritedReplication extends KeyedJob<StreamId> {
   }
 
   /**
-   * Returns the change of replication that a shard may vote for without an admin's request. That is the higher
-   * replication of the stream's parent. It is read from the parent's proven seals, so a single node can't invent it.
+   * Returns the change of replication that a shard may vote for without an admin's request. That is a raise to the
+   * replication of the stream's parent, if the parent's is higher. The parent's replication is read from the parent's
+   * proven seals, so a single node can't invent it.
    */
   async allowance (descriptor: Descriptor): Promise<Allowance> {
     const { client, clock, log } = this.#options

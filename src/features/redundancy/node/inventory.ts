@@ -13,7 +13,7 @@ export const LAG_MICROS_MAX = 2_000_000
 
 export type InventoryOptions = Pick<Core, 'segments' | 'sealedSegments' | 'shards' | 'clock'>
 
-/** Returns undefined if this node knows no segment of the stream. */
+/** Returns which segments of a stream this node has; undefined if this node knows no segment of the stream. */
 export function inventoryOf (stream: StreamId, options: InventoryOptions): StreamInventory | undefined {
   const { segments, sealedSegments, shards, clock } = options
   const newest = segments.newest(stream)
@@ -59,7 +59,7 @@ export function inventoryOf (stream: StreamId, options: InventoryOptions): Strea
   }
 }
 
-/** Returns true if a shard has all blocks up to its certified seal on the disk, though its file isn't finished yet. */
+/** Returns true if a shard has all blocks up to its certified seal on disk, even if its file isn't finished yet. */
 function hasSeal ({ certificate, commitEnd, durableEnd }: SegmentOwner): boolean {
   return certificate != null && Math.min(commitEnd, durableEnd) >= certificate.end
 }

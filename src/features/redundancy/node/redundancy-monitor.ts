@@ -1,7 +1,7 @@
 /**
- * Counts the copies of the streams that this node masters, for the metrics. A stream is counted in every run while it
- * is at risk. It is also counted after it has got a new segment or master, and after any node has come or gone.
- * Otherwise it is only counted every few minutes.
+ * Counts the copies of the streams that this node masters, for the metrics. While a stream is at risk, its copies are
+ * counted in every run of this job. They are also counted after the stream has got a new segment or master, and after
+ * any node has come or gone. Otherwise they are only counted every few minutes.
  */
 import { Job } from '../../../actors/runtime/job.js'
 import { kindOf } from '../../../chain/index.js'
@@ -14,8 +14,8 @@ import type { CopyCensus } from './copy-census.js'
 
 export const COUNT_EVERY_MS = 10_000
 /**
- * The interval between two counts of all streams, in ms. They are needed because a damaged copy on another node causes
- * no event here.
+ * The interval between two counts of the copies of all streams, in ms. These regular counts are needed because a
+ * damaged copy on another node causes no event here.
  */
 const COUNT_ALL_EVERY_MS = 5 * 60_000
 
@@ -94,8 +94,8 @@ export class RedundancyMonitor extends Job {
   }
 
   /**
-   * Returns for each zone the number of streams that have an avoidable majority of their copies there, including counts
-   * of 0.
+   * Returns for each zone the number of streams that have an avoidable majority of their copies in that zone. Zones
+   * without such a stream are included, with 0.
    */
   #byZone (): Map<string, number> {
     const majorities = this.#atRisk.flatMap(({ zoneMajority }) =>

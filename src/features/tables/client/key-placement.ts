@@ -23,8 +23,8 @@ export class KeyPlacement {
 
   /**
    * Returns true if a change turns `placedKeys` on, explicitly or by adding a key index or compaction. Changing only
-   * the lags of a topic that is already compacted doesn't turn it on, so that Kafka clients can go on placing keys as
-   * they like.
+   * the compaction lags of a topic that is already compacted doesn't turn `placedKeys` on, so that Kafka clients can go
+   * on placing keys as they like.
    */
   isAskedBy (change: ChangeableSettings): boolean {
     const { keyIndex, compact = false, placedKeys } = Object(change) as ChangeableSettings

@@ -11,8 +11,8 @@ import type { RecordData } from '../../../client/write/block-data.js'
 
 export interface TableReadOptions {
   /**
-   * With `node`, the answer of a single node is accepted, as with the same option of `connect`. @default the client's
-   * setting
+   * With `node`, the answer of one node is accepted without confirmation, as with the option `trust` of `connect`.
+   * @default the client's setting
    */
   readonly trust?: Trust | undefined
   readonly signal?: AbortSignal | undefined
@@ -24,7 +24,9 @@ export interface KeysOptions extends TableReadOptions {
 }
 
 export interface WatchOptions extends KeysOptions {
-  /** the `position` of an earlier watch to resume it, or `end` for new changes only @default 'start' */
+  /**
+   * The `position` of an earlier watch, in order to resume that watch, or `end` for new changes only @default 'start'
+   */
   readonly from?: Position | undefined
 }
 
@@ -43,10 +45,11 @@ export interface GetOptions extends TableReadOptions {
 
 export interface DeleteOptions {
   /**
-   * The height that the key's latest record must have, or the call fails. Setting the option to undefined is an error.
+   * The height that the key's latest record must have, or the call fails. Passing the option with the value undefined
+   * is an error.
    */
   readonly ifHeight?: Height | undefined
-  /** what has to happen before the acknowledgement @default 'quorum' */
+  /** what has to happen before the write is acknowledged @default 'quorum' */
   readonly ack?: Ack | undefined
   /** ends the wait; the record may have been written */
   readonly signal?: AbortSignal | undefined

@@ -11,7 +11,7 @@ import type { Clock } from '../../../base/clock.js'
 const READS_MAX = 64
 /** the lowest limit for concurrent reads in each partition, however many partitions share `READS_MAX` */
 const READS_PER_PARTITION_MIN = 4
-/** the most bytes of data in all unfinished calls. Beyond this limit, a call fails with a `BusyError` */
+/** the maximum number of bytes of data in all unfinished calls. Beyond this limit, a call fails with a `BusyError` */
 const QUEUE_BYTES_MAX = 128 * 1024 * 1024
 /** the bytes that each call counts against `QUEUE_BYTES_MAX`, in addition to its data */
 const CALL_BYTES = 1024
@@ -27,7 +27,10 @@ export interface TableCall {
   readonly partition: number
   /** undefined if the call reads all keys */
   readonly key?: Uint8Array
-  /** Reads run concurrently, and so do writes. A write that depends on the current value runs `alone`. */
+  /**
+   * Reads run concurrently with other reads, and writes with other writes. A write that depends on the current value
+   * runs `alone`.
+   */
   readonly kind: 'read' | 'write' | 'alone'
   /** the size of the data that the call keeps in memory */
   readonly bytes: number
@@ -37,12 +40,13 @@ export interface TableCall {
 /** What a call may do when it is its turn. */
 export interface Turn {
   /**
-   * Makes a request. If an earlier request of the same kind found the partition unavailable while this call was
-   * waiting, it throws that error instead.
+   * Sends a request to the partition. If an earlier request of the same kind found the partition unavailable while this
+   * call was waiting, this throws the earlier request's error instead.
    */
   readonly send: <T>(kind: 'read' | 'write', request: () => Promise<T>) => Promise<T>
   /**
-   * Waits for the user's code, and lets later calls go first if that takes more than a second, to prevent a deadlock.
+   * Waits for the user's code. If that code takes more than a second, later calls may go first, which prevents a
+   * deadlock.
    */
   readonly waitFor: <T>(work: () => T | Promise<T>) => Promise<T>
 }
@@ -52,7 +56,7 @@ interface Run {
   /** the key in hexadecimal, or `ALL_KEYS` */
   readonly name: string
   readonly kind: TableCall['kind']
-  /** resolves when the previous run has finished */
+  /** resolves when the previous `Run` of this key has finished */
   readonly after: Promise<void> | undefined
   readonly finished: PromiseWithResolvers<void>
   calls: number
@@ -67,7 +71,7 @@ interface Lane {
   written?: Promise<void>
   /** the number of successful requests */
   answers: number
-  /** for reads and for writes: the error with which all calls fail whose number is below `before` */
+  /** separately for reads and for writes: all calls whose number is below `before` fail with `err` */
   readonly failed: { [kind in 'read' | 'write']?: { readonly err: Error, readonly before: number } }
 }
 
@@ -115,7 +119,10 @@ export class TableQueue {
     return await unlessAborted(running, call.signal)
   }
 
-  /** Resolves when all calls so far have finished. If the signal aborts first, their unsent writes fail. */
+  /**
+   * Resolves when all calls so far have finished. If the signal aborts first, the writes that haven't been sent yet
+   * fail.
+   */
   async drain (signal: AbortSignal): Promise<void> {
     const before = this.#next++
     await unlessAborted(Promise.allSettled(this.#unfinished), signal).catch(() => {
@@ -180,8 +187,8 @@ export class TableQueue {
       lane.answers++
       return result
     } catch (err) {
-      // The calls that are waiting fail too. Otherwise each of them would try until its own deadline, and a later write
-      // might overtake the write that has failed.
+      // If the partition is unavailable, the calls that are waiting for it fail too. Otherwise each of them would try
+      // until its own deadline, and a later write might overtake the write that has failed.
       const isUnavailable = err instanceof CatenaryError && err.retryable && err !== signal?.reason
       if (isUnavailable && lane.failed[kind] === failure && (kind === 'write' || lane.answers === answers)) {
         lane.failed[kind] = {
@@ -225,8 +232,8 @@ function namesOf (key: Uint8Array | undefined, kind: TableCall['kind']): string[
 }
 
 /**
- * Adds a call to the last `Run` of a key if it may run together with those calls, and otherwise to a new `Run` after
- * it.
+ * Adds a call to the last `Run` of a key if it may run together with the calls in that `Run`. Otherwise, the call
+ * begins a new `Run`, which waits for the last.
  */
 function join ({ runs }: Lane, name: string, kind: TableCall['kind']): Run {
   const last = runs.get(name)

@@ -38,7 +38,9 @@ export type TableKey = string | Uint8Array
 export type TableChange =
   /** `block` is the new record, or the tombstone */
   | { readonly type: 'put' | 'delete', readonly key: TableKey, readonly block: StreamBlock }
-  /** the changes so far include everything that was acknowledged before the call, or before the last `reset` */
+  /**
+   * The changes so far include everything that was acknowledged before the call of `watch`, or before the last `reset`.
+   */
   | { readonly type: 'ready' }
   /** records were trimmed or lost, or deletes may have been missed: discard all keys. The whole table follows */
   | { readonly type: 'reset' }
@@ -51,8 +53,8 @@ interface Cursor {
   /** the height below which the partition was compacted when the watch began to read it from its start */
   horizon: Height | undefined
   /**
-   * The lowest height from which the caller may have a record. A trim beyond it requires a reset. It is `unknown` until
-   * a resumed watch gets its first batch.
+   * The lowest height from which the caller may have a record. A trim beyond this height requires a reset. The value is
+   * `unknown` until a resumed watch gets its first batch.
    */
   first: Height | 'unknown' | undefined
 }
@@ -91,14 +93,14 @@ export class TableWatch {
     this.#options = options
   }
 
-  /** the position after all changes that were yielded; empty before the watch has begun */
+  /** the height in each partition after all changes that were yielded; empty before the watch has begun */
   get heights (): Heights {
     const cursors = this.#cursors
 
     return Object.assign(cursors.map(({ height }) => height), { horizons: cursors.map(({ horizon }) => horizon) })
   }
 
-  /** @param hasCopy - true if the caller may have records from below these heights */
+  /** @param hasCopy - true if the caller may have records from below the heights in `from` */
   async *changes (from: Heights, hasCopy: boolean, signal: AbortSignal): AsyncGenerator<TableChange, void, undefined> {
     this.#begin(from, hasCopy)
     for (let wasReady = false;;) {
@@ -138,7 +140,7 @@ export class TableWatch {
     })
   }
 
-  /** @throws {TrimmedError} also if a record that was yielded is trimmed later */
+  /** @throws {TrimmedError} if the position to read is trimmed, or if a record is trimmed after it was yielded */
   async *#read (outer: AbortSignal): AsyncGenerator<TableChange, void, undefined> {
     const { prefix } = this.#options
     const limit = new AnySignal(outer)
@@ -151,8 +153,8 @@ export class TableWatch {
         const horizon = batch instanceof SurvivorBatch ? batch.horizon : 0
         if (cursor.first === 'unknown') {
           // This watch resumes an earlier watch, which has seen all trims before this segment. So the caller's records
-          // begin at the stream's start according to this segment's descriptor. A batch of compacted records doesn't
-          // show that start, so 0 is assumed.
+          // begin at the start height that this segment's descriptor gives for the stream. A batch of compacted records
+          // doesn't show that start, so 0 is assumed.
           cursor.first = horizon > 0 ? 0 : startHeightOf(decodeDescriptor(batch.descriptorBytes!))
         }
         checkNotTrimmed(batch, cursor.first)
@@ -221,8 +223,8 @@ export class TableWatch {
 /** @throws {TrimmedError} if a batch shows that a record that was yielded is no longer kept */
 function checkNotTrimmed (batch: ReadBatch, first = Infinity): void {
   const last = batch instanceof SurvivorBatch ? undefined : batch.frames.at(-1)
-  // The descriptor is checked even without a seal, because a read can continue after a trim without getting the trim's
-  // seal.
+  // The descriptor is checked even if the batch has no seal, because a read can continue after a trim without getting
+  // the trim's seal.
   const descriptor = last?.kind === BlockKind.seal
     ? decodeSealFrame(last).successor
     : decodeDescriptor(batch.descriptorBytes!)

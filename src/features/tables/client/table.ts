@@ -66,10 +66,10 @@ interface Part {
 /**
  * The latest record of each key of a stream with `keyIndex`. Returned by `Stream.table`.
  *
- * Calls take effect in the order in which they were made, also if they aren't awaited: a read sees all earlier writes
+ * Calls take effect in the order in which they were made, even if they aren't awaited: a read sees all earlier writes
  * and no later one, and the records of a partition are in the order of their calls. Calls wait in a queue, and their
- * deadlines begin with their turn. Each throws a {@link BusyError} if the queue is full. If a partition is unavailable
- * until a call's deadline, the calls that wait behind that call fail too.
+ * deadlines begin when it is their turn. A call throws a {@link BusyError} if the queue is full. If a partition is
+ * unavailable until a call's deadline, the calls that wait behind that call fail too.
  *
  * With several partitions, calls for a key throw an {@link InvalidArgumentError} unless the stream has `placedKeys`.
  */
@@ -94,7 +94,7 @@ export class Table {
   /**
    * Returns the latest record of a key; undefined if the key is absent or deleted. Erased records don't count.
    *
-   * @throws {UnconfirmedError} if no majority of the shards gives the same answer until the deadline
+   * @throws {UnconfirmedError} if no majority of the shards has given the same answer by the deadline
    * @throws {BusyError} if the nodes are still indexing the stream at the deadline
    * @throws {NotAllowedError} {@link StreamUnavailableError}
    */
@@ -106,7 +106,7 @@ export class Table {
 
   /**
    * Returns what `get` returns for each of up to 100,000 keys, in their order. It isn't a snapshot: other clients may
-   * write between two keys.
+   * write between the reads of two keys.
    *
    * @throws as `get` does
    */
@@ -152,7 +152,7 @@ export class Table {
    * Sets the value of a key.
    *
    * @throws {KeyConflictError} with the key's current height, if a condition fails. Nothing is written then
-   * @throws {InvalidArgumentError} for a missing value, or both conditions
+   * @throws {InvalidArgumentError} for a missing value, or if both `ifHeight` and `ifAbsent` are given
    * @throws {TrimmedError} if the record was written, but `trim` or `compact` removed it before a retry could confirm
    * it
    * @throws as `Stream.append` does
@@ -167,7 +167,7 @@ export class Table {
     return await this.#write('put', { key, value, headers }, { ...rest, ...ifHeight == null ? {} : { ifHeight } })
   }
 
-  /** Deletes a key by writing a tombstone, also if it is absent. @throws as `put` does */
+  /** Deletes a key by writing a tombstone, even if the key is absent. @throws as `put` does */
   async delete (key: TableData, options?: DeleteOptions): Promise<AppendResult> {
     const { ifHeight, ...rest } = TABLE_OPTIONS.delete.of(options)
     checkCondition('delete', options)
@@ -234,11 +234,12 @@ export class Table {
   }
 
   /**
-   * Yields the changes that lead to the table's content, then `ready`, and then each later change, until the signal
-   * aborts or the stream is locked. After `reset`, discard all keys, because the whole table follows again. To resume a
-   * watch later, pass its `position` as `from`. If that position can't be continued, the watch yields `reset`.
+   * Yields the changes that build up the table's current content, then `ready`, and then each later change, until the
+   * signal aborts or the stream is locked. After `reset`, discard all keys, because the whole table follows again. To
+   * resume a watch later, pass its `position` as `from`. If that position can't be continued, the watch yields `reset`.
    *
-   * @throws as `Stream.stream` does. After the first `ready`, it waits for an unavailable stream instead
+   * @throws as `Stream.stream` does. After the first `ready`, the watch waits while the stream is unavailable, instead
+   * of throwing
    */
   watch (options?: WatchOptions): Read<TableChange> {
     const { from, signal, ...wanted } = TABLE_OPTIONS.watch.of(options)
@@ -278,7 +279,10 @@ export class Table {
   }
 
   /**
-   * Waits for the calls so far. Writes that aren't done by the time limit fail. Later calls remain possible. @internal
+   * Waits for all calls that were made so far. Writes that aren't done by the time limit fail. The table still accepts
+   * calls afterwards.
+   *
+   * @internal
    */
   async close (options: CloseOptions | undefined): Promise<void> {
     const limit = closeLimit(this.#context.options.clock, options)
@@ -294,7 +298,8 @@ export class Table {
       async turn => await turn.send('read', async () => await this.#find(part, key, options))
     )
 
-    // `calls.run` would also reject when the client closes, but takes twice the memory for each waiting call.
+    // `calls.run` could be used instead to reject when the client closes, but it takes twice the memory for each
+    // waiting call.
     return await unlessAborted(reading, this.#context.calls.closing)
   }
 

@@ -52,7 +52,7 @@ export async function checkTableSettings (
 }
 
 /**
- * Checks that a compaction may remove records from the kept segments below a number.
+ * Checks that a compaction may remove records from the untrimmed segments whose numbers are below `to`.
  *
  * @param descriptor - names the first segment that is kept
  * @throws {InvalidArgumentError} if one of these segments was written while the stream wasn't erasable
@@ -77,7 +77,7 @@ export async function checkCompactable (
   }
 }
 
-/** Returns the error for a segment with records that aren't erasable. */
+/** Returns the error that refuses a compaction because a segment's records aren't erasable. */
 function notCompactable ({ settings, baseHeight }: Descriptor): InvalidArgumentError {
   return new InvalidArgumentError(
     `${settings.name} can't be compacted, because the records from height ${baseHeight} on were written while it wasn't erasable. ${

@@ -27,13 +27,13 @@ import type { EncodedSurvivor, Marks } from './marks.js'
 
 /**
  * A generation (the survivors of one compaction) is divided into parts, which its manifest lists. The first parts have
- * at least 1 MiB each. Whenever this many parts have been added, that size doubles, up to 16 MiB.
+ * at least 1 MiB each. After every `PARTS_OF_ONE_SIZE` parts, this minimum size doubles, up to 16 MiB.
  */
 const PARTS_OF_ONE_SIZE = 1024
 const PART_BYTES_MIN = 1024 * 1024
 const DOUBLINGS_MAX = 4
 
-/** The figures and the manifest of a generation whose blocks are exactly the survivors of its plan. */
+/** The statistics and the manifest of a generation whose blocks are exactly the survivors of its plan. */
 export interface Audit
   extends Pick<Compacted, 'records' | 'bytes' | 'firstTombstone' | 'oldest' | 'start' | 'deletesEnd'>
 {
@@ -141,7 +141,10 @@ class Tally {
   }
 }
 
-/** Returns the generation that follows from an audit. @param base - a descriptor that the plan is for */
+/**
+ * Builds the description of a generation from the result of its audit. The first argument is a descriptor of the
+ * compacted stream that the plan was made for.
+ */
 export function generationOf (
   { compacted: before, firstKept }: Descriptor,
   plan: CompactionPlan,
@@ -150,8 +153,8 @@ export function generationOf (
 ): CheckedGeneration {
   const horizon = firstKept?.height ?? 0
   // A tombstone's age counts from the compaction that first saw it. `agedSince` is the time of that compaction for the
-  // tombstones below `agedBelow`, and is kept until they are dropped. If each compaction replaced that time with its
-  // own, frequent compactions would keep all tombstones forever.
+  // tombstones below `agedBelow`, and is kept until those tombstones are dropped. If each compaction replaced that time
+  // with its own, frequent compactions would keep all tombstones forever.
   const aged = before != null && before.agedBelow > plan.dropBelow
     ? { agedBelow: before.agedBelow, agedSince: before.agedSince }
     : { agedBelow: before == null ? 0 : horizon, agedSince: before?.time ?? 0 }

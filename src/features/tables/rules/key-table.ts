@@ -24,10 +24,10 @@ export class KeyTable {
   readonly #words = new Uint32Array(this.#hash.buffer, this.#hash.byteOffset, HASH_WORDS)
   #slots = new Uint32Array(SLOTS_MIN * SLOT_WORDS)
   #count = 0
-  /** offset of the selected key's slot */
+  /** the index in `#slots` at which the selected key's slot begins */
   #at = 0
 
-  /** @param share - from 0 to `shares` - 1 */
+  /** @param share - the share of the keys that this table accepts, from 0 to `shares` - 1 */
   constructor (bytesMax: number, share: number, shares: number) {
     this.#bytesMax = bytesMax
     this.#share = share
@@ -44,7 +44,10 @@ export class KeyTable {
     return this.#slots[this.#at + HASH_WORDS + 1]!
   }
 
-  /** Selects a key. Returns false if it belongs to another share. */
+  /**
+   * Selects the key that `ordinal`, `bytes` and `set` refer to. Returns false if the key isn't in this table's share of
+   * the keys.
+   */
   select (key: Uint8Array): boolean {
     sha256Into(key, this.#hash, 0)
     if (this.#words[1]! % this.#shares !== this.#share) {

@@ -16,12 +16,18 @@ import { allocate } from '../../../chain/native.js'
 import { KeyTable } from './key-table.js'
 import type { CompactionPlan, Frame, Height } from '../../../chain/index.js'
 
-/** most bytes of the table of keys. With more keys, marking takes several passes */
+/**
+ * The maximum number of bytes of the table of keys. With more keys, finding the survivors takes several passes over the
+ * records.
+ */
 const TABLE_BYTES_MAX = 64 * 1024 * 1024
-/** most bytes that a block takes in a frame besides its data: length, sequence and salt */
+/** the maximum number of bytes that a block takes in a frame besides its data: length, sequence and salt */
 const BLOCK_BYTES = 28
 
-/** The verified frames of records that a plan compacts, in order. Each call starts a new pass. */
+/**
+ * The verified frames of records that a plan compacts, in order. Each call of a method reads its frames again from the
+ * start.
+ */
 export interface CompactionInput {
   /** Yields the frames of the previous generation, as the companion has them. */
   generation(): AsyncIterable<Frame>
@@ -35,11 +41,13 @@ export interface EncodedSurvivor {
   readonly bytes: Uint8Array
 }
 
-/** The survivors of a plan, by their ordinals in the input. */
+/**
+ * Marks which records survive a plan. A record is identified by its ordinal, its position in the compaction's input.
+ */
 export class Marks {
-  /** about the size of the survivors' frames */
+  /** the approximate size of the frames that the survivors will take, in bytes */
   bytes = 0
-  /** numbers of records in the input, including erased ones, and of survivors */
+  /** `records` counts the records in the input, including erased records. `survivors` counts those that are kept */
   records = 0
   survivors = 0
   /**
@@ -47,7 +55,10 @@ export class Marks {
    * nothing, because tombstones only begin to age once they are compacted.
    */
   hasNewTombstones = false
-  /** the heights after the last record that has expired by age, and after the last tombstone that is dropped */
+  /**
+   * `start` is the height after the last record that has expired by age. `deletesEnd` is the height after the last
+   * tombstone that is dropped.
+   */
   start: Height = 0
   deletesEnd: Height = 0
   readonly #input: CompactionInput
@@ -60,7 +71,7 @@ export class Marks {
     this.#plan = plan
   }
 
-  /** Marks the survivors. The result doesn't depend on the size of the table. */
+  /** Marks the survivors. The result doesn't depend on `tableBytesMax`, which only affects the number of passes. */
   static async of (input: CompactionInput, plan: CompactionPlan, tableBytesMax = TABLE_BYTES_MAX): Promise<Marks> {
     for (let shares = 1;; shares *= 2) {
       const marks = new Marks(input, plan)
@@ -74,7 +85,10 @@ export class Marks {
     }
   }
 
-  /** Yields the survivors in order, those of one frame at a time. Leaves out what was erased since the marking. */
+  /**
+   * Yields the survivors in order, as one array for each frame of the input. Leaves out the records that were erased
+   * after they were marked.
+   */
   async *encoded (): AsyncGenerator<EncodedSurvivor[], void, undefined> {
     let ordinal = 0
     for await (const frame of this.#input.generation()) {
@@ -158,7 +172,7 @@ export class Marks {
     return true
   }
 
-  /** Returns the number of the frame's blocks. */
+  /** Processes a frame of the previous generation for `#mark`. Returns the number of blocks in the frame. */
   #markOld (
     frame: Frame,
     first: number,

@@ -6,7 +6,10 @@ import type { CompactionPlan, Descriptor, FirstKept, Height, Timestamp } from '.
  * dirty bytes than the previous compaction has kept.
  */
 const DIRTY_BYTES_MIN = 1024 * 1024
-/** For such a compaction, the dirty bytes must also fill `DIRTY_SEGMENTS` segments, or have waited for `DIRTY_MS`. */
+/**
+ * For a compaction that would only save space, the dirty bytes must also fill `DIRTY_SEGMENTS` segments, or have waited
+ * for `DIRTY_MS`.
+ */
 const DIRTY_SEGMENTS = 4
 const DIRTY_MS = 3_600_000
 
@@ -29,7 +32,10 @@ export interface DirtyPart {
  */
 export type Decision = 'wait' | 'seal' | { readonly horizon: FirstKept, readonly bytes: number }
 
-/** Returns what has expired in a stream at a time. */
+/**
+ * Returns what has expired in a stream at the time `now`: the tombstones below the height `dropBelow`, and the records
+ * from before the time `expiredBefore`.
+ */
 export function expiredAt (
   { settings: { compact, retention }, compacted, firstKept }: Descriptor,
   now: Timestamp
@@ -50,8 +56,8 @@ export function expiredAt (
 }
 
 /**
- * Returns how long ago `maxLagMs` required a compaction, in ms. The result is negative if no compaction is required
- * yet.
+ * Returns for how long a compaction has been overdue according to `maxLagMs`, in ms. The result is negative if no
+ * compaction is required yet.
  */
 export function overdueMs (descriptor: Descriptor, first: DirtyPart['first'], now: Timestamp): number {
   const { settings: { compact, retention }, compacted } = descriptor

@@ -47,7 +47,8 @@ export async function entryAt (
     const [block] = batch.blocks()
     if (block?.sequence === 0) {
       const entry = { height, hash: Uint8Array.from(block.hash), ...decodeCompanionBlock(block.data, height) }
-      // A plan only counts if it begins a segment, because trims of the companion only protect such plans.
+      // A plan only counts if it begins a segment, because trims of the companion only spare the plans that begin a
+      // segment.
       return entry.plan == null || decodeDescriptor(batch.descriptorBytes!).baseHeight === height ? entry : undefined
     }
   }
@@ -63,7 +64,7 @@ export class CompactionJob {
   readonly #signal: AbortSignal
   #sliceMs: number
 
-  /** @param base - a proven segment of the stream that is compacted. The plan must match its descriptor */
+  /** @param base - a proven segment of the stream to compact. The plan must match this segment's descriptor */
   constructor (
     node: { readonly self: string, readonly clock: Clock },
     source: Partition,
@@ -118,7 +119,7 @@ export class CompactionJob {
     return await audit(marks, hash, this.#linked(this.#framesOf(batches), { end: height + 1, lastHash: hash }, until))
   }
 
-  /** Yields the frames that continue a chain. */
+  /** Yields the frames between `before` and the height `until`, and checks that each frame continues the hash chain. */
   async *#linked (
     frames: AsyncIterable<Frame>,
     before: Pick<Frame, 'end' | 'lastHash'>,

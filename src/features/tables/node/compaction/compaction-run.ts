@@ -46,7 +46,8 @@ import type { CompanionEntry } from './compaction-job.js'
 import type { CompactionVoter } from './compaction-voter.js'
 
 /**
- * The most bytes of survivors that were sent to the stream that stores them (the companion), and aren't acknowledged.
+ * The maximum number of unacknowledged bytes while the survivors are written to the companion, the stream that stores
+ * them.
  */
 const IN_FLIGHT_BYTES = 4 * 1024 * 1024
 const REQUEST_MS = 5_000
@@ -73,7 +74,10 @@ export interface CompactionRunOptions {
 /** What the compactor asks of a run. */
 export interface CompactionOrder {
   readonly horizon: FirstKept
-  /** If an earlier master has begun a compaction, it is only continued if it compacts at least up to this height. */
+  /**
+   * If an earlier master has begun a compaction, that compaction is only continued if it compacts at least up to this
+   * height.
+   */
   readonly horizonMin: Height
   /** the compactions whose plans are at or below this height in the companion have failed, and aren't continued */
   readonly failedTo: Height
@@ -83,7 +87,11 @@ export interface CompactionOrder {
   readonly checkAllowed: () => void
 }
 
-/** Returns the owner of a stream's open segment. Waits for it after a seal. @throws {NotMasterError} */
+/**
+ * Returns the owner of a stream's open segment. After a seal, it waits until the next segment is open.
+ *
+ * @throws {NotMasterError}
+ */
 export async function masteredTail (
   { shards, clock }: Pick<CompactionRunOptions, 'shards' | 'clock'>,
   stream: StreamId,
@@ -275,7 +283,7 @@ export class CompactionRun {
 
   /**
    * Gets `count` shards to audit a generation. It asks no more shards than that, because each audit repeats all the
-   * work. If a shard fails, the next one is asked.
+   * work of finding the survivors. If a shard fails, the next one is asked.
    */
   async #findAuditors (shards: readonly Shard[], count: number, generation: CheckedGeneration): Promise<string[]> {
     const { peers } = this.#options

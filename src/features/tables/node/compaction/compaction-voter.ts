@@ -32,8 +32,8 @@ const CLOCK_APART_MS = 60_000
 /** An audit is given up if the stream's master hasn't asked for its result for this long, in ms. */
 const ABANDONED_MS = 60_000
 /**
- * The most streams for which this node remembers the compaction that it has audited. An audit's result is only needed
- * until the vote for the seal that commits the compaction, moments later.
+ * The maximum number of streams for which this node remembers the compaction that it has audited. An audit's result is
+ * only needed until the vote for the seal that commits the compaction, moments later.
  */
 const AUDITED_MAX = 1_024
 
@@ -75,7 +75,9 @@ export class CompactionVoter {
     this.#audited.set(stream, { plan, generation })
   }
 
-  /** Returns the generation that this node has audited, if the seal of this segment may still introduce it. */
+  /**
+   * Returns the generation that this node has audited, if the seal of this segment may still commit that generation.
+   */
   auditedFor ({ stream, descriptor }: Pick<DescribedSegment, 'stream' | 'descriptor'>): CheckedGeneration | undefined {
     const { plan, generation } = this.#audited.get(stream) ?? {}
 

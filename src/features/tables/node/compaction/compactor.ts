@@ -30,7 +30,10 @@ import type { CompactionOrder, CompactionRunOptions } from './compaction-run.js'
 import type { CompactionResult } from '../../protocol/compaction.pb.js'
 
 const LOOK_EVERY_MS = 10_000
-/** the pause after the first failure, in ms. It doubles with each further failure, up to the maximum */
+/**
+ * The pause after a stream's first failed compaction, in ms. It doubles with each further failure, up to
+ * `PAUSE_MS_MAX`.
+ */
 const PAUSE_MS_MIN = 10_000
 const PAUSE_MS_MAX = 24 * 3_600_000
 /** how long a backup keeps a stream from being compacted, unless it renews that hold, in ms */
@@ -73,7 +76,7 @@ class Progress {
   failedTo: Height = -1
   pauseMs = 0
   retryAtMs = 0
-  /** the compaction and the replication for which `#tend` has last asked the companion's master to trim and adapt */
+  /** the stream's generation and replication when `#tend` last called the companion's master */
   tended: string | undefined
 }
 
@@ -108,7 +111,8 @@ export class Compactor extends Job {
         )
     )
     events.on('master:elected', ({ descriptor: { compacted, firstKept, settings } }) => {
-      // A trim may have removed the compacted part of the stream. Its survivors can then be trimmed from the companion.
+      // A trim may have removed the compacted part of the stream. The survivors of that part can then be trimmed from
+      // the companion.
       if (compacted == null && firstKept != null && settings.keyIndex === true) {
         clock.defer(() => {
           this.wake()
@@ -152,7 +156,9 @@ export class Compactor extends Job {
       ;[...results.keys()].slice(0, -2 * REQUESTS_MAX).forEach(old => results.delete(old))
     }
     if (waiting.length > 0) {
-      this.wake() // A repeated request wakes the job too, because a run skips a stream that is between two segments.
+      // A repeated request wakes the job too, because the job's previous run may have skipped the stream while it had
+      // no open segment.
+      this.wake()
     }
 
     return await resultSoon(results.get(nonce)!, this.#options.clock).catch((err: unknown) => {
@@ -200,8 +206,8 @@ export class Compactor extends Job {
           return
         }
         if (!(err instanceof NotMasterError) && !this.#isHeld(progress)) {
-          // The pause may grow longer if a compaction has failed permanently (`CompactionError`), because each such
-          // failure leaves useless blocks in the companion.
+          // The pause before the next attempt has a higher limit if a compaction has failed permanently
+          // (`CompactionError`), because each such failure leaves useless blocks in the companion.
           progress.pauseMs = Math.min(
             err instanceof CompactionError ? PAUSE_MS_MAX : HOLD_MS,
             Math.max(PAUSE_MS_MIN, 2 * progress.pauseMs)
@@ -279,7 +285,8 @@ export class Compactor extends Job {
     const { number, baseHeight: height } = owner.descriptor
     const horizon = { number, id: owner.segment, height }
     const bytes = this.#dirtyBytes(owner) + (owner.descriptor.compacted?.bytes ?? 0)
-    // Every compaction adds a segment. So a stream that is beyond its quota is only compacted if that makes it smaller.
+    // Every compaction adds a segment. So a stream that is beyond its quota is only compacted if the compaction shrinks
+    // the stream.
     const isWorth: CompactionOrder['isWorth'] = marks => !owner.sealing.isOn || marks.bytes <= SHRINKS_TO * bytes
 
     let generation: CheckedGeneration | undefined
@@ -299,7 +306,7 @@ export class Compactor extends Job {
       }
     }
     const { horizon: firstKept, compacted } = generation ?? { ...owner.descriptor, horizon: owner.descriptor.firstKept }
-    // The seal may have moved the stream to other nodes, so that it has no open segment here.
+    // The seal may have moved the stream to other nodes, in which case this node has no open segment of it.
     const tail = this.#options.shards.tail(stream)
     const bytesAfter = (tail == null ? 0 : this.#dirtyBytes(tail)) + (compacted?.bytes ?? 0)
 
@@ -343,8 +350,8 @@ export class Compactor extends Job {
 
   /**
    * Asks the companion's master to trim old generations, and to adopt the stream's replication. A generation is the
-   * result of one compaction. Every new master of the stream asks too, once for each generation and replication,
-   * because the master that committed them may have failed before it could ask.
+   * result of one compaction. Each master of the stream asks once for each combination of generation and replication.
+   * So a new master asks again, because the previous master may have failed before it could ask.
    */
   async #tend (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {
     const { catalog, client } = this.#options
@@ -359,7 +366,10 @@ export class Compactor extends Job {
     }
   }
 
-  /** Returns the first record that no compaction has looked at. It reads the stream only if that may have changed. */
+  /**
+   * Returns the first record that no compaction has looked at. It reads the stream only if the result may have changed
+   * since the last call.
+   */
   async #firstDirty (owner: SegmentOwner, progress: Progress, signal: AbortSignal): Promise<DirtyPart['first']> {
     const from = Math.max(progress.cleanTo, owner.descriptor.firstKept?.height ?? 0)
     const until = Math.max(owner.commitEnd, owner.descriptor.baseHeight)
@@ -393,7 +403,8 @@ export class Compactor extends Job {
       baseTimestamp,
       bytes: (id === segment ? store : shards.owner(id)?.store)?.usedBytes ?? Math.max(
         storage.fileBytes(id) ?? descriptor.settings.segmentBytes,
-        // A compressed file is smaller than its frames, so their size is taken from the descriptors if possible.
+        // A compressed file is smaller than its frames, so the size of the frames is taken from the descriptors if
+        // possible.
         all[index + 1]?.number === number + 1 ? (all[index + 1]!.baseBytes ?? 0) - baseBytes : 0
       )
     }))
@@ -405,7 +416,7 @@ export class Compactor extends Job {
     return this.#dirtySegments(owner).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Returns the peers whose holds haven't expired. */
+  /** Returns the peers that currently keep the stream from being compacted. */
   #holdersOf ({ holds }: Progress): string[] {
     return [...holds].filter(([, untilMs]) => untilMs > this.#options.clock.nowMs()).map(([peer]) => peer)
   }

@@ -97,7 +97,7 @@ export async function companionAllowance (
  * Trims a companion up to the survivors of its stream's last compaction, and gives it the stream's replication.
  *
  * @param owner - the master of the companion's open segment
- * @param beforePlan - also seals that segment, so that the next plan begins a new one
+ * @param beforePlan - if true, the open segment is sealed as well, so that the next plan begins a new segment
  */
 export async function tendCompanion (
   owner: SegmentOwner,
@@ -119,8 +119,8 @@ export async function tendCompanion (
 }
 
 /**
- * Gives a stream's companion the stream's new replication, so that the copying of the survivors has begun when the call
- * that changes the stream returns. If that fails, the `Compactor` does it later.
+ * Gives a stream's companion the stream's new replication, so that the survivors are already being copied when the
+ * client's call to change the replication returns. If this function fails, the `Compactor` does it later.
  */
 export async function passReplicationOn (
   stream: StreamId,
@@ -151,7 +151,7 @@ async function firstUsablePlan (
   signal: AbortSignal
 ): Promise<Height | undefined> {
   if (!segments.isWhole(stream)) {
-    return 0 // Any of the segments that this node doesn't know may begin with such a plan.
+    return 0 // Any segment that this node doesn't know may begin with a usable plan.
   }
   const plans = await plansIn(
     await client.openPartition(stream, { signal }),

@@ -6,7 +6,7 @@ import type { Clock } from '../../../../base/clock.js'
  */
 const WAIT_MS = 1_000
 
-/** Returns the result of work if it ends soon, and otherwise undefined. The work continues. */
+/** Returns the result of `work` if it settles within `WAIT_MS`, and otherwise undefined. The work isn't canceled. */
 export async function resultSoon<T> (work: Promise<T>, clock: Clock): Promise<T | undefined> {
   const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
   const stop = clock.after(WAIT_MS, () => {

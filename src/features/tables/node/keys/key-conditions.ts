@@ -31,8 +31,9 @@ import type { KeyIndexer } from './key-indexer.js'
 import type { KeySearch } from './key-search.js'
 
 /**
- * The most attempts at one conditional append. After each failed attempt, the append waits for an index, a frame on
- * disk, or a search of earlier segments.
+ * The maximum number of attempts at one conditional append. An attempt fails if it needs something that isn't in
+ * memory: an index, a frame on disk, or the result of a search of earlier segments. The append waits for that, and
+ * tries again.
  */
 const ATTEMPTS_MAX = 16
 
@@ -48,7 +49,7 @@ type Latest = Pick<Block, 'height' | 'data'> | undefined
 interface Condition extends Pick<KeyConflict, 'expected' | 'index'> {
   /** the SHA-256 of the key */
   readonly key: Uint8Array
-  /** the key's latest record before a segment, once that was searched */
+  /** the key's latest record before the segment `before`; set once the earlier segments have been searched */
   earlier?: { readonly before: SegmentId, readonly latest: Latest }
 }
 
@@ -62,7 +63,8 @@ export class KeyConditions {
   /**
    * Appends a frame if the latest records of its keys are as the request expects.
    *
-   * @throws {KeyConflictError} otherwise; {@link InvalidArgumentError} {@link BusyError}; as `SegmentOwner.append`
+   * @throws {KeyConflictError} if they aren't; {@link InvalidArgumentError} {@link BusyError}; and what
+   * `SegmentOwner.append` throws
    */
   async append (first: SegmentOwner, request: AppendRequest): Promise<ShardAppendResult> {
     const { stream } = request

@@ -41,7 +41,10 @@ export interface KeyIndexerOptions {
 export class KeyIndexer extends Job {
   readonly open: OpenKeys
   readonly #options: KeyIndexerOptions
-  /** builds the indexes that searches wait for, one at a time. The background job builds one more concurrently */
+  /**
+   * Builds the indexes that searches wait for, one at a time. The background job may build another index at the same
+   * time.
+   */
   readonly #queue = new PQueue({ concurrency: 1 })
   readonly #building = new Map<SegmentId, Promise<void>>()
   /** when each stream was last searched */
@@ -63,7 +66,7 @@ export class KeyIndexer extends Job {
     })
   }
 
-  /** Records that a stream is searched: its segments are then indexed without pauses. */
+  /** Records that a stream is being searched. The stream's segments are then indexed without pauses. */
   noteSearch (stream: StreamId): void {
     const isNew = !this.#searchedMs.has(stream)
     this.#searchedMs.set(stream, this.#options.clock.nowMs())
@@ -117,8 +120,8 @@ export class KeyIndexer extends Job {
     const missing = [...segments.streams].filter(stream => this.#isIndexed(stream))
       .flatMap(stream => segments.of(stream).toReversed()).filter(({ segment }) => !storage.hasKeys(segment))
     for (const { segment } of missing) {
-      // An index may have been deleted to make room for a segment. So the job only builds indexes while there is room.
-      // A search builds the index that it needs in any case.
+      // An index may have been deleted to make room for a segment. So the job only builds indexes while the disk has
+      // room. A search builds the index that it needs in any case.
       const hasRoom = storage.roomBytes >= (storage.fileBytes(segment) ?? 0)
       if (!signal.aborted && hasRoom && sealedSegments.serves(segment) && !storage.hasKeys(segment)) {
         await this.#once(segment, async () => {

@@ -39,7 +39,7 @@ import type { KeyIndexer } from './key-indexer.js'
 /** an answer takes no further record once it has this many bytes */
 const ANSWER_BYTES = 1024 * 1024
 /**
- * How long a search waits for indexes, and how long it waits for other nodes (the next constant), in ms. Both times are
+ * How long a search waits for indexes (`WAIT_MS`), and for other nodes (`FORWARD_TIMEOUT_MS`), in ms. Both times are
  * shorter than the time that a client waits for its answer.
  */
 const WAIT_MS = 2_000
@@ -52,7 +52,7 @@ const HASHED_FRAMES = 32
 const UNLISTED_MAX = 65_536
 /**
  * If the nodes that should store a segment don't have it yet, the search also asks the shards of the stream's newest
- * segments. This is the number of those segments.
+ * segments. This constant says how many of the newest segments are used.
  */
 const RECENT_SEGMENTS = 4
 const GENERATIONS_MAX = 4_096
@@ -115,7 +115,7 @@ class Results {
     }
   }
 
-  /** Lets other work run if the search has had its share of this turn. */
+  /** Lets other work run if the search has run for `SLICE_MS` without a break. */
   async yield (): Promise<void> {
     if (this.#clock.nowMs() - this.#sliceMs >= SLICE_MS) {
       await nextTurn(this.#clock)
@@ -124,7 +124,7 @@ class Results {
   }
 }
 
-/** The heights of a query in consecutive segments that the same other nodes hold. */
+/** A part of a query's range of heights. It lies in consecutive segments that are all held by the same other nodes. */
 interface RemoteRange {
   readonly holders: readonly string[][]
   readonly from: Height
@@ -207,8 +207,9 @@ export class KeySearch {
   }
 
   /**
-   * Adds the key's record from the compacted part of the stream, which has at most one. Each survivor is stored as the
-   * data of a block in the companion, so the companion's segments are searched.
+   * Adds the key's record from the compacted part of the stream to the results. That part has at most one record for
+   * each key. Each survivor is stored as the data of a block in the companion, so the companion's segments are
+   * searched.
    */
   async #inGeneration (query: Query, descriptor: Descriptor, results: Results): Promise<void> {
     const { companion: stream, planHeight, manifestHeight: to } = descriptor.compacted!
@@ -283,15 +284,18 @@ export class KeySearch {
     await askHolders()
   }
 
-  /** Yields the kept segments of a query in its order, each with its part of the heights. */
+  /**
+   * Yields the untrimmed segments that a query covers, in the query's order. Each comes with the part of the query's
+   * range of heights that lies in it.
+   */
   async *#segmentsOf (
     { stream, from, to, newestFirst }: Query,
     { first, last }: Numbers
   ): AsyncGenerator<{ readonly listed: ListedSegment, readonly from: Height, readonly to: Height }, void, undefined> {
     const at = async (number: number): Promise<ListedSegment> => await this.#listed(stream, number)
     const start = newestFirst ? to - 1 : from
-    // A binary search finds the segment that contains `start`. Its first probe checks the newest or the first segment,
-    // which is usually the answer.
+    // A binary search finds the segment that contains `start`. Its first probe checks the segment at which the query's
+    // order begins (the newest or the oldest), which is usually the answer.
     let low = first
     let high = last
     if (from >= to) {
@@ -415,7 +419,7 @@ export class KeySearch {
     }
   }
 
-  /** Returns those blocks at the wanted heights that have the key. Verifies their frame. */
+  /** Verifies a frame, and returns those of its blocks that are at the wanted heights and have the key. */
   #recordsIn (
     segment: SegmentId,
     frame: Frame,
@@ -463,7 +467,10 @@ export class KeySearch {
     return [...new Map(sets.map(peers => [peers.join(), peers])).values()]
   }
 
-  /** Asks one set of holders after the other, and adds the records on which a majority of a set agrees. */
+  /**
+   * Asks the sets of nodes that may hold a segment, one set after the other. As soon as a majority of a set returns the
+   * same records, these records are added to the results.
+   */
   async #atHolders (query: Query, sets: readonly string[][], results: Results): Promise<void> {
     const failures: BusyError[] = []
     for (const holders of sets) {

@@ -27,7 +27,7 @@ export function keyHashesOf (frame: Frame, { name }: Settings): Int32Array {
   })
 }
 
-/** Returns true if the key of a block that isn't erased has this SHA-256. */
+/** Returns true if `digest` is the SHA-256 of a block's key. The block must not be erased. */
 export function hasKeyDigest (data: Uint8Array, digest: Uint8Array, { name }: Settings): boolean {
   const key = kindOf(name).holds === 'survivors' ? keyOfSurvivor(data) : keyOfRecord(data)
 

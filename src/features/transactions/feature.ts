@@ -48,8 +48,8 @@ function rulesOf (service: NodeTransactionService): StreamRules {
       const result = await apply()
       const change = asked.type === 'settings' && !asked.isDryRun ? asked.change : {}
       if (change.placedKeys === true && partitions != null) {
-        // The client next checks all keys of the stream, so the records of unfinished transactions have to be written
-        // first.
+        // After this change, the client checks that every key of the stream is in the right partition. So the records
+        // of unfinished transactions have to be written first.
         await service.drain(stream)
       } else if (
         ['compact', 'segmentBytes', 'blockBytesMax', 'keyIndex', 'placedKeys'].some(setting => setting in change)
@@ -68,7 +68,10 @@ function rulesOf (service: NodeTransactionService): StreamRules {
   }
 }
 
-/** Describes a change that ends a stream or deletes its blocks; undefined for any other. */
+/**
+ * If a change locks a stream or deletes its blocks, returns the words that describe the change in an error message.
+ * Returns undefined for any other change.
+ */
 function lossBy (asked: StreamChange): string | undefined {
   if (asked.type === 'settings') {
     return asked.change.retention == null ? undefined : 'given a retention'

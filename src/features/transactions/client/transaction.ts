@@ -102,10 +102,11 @@ export class Transaction {
   }
 
   /**
-   * Acknowledges a group's block with the commit. At most one transaction commits for a block: the others fail with a
-   * `LeaseLostError`, and write nothing.
+   * Acknowledges a group's block when this transaction commits. If several transactions acknowledge the same block, at
+   * most one of them commits. The others fail with a `LeaseLostError`, and write nothing.
    *
-   * @throws {InvalidArgumentError} if the block is already settled, or is of another group or partition than the others
+   * @throws {InvalidArgumentError} if the block is already settled, or belongs to another group or partition than the
+   * transaction's other acknowledged blocks
    * @throws {LeaseLostError} if another member may have the block
    */
   ack (delivery: Delivery): void {
@@ -206,8 +207,8 @@ export class Transaction {
 
   /**
    * Groups the records by the partitions that they go to. After partitions were added to a stream, this first waits
-   * until its older partitions have sealed a segment with the new count, so that no record overtakes an earlier record
-   * with the same key.
+   * until its older partitions have sealed a segment with the new partition count, so that no record overtakes an
+   * earlier record with the same key.
    *
    * @param random - a number from 0 to below 1, which chooses the partition of records without a key
    * @internal

@@ -32,15 +32,15 @@ import type { CallLimits } from '../../../client/routing/router.js'
 import type { DialerOf } from '../../../protocols/wire/calls.js'
 
 /**
- * The most transactions that a client sends concurrently. Further transactions wait. Each running transaction uses a
- * name of its own, by which the coordinator recognizes a repeated call.
+ * The maximum number of transactions that a client sends concurrently. Further transactions wait. Each running
+ * transaction uses a name of its own, by which the coordinator recognizes a repeated call.
  */
 const NAMES_MAX = 16
 /**
  * How long the client reuses a mark, in ms. A mark is the coordinator's next transaction number, as `nextTransaction`
  * returns it. The client sends it with each commit, so that the coordinator can tell whether it may have forgotten an
- * earlier attempt of that commit. A mark that is too old could make the coordinator refuse the commit. This age is
- * safe, because a coordinator remembers transactions for at least an hour.
+ * earlier attempt of that commit. A mark that is too old could make the coordinator refuse the commit. Reusing a mark
+ * for this long is safe, because a coordinator remembers transactions for at least an hour.
  */
 const MARK_MS = 60_000
 
@@ -95,7 +95,7 @@ interface Name {
   readonly lastCall: number
 }
 
-/** The cluster's unfinished transactions. `Client.transaction` commits one. */
+/** Lists and aborts the cluster's unfinished transactions. To run a transaction, use `Client.transaction`. */
 export class Transactions {
   readonly #context: ClientContext
   readonly #listStreams: (options: CallOptions) => Promise<readonly StreamSummary[]>
@@ -108,7 +108,7 @@ export class Transactions {
    * whether it may have forgotten an earlier attempt of that commit.
    */
   readonly #marks = new Map<StreamId, { readonly since: TransactionNumber, readonly atMs: number }>()
-  /** the number of the coordinator that this client uses for transactions without acknowledgements */
+  /** the number of the coordinator that this client uses for transactions that acknowledge no blocks of a group */
   #own: number | undefined
 
   /** @internal */
@@ -140,7 +140,8 @@ export class Transactions {
   }
 
   /**
-   * Aborts the open transaction of a Kafka producer, as its timeout would. It needs `append` on the transactional id.
+   * Aborts the open transaction of a Kafka producer, as its timeout would. The caller needs the permission `append` on
+   * the transactional id.
    *
    * @throws {InvalidArgumentError} if the id has no open transaction
    */

@@ -1,6 +1,6 @@
 /**
  * Pauses a coordinator's commits for a backup. It also counts the commits, so that the backup can tell whether a
- * transaction has touched its streams while it recorded their ends.
+ * transaction has changed any of the backup's streams while the backup was recording their ends.
  */
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
@@ -29,7 +29,7 @@ export class CommitPause {
   readonly #clock: Clock
   #load: string | undefined
   #count = 0
-  /** the last decision that has touched each stream, by its id or name */
+  /** for each stream, by its id or name: the number and the time of the last decided commit that changes the stream */
   readonly #touched = new Map<string, { readonly count: number, readonly atMs: number }>()
   /** the pauses within the last `WINDOW_MS` */
   #pauses: Pause[] = []
@@ -54,8 +54,8 @@ export class CommitPause {
   }
 
   /**
-   * Describes the decisions so far. `touched` covers the decisions after the count `since`. Without `since`, it covers
-   * the last ten minutes.
+   * Describes the commits that were decided so far. `touched` lists the streams that were changed by the commits after
+   * the first `since` commits. Without `since`, it lists the streams that were changed in the last ten minutes.
    */
   decisions (since: number | undefined): Decisions {
     const fromMs = this.#clock.nowMs() - WINDOW_MS
@@ -66,9 +66,9 @@ export class CommitPause {
   }
 
   /**
-   * Ends a peer's current pause, and begins a new pause of at most `ms` unless that is 0.
+   * Ends the pause of commits that a peer has requested, and begins a new pause of at most `ms` unless `ms` is 0.
    *
-   * @throws {InvalidArgumentError} if the pauses of the last ten minutes have taken a minute
+   * @throws {InvalidArgumentError} if the pauses of the last ten minutes add up to a minute
    */
   set (peer: string, ms: number): void {
     const nowMs = this.#clock.nowMs()
@@ -95,7 +95,8 @@ export class CommitPause {
   /**
    * Resolves when commits are no longer paused.
    *
-   * @throws {BusyError} if that takes long, naming the peers that have paused them
+   * @throws {BusyError} if the pause lasts longer than `WAIT_MS`. The message names the peers that have paused the
+   * commits
    */
   async over (): Promise<void> {
     const late = (): Error => new BusyError(`The backup of ${[...this.#running.keys()].join(', ')} has paused commits`)

@@ -18,7 +18,7 @@ const KNOWN_MS = 5_000
 interface Coordinator {
   readonly now: Now
   readonly state: Pick<TransactionState, 'isClosed' | 'unfinished'>
-  /** returns why a target can't be written; undefined unless that is known */
+  /** returns why a target can't be written; undefined if no failure is known */
   failureOf(target: StreamId): Error | undefined
 }
 
@@ -32,8 +32,8 @@ interface Masters {
 
 export class CoordinatorTargets {
   /**
-   * The codec of the last batch for each target. It is only kept in memory: if it is lost, the records merely take more
-   * space.
+   * The codec of the last batch for each target. It is only kept in memory: if it is lost, the records are still
+   * written, but take more space.
    */
   readonly codecs = lruCache<StreamId, Codec>(KNOWN_MAX)
   readonly #coordinator: Coordinator
@@ -42,7 +42,7 @@ export class CoordinatorTargets {
   readonly #coming = new Set<{ readonly target: StreamId, readonly bytes: number }>()
   /** the targets whose masters currently count staged bytes of this coordinator */
   readonly #charged = new Set<StreamId>()
-  /** the targets whose masters are just being told how many bytes are staged for them */
+  /** the targets whose masters are currently being told how many bytes are staged for them */
   readonly #reporting = new Set<StreamId>()
   readonly #known = lruCache<StreamId, { readonly format: Promise<TargetFormat>, readonly atMs: number }>(KNOWN_MAX)
 
@@ -81,8 +81,8 @@ export class CoordinatorTargets {
   }
 
   /**
-   * Charges frames to the storage quotas of their targets, and then runs `stage`. No quota refuses the frames after
-   * that.
+   * Charges frames to the storage quotas of their targets, and then runs `stage`. Once they are charged, no quota can
+   * refuse the frames.
    *
    * @throws {QuotaError}
    */
@@ -103,8 +103,8 @@ export class CoordinatorTargets {
   }
 
   /**
-   * Reports the staged bytes to the masters of targets with a quota. Call it regularly, because the bytes may have
-   * become fewer, and a new master doesn't know them.
+   * Reports the staged bytes to the masters of targets with a quota. Call it regularly, because the number of staged
+   * bytes may have fallen, and because a new master doesn't know that number.
    */
   report (): void {
     const staged = [...this.#coordinator.state.unfinished.values()].flatMap(({ byTarget }) => [...byTarget.keys()])

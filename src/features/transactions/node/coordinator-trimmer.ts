@@ -16,7 +16,8 @@ const TRIM_EVERY_BYTES = 256 * 1024 * 1024
 const CLEAN_EVERY_MS = 3_600_000
 /**
  * Limits the rate of cleaning. To clean its stream, a coordinator copies everything that is still staged to a new
- * segment, and trims the older segments. Each cleaning is followed by a pause that is long enough to keep this rate.
+ * segment, and trims the older segments. Each cleaning is followed by a pause that is long enough to keep the copying
+ * within this many bytes per ms.
  */
 const COPIED_BYTES_PER_MS = 16 * 1024
 /** how often cleaning checks whether a transaction that it waits for is stuck, in ms */
@@ -46,7 +47,7 @@ export class CoordinatorTrimmer {
     this.#options = options
   }
 
-  /** Trims or cleans the stream if that is due. */
+  /** Trims or cleans the coordinator's stream if either is due. */
   async maintain (): Promise<void> {
     if (this.#isOverdue) {
       await this.#cleaning.run()
@@ -60,7 +61,7 @@ export class CoordinatorTrimmer {
    * height `asOf`, which this node must have reached.
    *
    * Cleaning first waits for the decided transactions that write to streams with such an erasure, because the erased
-   * records may be theirs. A stuck transaction only delays the erasures of its own targets.
+   * records may come from those transactions. A stuck transaction only delays the erasures of its own targets.
    */
   async clean (asOf: Height): Promise<void> {
     this.#wantedAsOf = Math.max(this.#wantedAsOf, asOf)

@@ -34,9 +34,9 @@ import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
  */
 const WAIT_MS = 5_000
 const REPEAT_AFTER_MS = 50
-/** most bytes that a block takes in a frame besides its data: its length and its salt */
+/** the maximum number of bytes that a block takes in a frame besides its data: its length and its salt */
 const BLOCK_EXTRA_BYTES = 36
-/** most bytes that a block takes besides its data if it is the only block of its frame */
+/** the maximum number of bytes that a block takes besides its data if it is the only block of its frame */
 const LARGE_BLOCK_EXTRA_BYTES = 20
 
 export interface NativeCommitOptions {
@@ -51,11 +51,11 @@ export interface NativeCommitOptions {
 
 /**
  * Commits a transaction, unless the call repeats an earlier call. Once the records are written, resolves with the end
- * of each stream that they went to.
+ * height of each stream that they went to.
  *
- * @throws {DeadlineError} if that takes long: the client repeats the call
- * @throws {BusyError} if the coordinator can't decide it now
- * @throws {ProducerForgottenError} if it can't tell whether the call is a repeat
+ * @throws {DeadlineError} if writing the records takes long. The client then repeats the call
+ * @throws {BusyError} if the coordinator can't decide the transaction now
+ * @throws {ProducerForgottenError} if the coordinator can't tell whether the call is a repeat
  */
 export async function commitNative (
   request: CommitRequest,
@@ -69,7 +69,7 @@ export async function commitNative (
     if (request.call === 0 || request.call < lastCall()) {
       throw new InvalidArgumentError(`A transaction has the number ${request.call}, after ${lastCall()}`)
     }
-    // Another attempt of the same call may be decided during any await, so this is checked repeatedly.
+    // Another attempt of the same call may be decided during any await, so `isRepeat` is called more than once.
     const isRepeat = (): boolean => {
       if (state.mayHaveForgotten(key, request.since)) {
         throw new ProducerForgottenError(idOfKey(key))
@@ -96,8 +96,8 @@ export async function commitNative (
     )
   }
 
-  // The streams that a repeated call names aren't checked, so a stream's end is only looked up if the peer may find
-  // that stream.
+  // A repeated call skips the permission checks for the streams that it names. So a stream's end is only looked up if
+  // the peer may find that stream.
   return await Promise.all(
     request.targets.map(async ({ stream }) =>
       ends.get(stream) ?? (options.access.may(peer, 'find', { stream }) ? await endOf(stream, options) : 0)
@@ -166,7 +166,7 @@ async function commit (frames: readonly FrameToStage[], call: Call, options: Nat
 }
 
 /**
- * Checks that a target is neither locked nor has more partitions than the client knew. Nothing may be awaited between
+ * Checks that a target isn't locked, and has no more partitions than the client knew. Nothing may be awaited between
  * this check and the decision, because locking a stream and adding partitions only wait for transactions that are
  * already decided.
  */

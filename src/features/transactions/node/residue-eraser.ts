@@ -59,7 +59,7 @@ export class ResidueEraser extends KeyedJob<StreamId> {
 
   /**
    * Lists the coordinators' streams that may still have data whose erasure is due. Each entry begins with the id of the
-   * stream that the data was for.
+   * target stream for which the data was staged.
    */
   async left (): Promise<string[]> {
     return (await this.#left()).flatMap(({ named, targets }) =>

@@ -76,13 +76,16 @@ async function stageBatch (
 interface Repeat {
   readonly id: string
   readonly target: StreamId
-  /** index of the frame's first record among those for the target */
+  /** index of the frame's first record among the transaction's records for the target */
   readonly before: number
   readonly frame: Frame
   readonly hasRecords: boolean
 }
 
-/** Compares a frame with the records that are staged in its place, apart from their times. */
+/**
+ * Returns true if a repeated frame has the same records as those that were staged with its sequences. The timestamps of
+ * the records are ignored.
+ */
 async function hasSameRecords (
   { id, target, before, frame, hasRecords }: Repeat,
   coordinator: TransactionCoordinator

@@ -15,7 +15,10 @@ import type { StagedBatch } from '../rules/unfinished.js'
 /** after this time without an acknowledgement, the writer reports the error and starts again, in ms */
 const DEADLINE_MS = 10_000
 const RETRY_MS_MAX = 2_000
-/** the most unacknowledged bytes. A node accepts no more from one writer at a time, so more would only wait here */
+/**
+ * The maximum number of unacknowledged bytes. A node accepts no more from one writer at a time, so more would only wait
+ * here.
+ */
 const IN_FLIGHT_BYTES = 2 * 1024 * 1024
 
 /** The records of one transaction for the target. */
@@ -26,8 +29,8 @@ export interface TargetPart {
 }
 
 /**
- * The result of a write. `end` is a height after the records, or undefined if they were written before. `dropped` says
- * why the target can no longer take them.
+ * The result of a write. `end` is a height after the records, or undefined if an earlier write has already stored them.
+ * `dropped` says why the target can no longer take them.
  */
 export type PartResult = { readonly end: Height | undefined } | { readonly dropped: Error }
 
@@ -39,18 +42,18 @@ export interface TargetWriterOptions {
   readonly clock: Clock
   /** returns a staged frame */
   readonly read: (key: string) => Promise<Uint8Array | undefined>
-  /** returns the codec with which the target's records arrive */
+  /** returns the codec with which producers have compressed the target's records */
   readonly codec: () => Codec | undefined
   /**
-   * Checks the target's last sequence. Resolves if this coordinator has issued that sequence, and rejects if it is
-   * certain that no coordinator has.
+   * Checks the last sequence that the target has stored for the coordinator's producer id. Resolves if this coordinator
+   * has issued that sequence, and rejects if it is certain that no coordinator has.
    */
   readonly checkIssued: (sequence: Sequence) => Promise<void>
-  /** returns the error of a target that was removed */
+  /** if the target was removed, returns the error that says so; otherwise undefined */
   readonly whyGone: () => Error | undefined
-  /** called with the first error of a series of attempts */
+  /** called when a write fails, but not again for the failed retries of that write */
   readonly onFailure: (err: Error) => void
-  /** ends the writer, and rejects what isn't written */
+  /** stops the writer, and rejects the writes that haven't finished */
   readonly signal: AbortSignal
 }
 
@@ -67,13 +70,14 @@ export class TargetWriter {
     this.#idleSinceMs = options.clock.nowMs()
   }
 
-  /** how long it has had nothing to write, in ms */
+  /** how long the writer has had nothing to write, in ms */
   get idleMs (): number {
     return this.#idleSinceMs == null ? 0 : this.#options.clock.nowMs() - this.#idleSinceMs
   }
 
   /**
-   * Writes the part of a transaction whose decision is committed. Retries until that succeeds, or the target is gone.
+   * Writes a transaction's records for this target. The decision to commit the transaction must already be committed in
+   * the coordinator's stream. Retries until the write succeeds, or the target is gone.
    *
    * @throws the signal's reason
    */
@@ -115,8 +119,8 @@ export class TargetWriter {
     } catch (err) {
       this.close()
       signal.throwIfAborted()
-      // Records for a removed or locked stream are dropped. A lock normally waits for them, unless a recovery has made
-      // their coordinator forget them.
+      // Records for a removed or locked stream are dropped. Locking a stream waits until such records are written, so a
+      // stream can only be locked here if a recovery had made the coordinator forget the records.
       if (!(err instanceof StreamRemovedError || err instanceof StreamLockedError)) {
         if (this.failure == null) {
           onFailure(err as Error)
@@ -161,8 +165,8 @@ export class TargetWriter {
       { producerName: coordinatorProducerName(producer), producer: fromHex(producer), deadlineMs: DEADLINE_MS },
       signal
     )
-    // If the target's last sequence were forged, all records up to that sequence would wrongly count as written. So it
-    // is checked that the coordinator has issued that sequence.
+    // If the target's last sequence were forged, all records up to that sequence would wrongly count as written. So
+    // this checks that the coordinator has issued that sequence.
     await this.#options.checkIssued(writer.last)
     signal.throwIfAborted()
 

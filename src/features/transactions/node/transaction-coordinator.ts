@@ -49,7 +49,7 @@ export interface TransactionCoordinatorOptions {
   readonly confirm: () => Promise<void>
   /** sends a call to a stream's master, and repeats it for some time */
   readonly call: <T>(stream: StreamId, call: MasterCall<T>, signal: AbortSignal) => Promise<T>
-  /** returns the stream that has a name now */
+  /** returns the stream that currently has the given name */
   readonly findStream: (name: string) => Promise<StreamId | undefined>
   readonly counters: Readonly<Record<'committed' | 'aborted' | 'dropped', Counter>>
   readonly pressure: Pick<Pressure, 'overloadedMs'>
@@ -59,7 +59,7 @@ export interface TransactionCoordinatorOptions {
 
 /** The completion of a decided transaction. */
 interface Completion {
-  /** resolves with the ends of the targets that this coordinator has written to */
+  /** resolves with the end heights of the targets that this coordinator has written to */
   readonly done: Promise<ReadonlyMap<StreamId, Height>>
   readonly sinceMs: number
   /** the targets that aren't written yet */
@@ -89,7 +89,10 @@ export class TransactionCoordinator implements Coordinating {
   readonly #ending = new AbortController()
   readonly #writers = new Map<StreamId, TargetWriter>()
   readonly #completions = new Map<Unfinished, Completion>()
-  /** resolves when the last decision so far is committed, and its records are passed to the writers */
+  /**
+   * resolves when the latest decision to commit a transaction is itself committed in the log, and that transaction's
+   * records are passed to the writers.
+   */
   #dispatched: Promise<unknown> = Promise.resolve()
   #written: Promise<void> = Promise.resolve()
   #countedAborts = 0
@@ -136,7 +139,7 @@ export class TransactionCoordinator implements Coordinating {
     return this.signal.aborted || this.log.failure != null
   }
 
-  /** aborts with a `MasterReplacedError` when it stops */
+  /** aborts with a `MasterReplacedError` when this coordinator stops */
   get signal (): AbortSignal {
     return this.#ending.signal
   }
@@ -159,7 +162,8 @@ export class TransactionCoordinator implements Coordinating {
 
   /**
    * Runs `work`, and returns its result once it is certain that this coordinator had the newest state. A successful
-   * write that began after the request proves that. Without such a write, a majority has to confirm it.
+   * write that began after the request proves that. Without such a write, a majority has to confirm that this node is
+   * still the stream's master.
    */
   async answer<T> (work: (state: TransactionState) => T | Promise<T>): Promise<T> {
     let before = this.#written
@@ -179,7 +183,11 @@ export class TransactionCoordinator implements Coordinating {
     }
   }
 
-  /** Begins to write the state's changes. Resolves when all so far are committed. @throws {MasterReplacedError} */
+  /**
+   * Begins to write the state's changes to the log. Resolves when all changes so far are committed.
+   *
+   * @throws {MasterReplacedError}
+   */
   save (): Promise<void> {
     const changes = this.state.takeChanges()
     this.#options.counters.aborted.add(this.state.aborts - this.#countedAborts)
@@ -259,7 +267,7 @@ export class TransactionCoordinator implements Coordinating {
     }
   }
 
-  /** Rejects with a `LeaseLostError` unless all of these blocks are still to be handled. */
+  /** Rejects with a `LeaseLostError` unless the group still has to handle all of these blocks. */
   async checkUnhandled (acks: GroupAcks): Promise<void> {
     await this.#call(acks.group, async (calls, peer, signal) => {
       await calls.checkUnhandled(peer, acks, signal)
@@ -281,12 +289,12 @@ export class TransactionCoordinator implements Coordinating {
     return this.#waitOf(transaction)?.failure != null
   }
 
-  /** Returns why a target can't be written; undefined unless that is known. */
+  /** Returns why a target can't be written; undefined if no failure is known. */
   failureOf (target: StreamId): Error | undefined {
     return this.#writers.get(target)?.failure
   }
 
-  /** Aborts an open transaction, and ends its producer's epoch. Returns false if the id has none. */
+  /** Aborts an open transaction, and ends its producer's epoch. Returns false if the id has no open transaction. */
   abort (key: string, why: string): boolean {
     const isAborted = this.state.abort(key, this.now)
     if (isAborted) {
@@ -357,7 +365,8 @@ export class TransactionCoordinator implements Coordinating {
     this.state.finish(key, this.now)
     this.#completions.delete(transaction)
     counters.committed.add()
-    // No answer has to wait for this write. If it is lost, the next coordinator finds everything already written.
+    // No answer has to wait for this write. If the write is lost, the next coordinator completes the transaction again,
+    // and finds that all its records are already written.
     void this.save()
   }
 
@@ -385,7 +394,7 @@ export class TransactionCoordinator implements Coordinating {
       codec: () => this.targets.codecs.get(target),
       checkIssued: async sequence => {
         if (sequence > this.state.self.counter) {
-          // This throws if a later coordinator exists, which may have issued the sequence.
+          // `confirm` throws if a newer coordinator has taken over. That coordinator may have issued the sequence.
           await this.#options.confirm()
           const name = catalog.nameOf(target) ?? target
           const err = new ProtocolError(

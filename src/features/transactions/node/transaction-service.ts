@@ -62,11 +62,11 @@ import type { GroupAcks } from '../../groups/rules/pb/group.pb.js'
 
 const SEGMENT_BYTES = 32 * 1024 * 1024
 /**
- * The most bytes of staged frames that a node keeps in memory. Other frames are read from the coordinator's stream when
- * they are needed.
+ * The maximum number of bytes of staged frames that a node keeps in memory. Other frames are read from the
+ * coordinator's stream when they are needed.
  */
 const CACHE_BYTES = 64 * 1024 * 1024
-/** what a frame takes in the cache besides its bytes */
+/** the bytes that a frame takes in the cache in addition to its own size */
 const CACHED_EXTRA_BYTES = 1024
 /** the size of the blocks in a coordinator's log. A larger frame gets a block of its own */
 const BLOCK_BYTES = 512 * 1024
@@ -77,7 +77,7 @@ const BLOCK_BYTES = 512 * 1024
 const SLACK_BYTES = 16 * 1024 * 1024
 /**
  * The time limit for loading a coordinator, in ms. It is long, because the log may be several times as large as the
- * most bytes that a coordinator can stage.
+ * maximum number of bytes that a coordinator can stage.
  */
 const LOAD_TIMEOUT_MS = 10 * 60_000
 /**
@@ -86,9 +86,12 @@ const LOAD_TIMEOUT_MS = 10 * 60_000
  */
 const PATIENCE_MS = 5_000
 const REPEAT_AFTER_MS = 50
-/** how long a change of settings waits for the coordinators, in ms */
+/** how long a change of a stream's settings waits until the coordinators have been notified of it, in ms */
 const FORGET_MS = 2_000
-/** how often this node looks for streams whose master it has become, in ms */
+/**
+ * How often this node looks for coordinators' streams whose master it has become, in order to load those coordinators,
+ * in ms.
+ */
 const TAKE_OVER_EVERY_MS = 1_000
 const FENCES_KEPT = 1024
 const FENCE_RETRY_MS_MAX = 2_000
@@ -185,7 +188,7 @@ export class NodeTransactionService implements TransactionService {
   }
 
   /**
-   * Returns the coordinator of a stream.
+   * Returns the coordinator whose state is stored in a stream.
    *
    * @throws {NotMasterError} if another node is the coordinator, naming that node if it is known
    * @throws {BusyError} while the coordinator is loading
@@ -319,7 +322,8 @@ export class NodeTransactionService implements TransactionService {
     const { shards } = this.#options
     const owner = shards.tail(stream)
     if (owner?.role === 'master') {
-      await owner.confirm(PATIENCE_MS) // This node may have been replaced by a master that has begun a lock.
+      // This node may have been replaced by another master, which may have begun to lock the stream.
+      await owner.confirm(PATIENCE_MS)
     }
     if (shards.isLocked(stream) || this.#locking.has(stream)) {
       throw new StreamLockedError(stream)
@@ -388,8 +392,8 @@ export class NodeTransactionService implements TransactionService {
   }
 
   /**
-   * Makes the coordinators ask again which sizes and keys a stream accepts. A coordinator that misses this call asks
-   * again within a few seconds anyway.
+   * Makes the coordinators ask a stream's master again which sizes of records and which keys the stream accepts. A
+   * coordinator that misses this call asks again within a few seconds anyway.
    */
   async formatChanged (target: StreamId): Promise<void> {
     const { clock, logger } = this.#options
@@ -409,7 +413,7 @@ export class NodeTransactionService implements TransactionService {
    * Checks that a stream can get more partitions now.
    *
    * @throws {StreamUnavailableError} unless every coordinator answers. The new partition count can only take effect
-   * after all of them know it
+   * after all coordinators know it
    */
   async checkGrowth (target: StreamId): Promise<void> {
     const { catalog, clock } = this.#options
@@ -425,8 +429,8 @@ export class NodeTransactionService implements TransactionService {
   }
 
   /**
-   * Resolves once no transaction that has routed its records by a lower partition count can write to the stream any
-   * longer.
+   * Resolves once the stream is safe from transactions that have chosen the partitions of their records with a
+   * partition count below `partitions`. No such transaction can write to the stream afterwards.
    */
   async beforeFence (stream: StreamId, partitions: number): Promise<void> {
     const { catalog, clock, logger } = this.#options
@@ -464,8 +468,8 @@ export class NodeTransactionService implements TransactionService {
     if (kindOf(catalog.nameOf(request.target) ?? '').holds !== 'data') {
       return
     }
-    // A coordinator that is created after this needs no call, because it asks the target's master before it stages
-    // anything.
+    // A coordinator that is created after this catch-up needs no call, because it asks the target's master before it
+    // stages anything.
     await catalogStream.catchUp()
     await Promise.all(
       TRANSACTION_STREAMS.flatMap(name => catalog.byName(name) ?? []).map(async ({ stream: coordinator }) => {
@@ -496,7 +500,8 @@ export class NodeTransactionService implements TransactionService {
       blockBytes: BLOCK_BYTES,
       slackBytes: SLACK_BYTES,
       large: { has: isBatchKey, cache: this.#cache },
-      // Entries from before a recovery are ignored. They may be outdated, and their numbers may have been used since.
+      // Entries from before a recovery are ignored. They may be outdated, and their transaction numbers and sequences
+      // may have been used since.
       since: (await opened.recoveries({ signal })).at(-1)?.resumeAt
     })
     const coordinator = new TransactionCoordinator({

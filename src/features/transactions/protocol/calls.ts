@@ -7,7 +7,8 @@ import type { ServiceOf } from '../../../protocols/wire/calls.js'
 
 export const TRANSACTION = defineCalls('/catenary/transaction/1', {
   between: 'anyone',
-  // This fits 4 MiB of records with their lengths, one large record, and the most acknowledged blocks that are allowed.
+  // This limit leaves room for 4 MiB of records with their lengths, one large record, and the maximum number of
+  // acknowledged blocks.
   requestBytesMax: 5 * 1024 * 1024 + LARGE_FRAME_BYTES_MAX,
   answerBytesMax: 16 * 1024 * 1024,
   maxConcurrent: 64,

@@ -3,21 +3,26 @@ import { BLOCK_BYTES_MAX } from '../../../chain/index.js'
 
 /** the additional bytes that a staged block may need in its target, where it gets a sequence */
 const SEQUENCE_BYTES = 8
-/** the most bytes of a native transaction's records, which are sent in one request */
+/** the maximum number of bytes of a native transaction's records, which are sent in one request */
 export const COMMIT_BYTES_MAX = 4 * 1024 * 1024
-/** the most bytes of any transaction. A new coordinator has to read all staged bytes before it can answer */
+/**
+ * The maximum number of bytes of any transaction. A new coordinator has to read all staged bytes before it can answer.
+ */
 export const TRANSACTION_BYTES_MAX = 1024 * 1024 * 1024
-/** the limits for the bytes of all unfinished transactions of one coordinator */
+/** the limits for the bytes of all unfinished transactions of one coordinator; see `FairShares` */
 export const COORDINATOR_BYTES = {
   shared: 4 * TRANSACTION_BYTES_MAX,
   reserve: 64 * COMMIT_BYTES_MAX,
   reservePerUser: 4 * COMMIT_BYTES_MAX
 }
-/** least bytes that a staged frame counts as, because each also takes memory */
+/**
+ * The minimum number of bytes that a staged frame counts as against the limits, because even a small frame takes memory
+ * to track.
+ */
 export const BATCH_BYTES_MIN = 4096
 /**
  * The limits for the number of transactional ids and native clients' names that one coordinator remembers. They are
- * high because Flink uses a new id for each checkpoint.
+ * high because Flink uses a new id for each of its checkpoints.
  */
 export const COORDINATOR_IDS = { shared: 100_000, reserve: 10_000, reservePerUser: 100 }
 export const ID_BYTES_MAX = 255

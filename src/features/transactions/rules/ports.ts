@@ -16,14 +16,15 @@ export interface Coordinating {
    * Handles a request. Its result or error is only passed on once the state that `work` has seen is committed, and is
    * known to have been the newest state.
    *
-   * @throws {NotMasterError} if that can't be established. The request may or may not have taken effect
+   * @throws {NotMasterError} if this node can't confirm that it had the newest state. The request may or may not have
+   * taken effect
    */
   answer<T>(work: (state: TransactionState) => T | Promise<T>): Promise<T>
   /** Completes a transaction that was just decided. Call this in the order of the decisions. */
   complete(transaction: Unfinished): void
   /**
-   * Waits until an id's decided transaction is written. Resolves with the ends of the targets that this coordinator has
-   * written to, or with undefined after `waitMs`.
+   * Waits until an id's decided transaction is written. Resolves with the end heights of the targets that this
+   * coordinator has written to, or with undefined after `waitMs`.
    *
    * @throws {NotMasterError} if the coordinator stops first
    */

@@ -1,14 +1,14 @@
 export type RefusalReason =
-  /** the request has an older epoch */
+  /** the request has an older producer epoch than the transactional id's current epoch */
   | 'fenced'
-  /** the id is unknown, or has another producer */
+  /** the transactional id is unknown, or belongs to another producer id */
   | 'unknownProducer'
   /** the request doesn't fit the transaction's phase, or what was added to it */
   | 'invalidState'
   | 'outOfOrder'
   /** the transaction is too large */
   | 'overLimit'
-  /** a target is locked, or being locked */
+  /** a stream that the transaction writes to is locked, or being locked */
   | 'closed'
   /** the coordinator has no capacity now */
   | 'busy'

@@ -1,7 +1,7 @@
 /**
- * The state of one coordinator. Each method changes the state immediately, and queues the changes of keys that store
- * it. The changes are ordered so that the stored state is valid after any prefix of them. The caller writes the
- * changes, and answers only once they are committed.
+ * The state of one coordinator. Each method changes the state immediately, and queues the corresponding changes to the
+ * keys under which the state is stored. The changes are ordered so that the stored state is valid after any prefix of
+ * them. The caller writes the changes, and answers only once they are committed.
  *
  * An id is a Kafka producer's transactional id, or a name that a native client has chosen. An id has one transaction at
  * a time. The transaction is `open` while it stages records, and `decided` from its commit until everything is written.
@@ -23,13 +23,13 @@ const KAFKA = 'kafka '
 const NATIVE = 'native '
 const CLOSED = 'closed '
 const FENCE = 'fence '
-/** Kafka's epochs have 15 bits, and its sequences 31 */
+/** Kafka's epochs have 15 bits, and Kafka's sequences have 31 bits */
 const EPOCH_MAX = 2 ** 15 - 2
 const SEQUENCES = 2 ** 31
 const KAFKA_ID_KEPT_MS = 7 * 24 * 3_600_000
 /**
- * The shortest time for which an id without a transaction is kept, in ms. A native client repeats a call for a far
- * shorter time, so the coordinator still recognizes the repeat.
+ * The shortest time for which an id without a transaction is kept, in ms. A native client stops repeating a call long
+ * before this time is over, so the coordinator recognizes every repeat.
  */
 const ID_KEPT_MS_MIN = 3_600_000
 /**
@@ -41,7 +41,10 @@ const LOADED_KEPT_MS = 600_000
 const IDLE = { phase: 'idle', firstSequence: 0, targets: [], groups: [], acks: undefined } as const
 /** the share of a period of overload that doesn't count towards a transaction's timeout */
 const EXCUSED_SHARE = 3 / 4
-/** Timeouts below this aren't extended during an overload, because their producers want to fail fast. */
+/**
+ * Transaction timeouts below this value, in ms, aren't extended during an overload, because their producers want to
+ * fail fast.
+ */
 const EXCUSED_TIMEOUT_MS_MIN = 10_000
 const UNUSED = { ...IDLE, number: 0, beganMs: 0, timeoutMs: 0, sequences: [], call: 0 } as const
 
@@ -55,7 +58,7 @@ export interface Now {
   readonly wallMs: number
 }
 
-/** A Kafka producer, as its requests name it. */
+/** The fields with which a request identifies its Kafka producer. */
 export interface ProducerRequest {
   readonly id: string
   readonly producer: ProducerEpoch
@@ -64,7 +67,7 @@ export interface ProducerRequest {
 export interface InitRequest {
   readonly id: string
   readonly peer: string
-  /** the owner of the quota that the peer uses @default the peer */
+  /** the peer whose share of the coordinator's limits is used @default `peer` */
   readonly payer?: string
   readonly timeoutMs: number
   /** the id and epoch that the client has had until now; undefined for a new client, which fences its predecessor */
@@ -89,7 +92,7 @@ export interface NativeTransaction {
 }
 
 /**
- * A point in the order of a coordinator's transactions. Numbers can only be compared if they have the same `writer`,
+ * A point in the order of a coordinator's transactions. Two marks can only be compared if they have the same `writer`,
  * the producer id with which the coordinator writes.
  */
 export interface Mark {
@@ -100,7 +103,10 @@ export interface Mark {
 export interface TransactionStateOptions {
   readonly entries: Iterable<readonly [key: string, value: Uint8Array]>
   readonly batches: Iterable<readonly [key: string, bytes: number]>
-  /** the producer id with which the coordinator writes, as hex digits. It is only used if the entries have none */
+  /**
+   * The producer id with which the coordinator writes, as hex digits. It is only used if `entries` contains no stored
+   * producer id.
+   */
   readonly producer: string
   readonly newProducerId: () => number
   readonly now: Now
@@ -114,32 +120,32 @@ export function nativeKey (peer: string, name: string): string {
   return `${NATIVE}${peer}/${name}`
 }
 
-/** Returns the id that users see for a key. */
+/** Returns the transactional id or the native client's name in a key, as it is shown to users. */
 export function idOfKey (key: string): string {
   return key.slice(key.indexOf(' ') + 1)
 }
 
 export class TransactionState {
-  /** number of transactions that were aborted since the load */
+  /** number of transactions that were aborted since the state was loaded */
   aborts = 0
   readonly #newProducerId: () => number
   #self: StoredCoordinator
   /** the ids of each kind, in the order of their last use */
   readonly #kafkaIds = new Map<string, StoredId>()
   readonly #nativeIds = new Map<string, StoredId>()
-  /** when each id was last used. It is by the monotonic clock, so that a step of the wall clock deletes no id */
+  /** when each id was last used, by the monotonic clock, so that a step of the wall clock deletes no id */
   readonly #usedMs = new Map<string, number>()
   readonly #unfinished = new Map<string, Unfinished>()
   readonly #closed = new Set<StreamId>()
   /**
    * The fence of each stream that has got more partitions, by the id of its partition 0. A fence is the lowest
-   * partition count with which a client may have chosen the partitions of its records.
+   * partition count that a client is allowed to have used when it chose the partitions of its records.
    */
   readonly #fences = new Map<StreamId, number>()
   readonly #idShares = new FairShares(COORDINATOR_IDS)
   readonly #byteShares = new FairShares(COORDINATOR_BYTES)
   #changes: KeyChange[] = []
-  /** number of frames that were staged since the load */
+  /** number of frames that were staged since the state was loaded */
   #stagings = 0
 
   constructor ({ entries, batches, producer, newProducerId, now }: TransactionStateOptions) {
@@ -207,8 +213,8 @@ export class TransactionState {
   }
 
   /**
-   * Returns a stream's fence: the lowest partition count with which a client may have chosen the partitions of its
-   * records. Returns 0 if the stream has no fence.
+   * Returns a stream's fence: the lowest partition count that a client is allowed to have used when it chose the
+   * partitions of its records. Returns 0 if the stream has no fence.
    */
   fenceOf (whole: StreamId): number {
     return this.#fences.get(whole) ?? 0
@@ -222,7 +228,10 @@ export class TransactionState {
     return changes
   }
 
-  /** Aborts the id's open transaction, and returns its next epoch. */
+  /**
+   * Aborts the id's open transaction, if there is one, and returns the producer id and the epoch that the producer uses
+   * from now on.
+   */
   init ({ id, peer, payer = peer, timeoutMs, producer }: InitRequest, now: Now): ProducerEpoch {
     const key = kafkaKey(id)
     const stored = this.get(key)
@@ -270,7 +279,7 @@ export class TransactionState {
       checkLimits({ ...stored, targets, groups })
     } catch (err) {
       // After this error, librdkafka aborts the transaction that it could not open, and stops working if that abort
-      // fails. So an abort is recorded as the last outcome, which lets the client's abort succeed as a repeat.
+      // fails. So an abort is recorded as the id's last outcome, which lets the client's abort succeed as a repeat.
       if (stored.phase === 'idle' && stored.outcome !== 'abort') {
         this.#put(key, { ...stored, outcome: 'abort' }, now)
       }
@@ -286,8 +295,8 @@ export class TransactionState {
   }
 
   /**
-   * Stages a frame. If the open transaction already has the frame's sequences, it reports a repeat instead, and the
-   * caller must compare the records.
+   * Stages a frame. If the open transaction already has the frame's sequences, this method reports a repeat instead,
+   * and the caller must compare the records.
    *
    * @param sequence - Kafka's sequence of the first record
    * @param isRemoved - returns true for a removed stream. A producer continues such a stream's sequences in a new
@@ -367,11 +376,11 @@ export class TransactionState {
     return transaction
   }
 
-  /** Returns the number that the next transaction will get at least. Clients send this mark with their commits. */
+  /** Returns a lower bound for the number of the next transaction. Clients send this mark with their commits. */
   next (): Mark {
     if (this.#self.counter === 1) {
-      // This stores the coordinator's producer id (`writer`), so that the next coordinator uses the same id, and the
-      // mark stays valid.
+      // Reserving a number stores the coordinator's producer id (`writer`), so that the next coordinator uses the same
+      // id, and the mark stays valid.
       this.#count(1)
     }
 
@@ -379,8 +388,9 @@ export class TransactionState {
   }
 
   /**
-   * Returns true if a native id is unknown, but the coordinator may have deleted it after it committed a transaction
-   * with a number from the mark `since` on. Without a mark, any deleted native id counts.
+   * Returns true if the coordinator may have forgotten a native id's commit. That is the case if the id is unknown, and
+   * may have been deleted after committing a transaction whose number is at least the mark `since`. Without a mark, it
+   * is the case for every unknown id once any native id has been deleted.
    */
   mayHaveForgotten (key: string, since: Mark | undefined): boolean {
     const { producer, forgotten } = this.#self
@@ -425,7 +435,8 @@ export class TransactionState {
   }
 
   /**
-   * Aborts an id's open transaction against its producer's will, and so ends its epoch. Returns false if it has none.
+   * Aborts an id's open transaction against its producer's will, and so ends the producer's epoch. Returns false if the
+   * id has no open transaction.
    */
   abort (key: string, now: Now): boolean {
     const stored = this.get(key)
@@ -472,9 +483,9 @@ export class TransactionState {
   }
 
   /**
-   * Extends the timeouts of open transactions by most of a period of overload, during which their producers had to wait
-   * for the cluster. This is better than aborting them, because open transactions block no reader, and repeating them
-   * would add to the overload.
+   * Extends the timeouts of open transactions after a period of overload, during which their producers had to wait for
+   * the cluster. The extension is `EXCUSED_SHARE` of that period. This is better than aborting the transactions,
+   * because open transactions block no reader, and repeating them would add to the overload.
    */
   excuse (overloadedMs: number): void {
     for (const transaction of this.#unfinished.values()) {
@@ -484,7 +495,10 @@ export class TransactionState {
     }
   }
 
-  /** Aborts the transactions whose time is over, and deletes what is no longer needed. Returns the aborted ids. */
+  /**
+   * Aborts the transactions that have timed out. Deletes the ids that have been idle for too long, and the entries for
+   * purged streams. Returns the ids whose transactions were aborted.
+   */
   expire (now: Now, isPurged: (stream: StreamId) => boolean): string[] {
     const late = [...this.#unfinished.values()].filter(({ key, sinceMs }) =>
       now.ms - sinceMs >= this.get(key)!.timeoutMs && this.abort(key, now)
@@ -585,8 +599,8 @@ export class TransactionState {
   }
 
   /**
-   * Makes an id idle, and deletes its staged frames. The id is written first: if the deletions are lost, the next load
-   * deletes the frames that no transaction owns.
+   * Makes an id idle, and deletes its staged frames. The id's new state is written first: if the deletions are lost,
+   * the next load deletes the frames that no transaction owns.
    */
   #putIdle (key: string, stored: StoredId, now: Now): void {
     this.aborts += Number(stored.phase === 'open')

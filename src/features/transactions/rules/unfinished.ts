@@ -4,7 +4,7 @@ import type { StreamId } from '../../../chain/index.js'
 
 const BATCH = 'batch '
 
-/** A staged frame, which is the value of `key`. */
+/** Describes a staged frame. The frame itself is stored in the coordinator's log under `key`. */
 export interface StagedBatch {
   readonly key: string
   /** the number of the frame's transaction */
@@ -44,8 +44,8 @@ export class Unfinished {
 
   /**
    * @param payer - the peer whose share of the coordinator's limits the transaction uses
-   * @param sinceMs - when the transaction's timeout began, by the monotonic clock. Initially, that is when it was begun
-   * or loaded
+   * @param sinceMs - when the transaction's timeout began, by the monotonic clock. Initially, that is when the
+   * transaction was begun or loaded
    */
   constructor (readonly key: string, readonly number: number, readonly payer: string, public sinceMs: number) {}
 

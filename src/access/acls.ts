@@ -86,8 +86,8 @@ export function scopeOf ({ resourceType, pattern }: Acl): string {
 }
 
 /**
- * The stream patterns for which a peer may change ACLs. It must be an admin of them through a rule that names the peer
- * and never expires. A stream's own list of admins doesn't count.
+ * The stream patterns for which a peer may change ACLs. The peer must be an admin of the matching streams through a
+ * rule that names the peer and never expires. A stream's own list of admins doesn't count.
  */
 export class AdminScope {
   readonly #patterns: readonly string[]

@@ -26,9 +26,9 @@ export const SCRAM = {
 } as const
 export type ScramNumber = keyof typeof SCRAM
 export const SCRAM_NUMBERS: readonly ScramNumber[] = [1, 2]
-/** the fewest iterations of a password's hash that Kafka allows */
+/** the minimum number of iterations of a password's hash that Kafka allows */
 export const ITERATIONS_MIN = 4096
-/** the most iterations of a password's hash that Kafka allows */
+/** the maximum number of iterations of a password's hash that Kafka allows */
 export const ITERATIONS_MAX = 16_384
 
 /** Returns the peer id of the user with this name. */
@@ -72,7 +72,7 @@ export function resolveSubject (subject: string): { readonly subject: string, re
  * Returns a password's salt in the form that Kafka's tools use. Any client that tries to log in sees the salt, so its
  * form must not reveal whether the user exists, or which tool has set the password.
  *
- * @param hex - at least 33 unpredictable digits
+ * @param hex - at least 33 unpredictable hexadecimal digits
  */
 export function saltOf (hex: string): Uint8Array {
   return fromText(BigInt.asUintN(130, BigInt(`0x${hex}`)).toString(36))

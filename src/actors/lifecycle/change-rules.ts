@@ -123,7 +123,7 @@ const RULES: Record<ChangeKind, Rule> = {
 
   shards ({ descriptor: { shards, settings } }, { successor }, { members, wasRemoved, incarnationOf }) {
     // A node that has read only the beginning of the catalog knows few members, and would accept a next segment with
-    // too few shards. So the node refuses until its catalog knows the nodes of all present shards.
+    // too few shards. So the node refuses until its catalog knows the nodes of all shards of the current segment.
     const unknown = shards.find(({ peerId }) => !wasRemoved(peerId) && members.every(one => one.peerId !== peerId))
     const reason = unknown == null
       ? whyNotShards(

@@ -33,7 +33,10 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 
 /** how long a master waits for votes, in ms. The stream's writers wait during that time too */
 const COLLECT_MS = 3_000
-/** how long a lagging voter waits for its shard to catch up, and then again for its catalog, in ms */
+/**
+ * how long a lagging voter waits for its shard to catch up, in ms. It then waits as long again for its copy of the
+ * catalog to catch up
+ */
 const CATCH_UP_MS = 1_000
 const LOOK_EVERY_MS = 5
 
@@ -61,7 +64,11 @@ export class SealVoter {
     this.#options = options
   }
 
-  /** Returns this node's signature for a seal. @throws the error of {@link whyNotChange}; `BusyError` if it lags */
+  /**
+   * Returns this node's signature for a seal.
+   *
+   * @throws the error of {@link whyNotChange}; `BusyError` if this node lags behind the master
+   */
   async vote ({ segment, proposal }: VoteRequest): Promise<Uint8Array> {
     const { shards, signer, catalog, clock } = this.#options
     const [seal, need] = withNeed(() => decodeSeal(proposal))
@@ -93,7 +100,7 @@ export class SealVoter {
   }
 
   /**
-   * Asks all shards, including this one, and returns the first majority of their votes.
+   * Asks all shards, including this one, and returns their votes as soon as a majority has voted.
    *
    * @throws the reason of a shard that refuses permanently; otherwise {@link BusyError}
    */
@@ -170,8 +177,8 @@ function isVerdict (err: Error): boolean {
 }
 
 /**
- * Returns the time of the block below a height. It is undefined if that block isn't committed, because the master could
- * still replace it.
+ * Returns the time of the last block below a height. It is undefined if that block isn't committed, because the master
+ * could still replace it.
  */
 function committedTimeBelow ({ descriptor, store, commitEnd }: VotingShard, end: Height): Timestamp | undefined {
   if (end > commitEnd) {

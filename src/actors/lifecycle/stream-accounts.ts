@@ -27,9 +27,12 @@ const REPEAT_AFTER_MS = 10
 export interface StorageQuota {
   /** Returns the storage that a stream has been granted; undefined if no quota limits it. */
   granted(stream: StreamId): number | undefined
-  /** Resolves if the stream may use this much; rejects if that exceeds a quota. */
+  /** Resolves if the stream may use this many bytes of storage; rejects if that exceeds a quota. */
   reserve(stream: StreamId, bytes: number): Promise<void>
-  /** Reports the size of a trimmed stream, as the master of its newest segment knows it. */
+  /**
+   * Releases the storage that a trim has freed. `bytes` is the stream's remaining size, as the master of its newest
+   * segment knows it.
+   */
   release(stream: StreamId, bytes: number): Promise<void>
 }
 
@@ -184,8 +187,8 @@ export class StreamAccounts {
   }
 
   /**
-   * Limits the stream to the storage that it was granted. Tombstones may use as much again. That is enough to delete
-   * every key, because a tombstone is no larger than its record.
+   * Limits the stream to the storage that it was granted. Tombstones may exceed this limit, up to twice the granted
+   * storage. That is enough to delete every key, because a tombstone is no larger than its record.
    */
   async #limit (owner: SegmentOwner, account: Account, over: QuotaError): Promise<void> {
     const { bytes } = this.#options

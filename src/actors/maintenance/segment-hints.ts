@@ -17,8 +17,9 @@ import type { ShardPeers } from '../ports.js'
 const PAGE_SEGMENTS = 1024
 const LIST_MAX = 65_536
 /**
- * maximum number of nodes that are asked for a stream's list. In a larger cluster, random nodes alternate with the
- * nodes that the last answer has named as holders of the stream's newest segment
+ * maximum number of nodes that are asked for their lists of a stream's segments. If the cluster has more nodes, the
+ * requests alternate between random nodes and the nodes that the last answer has named as holders of the stream's
+ * newest segment
  */
 const ASKED_MAX = 5
 const LOOKUP_TIMEOUT_MS = 5_000
@@ -35,10 +36,10 @@ export interface Hints {
   readonly byNumber: Map<number, Hint[]>
   /** the number of the first segment that isn't trimmed; the highest that any node has reported */
   readonly keptFrom: number
-  /** the newest segment that a node has described */
+  /** the descriptor of the newest segment that any node has reported */
   readonly newest?: Descriptor | undefined
   /**
-   * the segment number below which the list is complete, according to most of the nodes that were asked. It is
+   * the segment number below which the list is complete, according to a majority of the nodes that were asked. It is
    * undefined unless all of these nodes have given a usable answer
    */
   readonly end?: number

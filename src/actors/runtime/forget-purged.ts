@@ -1,7 +1,7 @@
 import type { Events } from '../../base/events.js'
 import type { StreamId } from '../../chain/index.js'
 
-/** Deletes each stream from these maps and sets when it is purged. */
+/** Whenever a stream is purged, deletes that stream from the given maps and sets. */
 export function forgetPurged (
   events: Pick<Events<{ 'stream:purged': StreamId }>, 'on'>,
   ...collections: Array<{ delete(stream: StreamId): unknown }>

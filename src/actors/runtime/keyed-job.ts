@@ -7,7 +7,7 @@ import type { JobOptions } from './job.js'
 export interface KeyedJobSchedule {
   /** interval between two calls of `due`, in ms */
   readonly everyMs: number
-  /** most keys in progress @default Infinity */
+  /** the maximum number of keys that are worked on concurrently @default Infinity */
   readonly concurrency?: number
   /** how long a key pauses after its work has failed or is unfinished @default until the next call of `due` */
   readonly retry?: BackoffOptions

@@ -10,8 +10,8 @@ export interface SealedSegment extends DescribedSegment {
 export interface ColdReader {
   readonly peer: string
   /**
-   * called with the size in bytes before a whole object is read for this reader. It throws if the reader's quota
-   * doesn't allow that
+   * called with an object's size in bytes, before that whole object is read from the archive for this reader. It throws
+   * if the reader's quota doesn't allow that
    */
   readonly charge?: (bytes: number) => void
   /** how long the reader waits for data from the archive, in ms @default 2_000 */
@@ -23,7 +23,10 @@ export interface ColdStore extends ReadableStore {
   readonly isCold: true
   /** Returns the height of the first block at or after a time; undefined if there is none. */
   findTime(time: Timestamp): Promise<Height | undefined>
-  /** Returns the anchor of the frame that ends at a height. */
+  /**
+   * Returns the anchor of the frame that ends at a height: the proof that links this frame to the segment's
+   * certificate.
+   */
   anchorOf(end: Height): Promise<Anchor>
 }
 

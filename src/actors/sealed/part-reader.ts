@@ -10,7 +10,10 @@ export interface PartSource<State> {
    * are stored from this height on.
    */
   packs(state: State, from: Height): Promise<Array<Pack | Frame>> | undefined
-  /** Returns frames from a height on, up to the frame that reaches `until`; a promise if they must be loaded first. */
+  /**
+   * Returns frames from a height on, up to the frame that reaches `until`. If the frames have to be loaded first, it
+   * returns a promise instead, which resolves when they are loaded.
+   */
   frames(state: State, from: Height, until: Height): readonly Uint8Array[] | Promise<void>
 }
 
@@ -32,7 +35,8 @@ export class PartReader<State> {
 
   /**
    * Returns the next frames immediately, or a promise of the next stored parts. If the promise resolves with undefined,
-   * nothing was read yet: call this again with a fresh state.
+   * nothing was read yet: call this method again. Look `state` up again for that call, because the segment's store may
+   * have changed during the wait.
    */
   read (state: State, from: Height): readonly Uint8Array[] | Promise<Array<Pack | Frame> | undefined> {
     const stored = this.#framesUntil == null ? this.#source.packs(state, from) : undefined

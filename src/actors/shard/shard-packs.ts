@@ -31,8 +31,8 @@ const ENTRY_BYTES = 512
 const CATCH_UP_BYTES_MIN = 32 * 1024
 
 /**
- * The packs of a node's newest frames, by their last hash. This cache has to be cleared when an erasure becomes due,
- * because it may have the erased data.
+ * The packs of a node's newest frames, keyed by the hash of each frame's last block. This cache has to be cleared when
+ * an erasure becomes due, because it may have the erased data.
  */
 export type RecentPacks = LRUCache<string, Pack>
 

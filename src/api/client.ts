@@ -39,15 +39,16 @@ export class Client extends CoreClient<Stream> {
   }
 
   /**
-   * Writes to several streams, and acknowledges a group's blocks, completely or not at all. The function `work` adds
-   * the appends and acknowledgements to the transaction. Nothing is sent if it throws. Resolves when all records can be
-   * read. A reader may see those of one stream a moment before those of another.
+   * Writes to several streams, and acknowledges a group's blocks, as one atomic operation. The function `work` adds the
+   * appends and acknowledgements to the transaction. Nothing is sent if `work` throws. Resolves when all records can be
+   * read. A reader may see the records of one stream a moment before those of another.
    *
    * @throws {KeyConflictError} if a condition of `tx.append` fails: nothing was written
    * @throws {LeaseLostError} if another transaction or member has acknowledged one of the blocks
    * @throws {StreamLockedError} {@link NotAllowedError} {@link TooLargeError} {@link BusyError} {@link QuotaError}:
    * nothing was written
-   * @throws {DeadlineError} if the outcome is unknown: all of it may be written, also later
+   * @throws {DeadlineError} if the outcome is unknown: the whole transaction may have been written, or may still be
+   * written later
    */
   async transaction (work: (tx: Transaction) => unknown, options?: CallOptions): Promise<TransactionResult> {
     return await this.transactions.commit(work, options)

@@ -35,8 +35,8 @@ export class Stream extends CoreStream {
   readonly #placement = new KeyPlacement(this.parts)
 
   /**
-   * Returns a consumer group of the stream, which delivers each block to one of its members. The options apply when the
-   * group is created.
+   * Returns a consumer group of the stream, which delivers each block to one of its members. The options only take
+   * effect when the group is created.
    */
   group (name: string, options?: GroupOptions): Group {
     return new Group(this.parts, name, options)
@@ -65,9 +65,9 @@ export class Stream extends CoreStream {
       const all = this.parts.all.map(({ settings }) => settings)
       const keyIndex = all.some(one => one.keyIndex === true)
       const placedKeys = all.every(one => one.placedKeys === true)
-      // `checkAlter` has checked that every key is in its own partition, but masters accept misplaced keys until they
-      // have the setting `placedKeys`. So that setting is applied first, and the keys are checked again before any
-      // other change is made. If that check fails, the setting is taken back.
+      // `checkAlter` has checked that every key is in the partition that it belongs to, but masters accept misplaced
+      // keys until they have the setting `placedKeys`. So that setting is applied first, and the keys are checked again
+      // before any other change is made. If that check fails, the setting is reverted.
       try {
         await super.alter({ keyIndex: true, placedKeys: true }, options)
         await this.#placement.check(signal)
@@ -99,8 +99,9 @@ export class Stream extends CoreStream {
   }
 
   /**
-   * Flushes and closes the stream's writers, and waits for the calls of its table; new ones remain possible. Blocks
-   * that aren't acknowledged in time are given up: each call rejects for its own blocks, and `close` for all others.
+   * Flushes and closes the stream's writers, and waits for the calls in progress on its table. New writers and calls
+   * remain possible afterwards. Blocks that aren't acknowledged in time are given up. If a pending call has written
+   * such a block, that call rejects. For all other such blocks, `close` rejects.
    *
    * @throws {ClosedError} if a writer's blocks were given up; also the errors of `Writer.close`
    */
@@ -114,8 +115,9 @@ export class Stream extends CoreStream {
   }
 
   /**
-   * Compacts everything that the stream has now, despite `minLagMs`, and resolves when that is committed. The counts
-   * are sums of all partitions, and the horizon is that of the first partition.
+   * Compacts everything that the stream has now, even records younger than `minLagMs`, and resolves when the compaction
+   * is committed. The counts in the result are sums over all partitions, and its `horizon` is that of the first
+   * partition.
    *
    * @throws {InvalidArgumentError} if the stream doesn't have the setting `compact`
    * @throws {CompactionError} if a disk is too full, or no majority of the shards confirms the result
@@ -130,8 +132,8 @@ export class Stream extends CoreStream {
    * exactly once, and the records of each key keep their order. That holds even if the pipeline is killed and
    * restarted, or runs in several processes.
    *
-   * Resolves when this stream is locked and completely copied, or when the signal aborts. The target can't get more
-   * partitions afterwards.
+   * Resolves when this stream is locked and completely copied, or when the signal aborts. No partitions can be added to
+   * the target stream until the pipeline is deleted.
    *
    * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
    * @throws {TrimmedError} if the next block was trimmed
@@ -154,7 +156,7 @@ export class Stream extends CoreStream {
 
   /**
    * Returns the pipelines and dead-letter streams of this cluster that copy this stream or its copies, as one node
-   * reports them. It includes streams that the client can't see.
+   * reports them. The result includes streams that the client can't see.
    *
    * @throws {NotAllowedError} without the permission `erase`
    */

@@ -1,9 +1,9 @@
 export interface ShareLimits {
-  /** the amount that all users compete for */
+  /** the amount of the resource that all users compete for */
   readonly shared: number
-  /** a further amount, for users that have little */
+  /** a further amount of the resource, which is reserved for users that hold little of it */
   readonly reserve: number
-  /** the most that a user can have and still draw on the reserve */
+  /** the maximum amount that a user can hold and still draw on the reserve */
   readonly reservePerUser: number
 }
 
@@ -21,7 +21,7 @@ export class FairShares {
     this.#limits = limits
   }
 
-  /** the amount that all users have */
+  /** the amount of the resource that all users hold together */
   get total (): number {
     return this.#total
   }

@@ -44,8 +44,8 @@ export function needsLevel (name: string, level: number): void {
 }
 
 /**
- * Runs a synchronous function that decodes messages. Returns its result, and the highest level that anything decoded
- * has needed. That includes nested messages which the function decodes from fields of bytes.
+ * Runs a synchronous function that decodes messages. Returns its result, and the highest cluster level that any of the
+ * decoded messages needs. That includes nested messages which the function decodes from fields of bytes.
  *
  * @throws {UpgradeNeededError} if a message is invalid only because this build doesn't know one of its fields, as in
  * the request for a newer call
@@ -91,10 +91,10 @@ export async function demandLevel (need: LevelNeed, cluster: ClusterLevel): Prom
 }
 
 /**
- * Like `demandLevel`, but always rejects. Use it for a call that must keep its order: later calls may overtake it while
- * the node catches up, so the client has to send it again.
+ * Like `demandLevel`, but always rejects. Use it for a call that must keep its order: later calls may overtake that
+ * call while the node catches up with the catalog, so the client has to send the call again.
  *
- * @throws {BusyError} if the level is enough now
+ * @throws {BusyError} if the cluster's level is high enough after the node has caught up
  */
 export async function refuseAbove (need: LevelNeed, cluster: ClusterLevel): Promise<never> {
   await demandLevel(need, cluster)
@@ -138,7 +138,10 @@ export function whyUnsupported (
   )
 }
 
-/** Returns the error that names the nodes which keep a cluster from a level; undefined if there are none. */
+/**
+ * Returns an error that names the nodes which don't support a level, so that the cluster can't be raised to it. Returns
+ * undefined if all nodes support the level.
+ */
 export function whyNotRaised (
   level: number,
   nodes: Iterable<{ readonly name: string, readonly levelMax: number }>

@@ -1,6 +1,6 @@
 /**
- * Tells a node whether it has more work than CPU time, by measuring how late its timers fire. This is the node's only
- * signal for that. The admission of requests, background work and status reports all use it.
+ * Tells a node whether it has more work than CPU time, by measuring how late its timers fire. The node has no other
+ * measure of CPU load. The admission of requests, background work and status reports all use it.
  */
 import type { Clock } from './clock.js'
 
@@ -14,7 +14,7 @@ const IDLE_SAMPLE_MS = 450
 const WEIGHT = 1 / 8
 /** longest delay that one sample contributes to the average, in ms, so that a single stall isn't taken for overload */
 const SAMPLE_MS_MAX = 120
-/** the average delay of timers from which the node counts as late, in ms */
+/** the node counts as late while the average delay of its timers is at least this long, in ms */
 const LATE_MS = 20
 /** how long the node still counts as overloaded after it was last late, in ms */
 const CALM_MS = 1_000
@@ -37,12 +37,12 @@ export class Pressure {
     this.#clock = clock
   }
 
-  /** true while the event loop is behind */
+  /** true while the node's timers fire late, by at least `LATE_MS` on average */
   get isLate (): boolean {
     return this.delayMs >= LATE_MS
   }
 
-  /** true if the event loop was behind within the last second */
+  /** true if `isLate` was true at any time within the last second */
   get isOverloaded (): boolean {
     return this.isLate || this.#clock.nowMs() - this.#lateAtMs < CALM_MS
   }
@@ -65,14 +65,14 @@ export class Pressure {
     this.#disarm = undefined
   }
 
-  /** Calls the listener after each sample, until the returned function is called. */
+  /** Calls the listener after each measurement of the timers' delay, until the returned function is called. */
   onSample (listener: () => void): () => void {
     this.#listeners.add(listener)
 
     return () => this.#listeners.delete(listener)
   }
 
-  /** Call this when much work is coming, so that the next sample is taken soon. */
+  /** Call this when much work is coming, so that the timers' delay is measured again soon. */
   expectWork (): void {
     if (!this.#isBusy && this.#disarm != null) {
       this.#disarm()

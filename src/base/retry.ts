@@ -4,11 +4,11 @@ import type { Clock } from './clock.js'
 
 export interface RetryOptions extends BackoffOptions {
   readonly clock: Clock
-  /** ends a pause, and prevents further attempts */
+  /** when it aborts, it ends the current pause between attempts, and prevents further attempts */
   readonly signal?: AbortSignal | undefined
   /** a failure is final once this many ms have passed since the first attempt began @default Infinity */
   readonly forMs?: number
-  /** most attempts, including the first @default Infinity */
+  /** the maximum number of attempts, including the first @default Infinity */
   readonly attempts?: number
   /** returns true for an error that another attempt can't fix */
   readonly isFinal?: (err: unknown) => boolean
@@ -19,8 +19,9 @@ export interface RetryOptions extends BackoffOptions {
 /**
  * Repeats an attempt until it succeeds, with the pauses of `Backoff.wait`. The first attempt is always made.
  *
- * @param attempt - gets its number, starting at 1
- * @throws the last error if that is final, and otherwise the signal's reason
+ * @param attempt - receives the number of the attempt, starting at 1
+ * @throws the last attempt's error if `isFinal` accepts it, or if no attempts or no time are left; otherwise the reason
+ * of the aborted signal
  */
 export async function retry<T> (attempt: (number: number) => Promise<T>, options: RetryOptions): Promise<T> {
   const { clock, signal = new AbortController().signal, forMs = Infinity, attempts, isFinal, onFailure } = options

@@ -3,7 +3,7 @@
  * don't count it, because the awaited answer is that message, or waits behind it on the same connection.
  *
  * A peer can't use this to delay a call forever. Time is only excused while bytes arrive at a minimum rate, and each
- * timer excuses a limited time.
+ * timer is extended by at most `EXCUSED_MS_MAX`.
  */
 import { lruCache } from './lru-cache.js'
 import type { Clock } from './clock.js'
@@ -23,7 +23,7 @@ const PEERS_MAX = 4_096
 /** the key under which the excused time of all nodes together is kept */
 const ANY_NODE = ''
 
-/** Returns how long so many bytes take at the minimum rate, in ms. */
+/** Returns how long the transfer of this many bytes takes at the minimum rate, in ms. */
 export function slowestTransferMs (bytes: number): number {
   return bytes * 1000 / TRANSFER_BYTES_PER_SECOND_MIN
 }
@@ -114,14 +114,14 @@ export class SlowTransfers {
   }
 }
 
-/** A clock for one wait, which stands still during slow transfers. */
+/** A clock that stands still during slow transfers. Create a new one for each wait that has a time limit. */
 export class TransferAwareClock {
   readonly #clock: Clock
   readonly #transfers: SlowTransfers
   readonly #peerId: string | undefined
   readonly #excusedBeforeMs: number
 
-  /** @param peerId - only the transfers with this peer count @default those with any node */
+  /** @param peerId - only the transfers with this peer count @default the transfers with any node count */
   constructor (clock: Clock, peerId?: string) {
     this.#clock = clock
     this.#transfers = SlowTransfers.of(clock)

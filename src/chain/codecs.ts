@@ -23,7 +23,7 @@ export const canPack = nativeCodecs != null || platformZstd != null
 const ZSTD_MAGIC = 0xfd2fb528
 const BLOCK_BYTES_MAX = 128 * 1024
 const WINDOW_BITS_MIN = 10
-/** the largest window that every decoder should support (RFC 8878, section 3.1.1.1.2) */
+/** the largest zstd window that every decoder should support (RFC 8878, section 3.1.1.1.2) */
 const WINDOW_BYTES_MAX = 8 * 1024 * 1024
 /**
  * `fzstd` copies its whole window for each zstd block that it decodes. Copying this many bytes takes as long as
@@ -31,8 +31,8 @@ const WINDOW_BYTES_MAX = 8 * 1024 * 1024
  */
 const MOVED_PER_BYTE = 64
 /**
- * The most time that `fzstd` may spend on copying its window for newly written data, expressed as the number of bytes
- * that take as long to decode.
+ * The maximum time that `fzstd` may spend on copying its window for newly written data, expressed as the number of
+ * bytes that take as long to decode.
  */
 const NEW_WORK_MAX = 8 * 1024 * 1024
 /**
@@ -121,8 +121,8 @@ export function decompressWithoutAddon (
 }
 
 /**
- * Returns the extra time that decoding valid zstd data takes on this platform, expressed as a number of decoded bytes.
- * It is 0 unless `fzstd` is used.
+ * Returns the time that this platform's decoder spends on copying its window while it decodes valid zstd data. The time
+ * is expressed as the number of bytes that take as long to decode. It is 0 unless `fzstd` is used.
  */
 export function zstdWindowWork (bytes: Uint8Array, bytesMax: number): number {
   return canPack ? 0 : workOf(zstdFramesOf(bytes, bytesMax) ?? [])
@@ -216,7 +216,10 @@ function zstdFramesOf (bytes: Uint8Array, bytesMax: number): ZstdFrame[] | undef
   return frames
 }
 
-/** Walks through a frame's blocks without decoding them. Returns undefined if there is no whole frame. */
+/**
+ * Walks through the blocks of a zstd frame without decoding them. Returns undefined if no complete zstd frame begins at
+ * `from`.
+ */
 function zstdFrameAt (bytes: Uint8Array, from: number, bytesMax: number): ZstdFrame | undefined {
   if (littleEndian(bytes, from, 4) !== ZSTD_MAGIC) {
     return undefined

@@ -8,7 +8,7 @@ import type { Content } from './settings.js'
 export const BATCH_HEADER_BYTES = 61
 /** the offset after a batch's length field. The length counts the bytes from here on */
 export const LENGTH_END = 12
-/** position of the attributes, where the part covered by the checksum begins */
+/** the offset of the attributes in a batch, where the part covered by the checksum begins */
 export const CRC_END = 21
 export const BATCH_MAGIC = 2
 /**
@@ -21,7 +21,7 @@ const NO_VALUE = 1
 const HAS_TIME = 2
 const TIME_BYTES = 6
 const TIME_END = 2 ** 48
-/** most bytes that a record's own fields can need in a batch, besides those of its data */
+/** the maximum number of bytes that a record's own fields can need in a batch, besides those of its data */
 const RECORD_EXTRA_BYTES = 48
 /**
  * A header's name or value can take one more byte in a batch than in a Catenary record, but only if it has at least
@@ -34,7 +34,10 @@ export class RecordReader {
   readonly bytes: Uint8Array
   /** the current record's time, in ms; undefined if the record has none */
   time: number | undefined
-  /** half-open ranges of the current record; `keyFrom` and `valueFrom` are -1 for null */
+  /**
+   * the offsets `[from, to)` of the current record's key and value in `bytes`. `keyFrom` is -1 for a null key, and
+   * `valueFrom` for a null value
+   */
   keyFrom = 0
   keyTo = 0
   valueFrom = 0
@@ -123,7 +126,10 @@ export class RecordReader {
     return value
   }
 
-  /** Moves past a field with its length. Returns where its content begins, -1 for null. */
+  /**
+   * Moves past a field that is preceded by its length. Returns the offset of the field's content; -1 if the field is
+   * null.
+   */
   field (): number {
     const length = this.signed()
     if (length < 0) {
@@ -154,7 +160,9 @@ export class Scratch {
   bytes: Uint8Array = new Uint8Array(1024)
   at = 0
 
-  /** Returns a record in Catenary's format. It is valid until the next call. */
+  /**
+   * Converts the reader's current record to Catenary's format. The returned bytes are only valid until the next call.
+   */
   recordOf (reader: RecordReader): Uint8Array {
     const { bytes, time, keyFrom, keyTo, valueFrom, valueTo, headers } = reader
     const headersFrom = reader.at
@@ -234,7 +242,7 @@ interface OpenBatch {
   readonly latest: number
 }
 
-/** Writes the header of a batch that covers the offsets below `to`. */
+/** Writes the header of a batch that covers the Kafka offsets below `to`. */
 export function endBatch (
   { bytes, at }: Pick<Scratch, 'bytes' | 'at'>,
   { start, offset, count, base, latest }: OpenBatch,
@@ -263,7 +271,10 @@ export function finishBatch (batch: Uint8Array, attributes: number): void {
   view.setUint32(17, crc32c(batch.subarray(CRC_END)))
 }
 
-/** Adds a block's data, which must be valid, with its time and offset relative to the batch's first. */
+/**
+ * Adds a block's data, which must be valid, to a batch as a Kafka record. `time` and `offset` are relative to those of
+ * the batch's first record.
+ */
 export function addRecord (output: Scratch, data: Uint8Array, content: Content, time: number, offset: number): void {
   output.reserve(data.length + Math.ceil(data.length / LONG_FIELD_BYTES) + RECORD_EXTRA_BYTES)
   const reader = new FieldReader(data)

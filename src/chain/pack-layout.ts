@@ -71,8 +71,8 @@ export class Pack {
 }
 
 /**
- * Returns the most bytes that frames of this length can take as Kafka records. Only records with long headers grow in
- * that conversion, by at most 1/64.
+ * Returns the maximum number of bytes that frames of this length can take as Kafka records. Only records with long
+ * headers grow in that conversion, by at most 1/64.
  */
 export function recordsBytesMax (framesBytes: number): number {
   return framesBytes + (framesBytes >>> 6)

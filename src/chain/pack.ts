@@ -46,9 +46,9 @@ export interface PackOptions {
 }
 
 /**
- * Packs valid, consecutive frames of at most 1 MiB, or a large frame, into new memory. Returns undefined if the pack
- * wouldn't be smaller than they are, or if this platform can't pack. Tests set `withAddon` to false, to compare the
- * native implementation with the one in JavaScript.
+ * Packs valid, consecutive frames of at most 1 MiB in total, or a single large frame, into new memory. Returns
+ * undefined if the pack wouldn't be smaller than they are, or if this platform can't pack. Tests set `withAddon` to
+ * false, to compare the native implementation with the one in JavaScript.
  */
 export function packFrames (frames: Uint8Array, options: PackOptions, withAddon = true): Pack | undefined {
   const { codec = Codec.zstd } = options
@@ -108,7 +108,7 @@ export function placePack (pack: Pack, frame: Frame): Pack | undefined {
   side.set(fieldsOf(frame), ENTRY_AT.fields)
   dataViewOf(batch).setBigInt64(0, BigInt(frame.height))
   if ((view.getUint8(PACK_HEADER_BYTES + ENTRY_AT.flags) & HAS_TIMES) === 0) {
-    for (const at of [27, 35]) { // These are the offsets of the batch's first and latest time.
+    for (const at of [27, 35]) { // These are the offsets of the batch's two timestamps.
       dataViewOf(batch).setBigInt64(at, BigInt(Math.floor(frame.timestamp / 1000)))
     }
     finishBatch(batch, Codec.zstd)
@@ -190,7 +190,8 @@ export function unpackFrames (pack: Pack, into?: Uint8Array, withAddon = true): 
     }
     frames.set(plain)
   } else if (!withAddon || nativePacks?.unpack(bytes, frames) !== true) {
-    // This path also runs if the addon has rejected the pack, because it throws a precise error.
+    // The JavaScript code runs even if the addon has already rejected the pack, because only this code throws a precise
+    // error.
     const plain = isCompressed ? decompressed(side, framesBytes) : side
     join({ side: plain, batch, records: decompressed(zstd, recordsMax) }, content, height, frames)
   }
@@ -216,8 +217,8 @@ export function* partsOf (bytes: Uint8Array): Generator<Pack | Frame, void, unde
  * Returns `bytes` itself if it contains no pack.
  *
  * @param singleBytesMax - replaces `bytesMax` if `bytes` is a single pack
- * @throws {InvalidFrameError} if a pack or frame is invalid. Also if `bytes` has a pack, and the frames would take more
- * than `bytesMax` bytes; that is checked before memory is allocated
+ * @throws {InvalidFrameError} if a pack or frame is invalid. It is also thrown if `bytes` has a pack, and the frames
+ * would take more than `bytesMax` bytes; that is checked before memory is allocated
  */
 export function unpackAll (bytes: Uint8Array, bytesMax: number, singleBytesMax = bytesMax): Uint8Array {
   let at = 0
@@ -308,7 +309,7 @@ function compressed (bytes: Uint8Array): Uint8Array {
   return compressZstd(bytes)!
 }
 
-/** Makes each MiB a zstd frame of its own, so that no decoder needs a larger window. */
+/** Compresses each MiB of the bytes as a separate zstd frame, so that no decoder needs a larger window. */
 function compressedInPieces (bytes: Uint8Array): Uint8Array {
   const pieces: Uint8Array[] = []
   for (let at = 0; at < bytes.length; at += FRAME_BYTES_MAX) {

@@ -1,7 +1,7 @@
 /**
- * Ties a later partition to its stream's id, which is that of partition 0. The partition's genesis names that id, but
- * anyone can invent a genesis. So a majority of the shards of one segment of partition 0 must have signed for the
- * partition, which an honest node does only if its catalog lists the partition.
+ * Ties a partition other than partition 0 to its stream's id, which is that of partition 0. The partition's genesis
+ * names that id, but anyone can invent a genesis. So a majority of the shards of one segment of partition 0 must have
+ * signed for the partition, which an honest node does only if its catalog lists the partition.
  */
 import { concat, fromHex, fromText } from './bytes.js'
 import { majority } from './descriptor.js'

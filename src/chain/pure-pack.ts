@@ -2,8 +2,8 @@
  * Splits frames into Kafka's records and the remaining information, called the side, and joins them again. This is the
  * JavaScript version of `native/pack.c`.
  *
- * The side has an entry for each frame: its count (2 bytes), flags (1), time, producer and sequence (32), previous and
- * last hash (64), and its seed or all its salts (16 each).
+ * The side has an entry for each frame: its number of blocks (2 bytes), flags (1), time, producer and sequence (32),
+ * previous and last hash (64), and its seed or all its salts (16 each).
  *
  * To compress better, time, producer and sequence are stored as their XOR with the same fields of the previous frame.
  * The previous hash is stored as its XOR with that frame's last hash, which gives zeros.
@@ -34,7 +34,7 @@ export interface Split {
   readonly side: Uint8Array
   /** the Kafka records, uncompressed */
   readonly records: Uint8Array
-  /** Returns the batch around the compressed records. */
+  /** Returns the complete Kafka batch for the compressed records, with its header. */
   readonly batchOf: (zstd: Uint8Array) => Uint8Array
 }
 
@@ -115,7 +115,7 @@ export function split (bytes: Uint8Array, content: Content, areChecked = false):
 type Sections = Record<'side' | 'batch' | 'records', Uint8Array>
 
 /**
- * Rebuilds a pack's frames in `frames`, which must have exactly their size.
+ * Rebuilds a pack's frames in `frames`, which must have exactly the size of the unpacked frames.
  *
  * It also checks that the batch is, byte for byte, the one that these frames convert to. No hash covers the batch, and
  * Kafka's consumers receive it as it is, so a node could otherwise show them different records.

@@ -17,7 +17,10 @@ export const SEED_BYTES = SALT_BYTES_MIN
 
 const drawn = new Uint8Array(new ArrayBuffer(SEED_BYTES))
 
-/** Returns `count` salts of 16 bytes: AES-128(seed, index), except for the last, which makes their XOR the seed. */
+/**
+ * Returns `count` salts of 16 bytes. Each salt is AES-128(seed, index), except for the last salt, which is chosen so
+ * that the XOR of all salts is the seed.
+ */
 export function saltsOf (seed: Uint8Array, count: number): Uint8Array {
   const salts = new Uint8Array(SEED_BYTES * count)
   const lastAt = salts.length - SEED_BYTES
@@ -50,8 +53,8 @@ export function seedOf (frame: Frame): Uint8Array {
 }
 
 /**
- * Draws a random seed, and writes its salts into `count` blocks, the first of which begins at the offset `at`. Each
- * block has `perBlock` bytes before its salt.
+ * Draws a random seed, and writes the salts that are derived from it into `count` blocks, the first of which begins at
+ * the offset `at`. Each block has `perBlock` bytes before its salt.
  */
 export function drawSalts (
   frame: Uint8Array,
@@ -69,7 +72,10 @@ export function drawSalts (
   drawn.fill(0) // The seed is wiped, because it would reveal the salts of blocks that are erased later.
 }
 
-/** Writes one salt of 16 bytes into each block from `from` on. Longer salts end in zeros. */
+/**
+ * Writes one salt of 16 bytes into each block from the offset `from` on. If a block's salt field is longer than 16
+ * bytes, the rest of the field is filled with zeros.
+ */
 export function spreadSalts (frame: Uint8Array, from: number, perBlock: number, salts: Uint8Array): void {
   for (let at = from, saltAt = 0; saltAt < salts.length; saltAt += SEED_BYTES) {
     const size = frame[at]! | frame[at + 1]! << 8 | frame[at + 2]! << 16

@@ -3,8 +3,8 @@ import type { ShardSignature } from './certificate.js'
 import type { Shard } from './descriptor.js'
 
 /**
- * Asks all shards concurrently, and returns the first majority of their signatures. Returns undefined as soon as too
- * many have failed.
+ * Asks all shards concurrently, and returns their signatures as soon as a majority has signed. Returns undefined as
+ * soon as too many shards have failed for a majority.
  *
  * @param sign - returns a shard's verified signature
  * @param failures - receives the error of each shard that fails, by peer id

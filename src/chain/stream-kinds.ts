@@ -3,7 +3,7 @@
  * property such as `holds`, and not the kind's name, so that it covers every kind with that property.
  */
 
-/** name of a cluster's own first stream */
+/** the name of the catalog, the stream in which a cluster keeps its own state */
 export const CATALOG_NAME = 'catalog'
 
 const GROUPS = '/groups/'
@@ -71,8 +71,8 @@ const GROUP: StreamKind = {
   backup: 'withParent'
 }
 /**
- * The companion of a compacted stream, which holds the records that have survived. Those of the latest compaction count
- * against the compacted stream's quota, and a quota never stops a compaction.
+ * The companion of a compacted stream, which holds the records that have survived. The survivors of the latest
+ * compaction count against the compacted stream's quota, and a quota never stops a compaction.
  */
 const SURVIVORS: StreamKind = {
   ...GROUP,

@@ -14,7 +14,7 @@ import type { LogTable } from './log-table.js'
 import type { ProducersTable } from './producers-table.js'
 
 export const PRODUCERS_PER_BLOCK = 512
-/** most bytes of one encoded producer: id, sequence, height and their tags */
+/** the maximum size of one entry in the table of producers, in bytes: id, sequence, height and their protobuf tags */
 export const PRODUCER_ENTRY_BYTES = 40
 /** bytes of a producers' frame besides its entries: header, length, part numbers, padding */
 export const PRODUCERS_FRAME_BYTES = FRAME_HEADER_BYTES + 32
@@ -56,7 +56,7 @@ export function missingProducers (log: LogTable, producers: ProducersTable, prod
   })
 }
 
-/** Returns the hash of the producers' block with which the log ends; undefined if there is none. */
+/** If the log ends with a block of the table of producers, returns that block's hash; otherwise undefined. */
 export function producersHashOf (log: LogTable): Uint8Array | undefined {
   return log.lastKind === BlockKind.producers ? log.copyHash(log.rows) : undefined
 }

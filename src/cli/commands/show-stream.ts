@@ -14,7 +14,7 @@ import type { Client, CopyCount, Stream, StreamInfo } from '../../api/surface.js
 import type { Settings } from '../../chain/index.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
-/** Shows a row for each partition, also if some are unavailable. */
+/** Shows a row for each partition, even if some partitions are unavailable. */
 async function showPartitions (
   client: Client,
   whole: Stream,
@@ -56,7 +56,7 @@ async function showPartitions (
   await output.write(`${facts.toString()}\n\n${table.toString()}\n${differing.join('')}`)
 }
 
-/** Returns the settings in which a partition differs from the first one, as they are shown. */
+/** Returns the settings in which a partition differs from the stream's first partition, formatted for display. */
 function differenceOf (own: Settings, first: Settings): { differs?: Record<string, string | number> } {
   const { partitions, writers, readers, admins } = first
   const [shown, expected] = [own, first].map(settings =>
@@ -81,7 +81,8 @@ export async function showStream (client: Client, name: string, terminal: Termin
     return
   }
   const { partitions: _, ...info } = await stream.info({ last: output.isJson ? undefined : SEGMENTS_SHOWN, signal })
-  // A fresh end would need a majority of the shards, and a recent end is enough here.
+  // With `fresh`, a majority of the shards would have to confirm the stream's end. One node's recent answer is enough
+  // here.
   const tail = await stream.tail({ fresh: false, signal })
   const size = await stream.size({ signal })
   const storedBytes = await stream.storedBytes({ signal })

@@ -57,7 +57,7 @@ export const command = defineCommand('user', 'manage the named users of Kafka cl
   ]
 })
 
-/** Returns the first line of standard input. A terminal doesn't show it. */
+/** Returns the first line of standard input. On a terminal, the typed characters aren't echoed. */
 async function readPassword ({ stdin, stderr, interrupt }: Terminal): Promise<string> {
   const terminal = 'isTTY' in stdin && stdin.isTTY === true
   const output = new Writable({

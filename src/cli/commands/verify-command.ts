@@ -88,8 +88,8 @@ async function verifyArchived (archive: Archive, name: string, terminal: Termina
     isWhole ? { partitions: all.map(({ result }) => result), missing } : all[0]!.result,
     [...all.map(({ text }) => text), ...notes.length === 0 ? [] : [notes.join('\n')]].join('\n\n')
   )
-  // Unproven partitions are only an error if the stream was given by its id. With a name, nothing ties any of the
-  // partitions to it, so the note above is enough.
+  // Unproven partitions are only an error if the stream was given by its id. If it was given by its name, nothing
+  // proves that any partition belongs to that name, so the note above is enough.
   if (unproven.length > 0 && isHashId(name)) {
     throw new Error(`${unproven[0]}. If the stream's owner confirms that id, verify it on its own`)
   }

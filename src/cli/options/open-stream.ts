@@ -1,4 +1,7 @@
-/** Opens the stream that a command names, which may have partitions, or be one. */
+/**
+ * Opens the stream that a command names. The name may mean a whole stream with all its partitions, or a single
+ * partition.
+ */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { PARTITIONS_MAX } from '../../chain/index.js'
 import { numberOption } from '../syntax/arguments.js'

@@ -14,10 +14,10 @@ import type { Clock } from '../../base/clock.js'
  * in trouble, so they must not hang.
  */
 const COUNT_TIMEOUT_MS = 8_000
-/** number of streams that a report names for each kind of risk */
+/** the maximum number of streams that a report names for each kind of risk */
 const NAMED_MAX = 10
 
-/** The count of a stream that has too many of its copies in one zone. */
+/** The `CopyCount` of a stream that has too many of its copies in one zone. */
 type Lopsided = CopyCount & { readonly zoneMajority: NonNullable<CopyCount['zoneMajority']> }
 
 /**
@@ -48,7 +48,7 @@ export async function tryToCount (
   }
 }
 
-/** Returns the streams that lack copies, or of whose copies one zone has a majority, ordered by name. */
+/** Returns the streams that lack copies, or that have a majority of their copies in one zone, ordered by name. */
 export function streamsAtRisk (counts: readonly CopyCount[]): CopyCount[] {
   return counts.filter(({ shortSegments, zoneMajority }) => shortSegments > 0 || zoneMajority != null)
     .sort((a, b) => compareNames(a.name, b.name))

@@ -15,7 +15,7 @@ interface KnownCommand {
   readonly syntax: Pick<Syntax, 'positionals'>
 }
 
-/** Our words for commands, each with the other words for it. A plural needs no entry. */
+/** Our words for commands, each with the synonyms that users may type instead. A plural needs no entry. */
 const WORDS: Readonly<Record<string, string>> = {
   stream: 'topic log',
   node: 'broker server',
@@ -41,7 +41,7 @@ const WORDS: Readonly<Record<string, string>> = {
   status: 'health'
 }
 
-/** The advice for subjects that have no single command, each with a pattern for the words that a user may type. */
+/** The advice for tasks that no single command covers. Each entry has a pattern for the words that a user may type. */
 const SUBJECTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/^stream restore\b/, 'catenary stream undelete after a removal, or catenary restore for a backup'],
   [/\b(acl|permission|quota)s?\b/, 'catenary grant, catenary revoke, or catenary access to list them'],
@@ -119,7 +119,7 @@ export function commandsFor (program: KnownCommand, words: readonly string[]): s
   return SUBJECTS.find(([pattern]) => pattern.test(asked))?.[1] ?? found?.map(({ path }) => path).join(' or ')
 }
 
-/** Returns what to use instead of an unknown option, such as `--offset`; undefined if the command has nothing. */
+/** Returns what to use instead of an unknown option, such as `--offset`; undefined if the command has no equivalent. */
 export function optionsFor (command: KnownCommand, flag: string): string | undefined {
   const name = flag.slice(2)
   const argument = namesFor(name, WORDS).find(each => command.syntax.positionals.has(each))

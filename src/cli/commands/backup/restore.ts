@@ -262,7 +262,7 @@ function describeReport (
   ]
 }
 
-/** @throws {Error} with everything that wasn't restored */
+/** @throws {Error} if the restore is incomplete. The message lists everything that wasn't restored */
 function checkComplete ({ streams, skipped, damage }: RestoreReport, areCopies: boolean): void {
   const divided = new Set(
     streams.filter(part => isPartition(part) && part.name !== part.partOf).map(part => part.partOf)

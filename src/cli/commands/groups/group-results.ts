@@ -1,7 +1,7 @@
 /**
  * Finds the streams to which groups may have written results that they derived from a stream's blocks, so that an
  * erasure can report them. The erasure can't remove these results: a transaction may mix the records of many people,
- * and a key may mean someone else in another stream.
+ * and the same key may stand for a different person in another stream.
  */
 import { CatenaryError } from '../../../base/errors.js'
 import { wholeNameOf } from '../../../chain/index.js'
@@ -13,7 +13,7 @@ import type { Client, Stream } from '../../../api/surface.js'
 export interface GroupResults {
   /** a sentence for each group whose transactions have written to streams, or that can't be asked */
   readonly unsearched: readonly string[]
-  /** a sentence for each other group */
+  /** a sentence for each group that isn't in `unsearched` */
   readonly notes: readonly string[]
 }
 

@@ -132,7 +132,7 @@ export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal:
       }
     } catch (err) {
       // These errors are ignored, because there is nothing to delete: the key has a later record, the block is already
-      // gone, or the stream is locked, so that its views have ended.
+      // gone, or the stream is locked, so that no view of its table is still running.
       if (
         ![KeyConflictError, ErasedError, CompactedError, TrimmedError, StreamLockedError].some(kind =>
           err instanceof kind
@@ -208,7 +208,7 @@ async function pipelinesOf (
 
 /**
  * Returns the names of a stream and of all streams that copy it, directly or indirectly. If the stream can't be
- * searched, none of the others can, because their copies can only be found through it.
+ * searched, none of the others can, because the copies in them can only be found through that stream.
  */
 function namesAfter (stream: StreamId, name: string, pipelines: readonly CopyingPipeline[]): string {
   const reached = new Map([[stream, name]])

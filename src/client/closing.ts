@@ -7,7 +7,8 @@ import type { OptionTable } from '../base/options.js'
 
 export interface CloseOptions {
   /**
-   * limit for pending writes, in ms. Blocks that aren't acknowledged by then are given up; they may have been written
+   * how long to wait for pending writes, in ms. Blocks that aren't acknowledged by then are given up; they may have
+   * been written
    *
    * @default 5000 for a client; the writers' `deadlineMs` for writers and streams
    */
@@ -24,7 +25,11 @@ const CLOSE_OPTIONS = new Options(
   } satisfies OptionTable<CloseOptions>
 )
 
-/** Returns a signal that aborts at the timeout. @throws {InvalidArgumentError} naming the invalid option */
+/**
+ * Returns a signal that aborts at the timeout of a `close` call.
+ *
+ * @throws {InvalidArgumentError} naming the invalid option
+ */
 export function closeLimit (clock: Clock, options: CloseOptions | undefined, defaultMs?: number): AnySignal {
   const { timeoutMs = defaultMs, signal } = CLOSE_OPTIONS.of(options)
   if (timeoutMs == null) {

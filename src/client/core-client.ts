@@ -77,14 +77,14 @@ import type { NodeConnector } from './ports.js'
 import type { StreamLookups } from './core-stream.js'
 
 /**
- * The most streams that are looked up concurrently. Further lookups wait in a queue, and their time limit begins only
- * when they leave it. Otherwise all lookups of a large burst would time out together, again and again.
+ * The maximum number of streams that are looked up concurrently. Further lookups wait in a queue, and their time limit
+ * begins only when they leave it. Otherwise all lookups of a large burst would time out together, again and again.
  */
 export const OPENING_MAX = 64
-/** most partitions whose handles are remembered. A forgotten handle still works */
+/** the maximum number of partitions whose handles are remembered. A forgotten handle still works */
 const OPENED_MAX = 4096
 
-/** default limit for pending writes when a client is closed, in ms */
+/** default time limit for pending writes when a client is closed, in ms */
 const CLOSE_TIMEOUT_MS = 5000
 
 /** A client of a cluster, without any feature. It reaches the network only through its connector. */
@@ -155,7 +155,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return this.#wholeOf(await this.#createAll(name, settings, options), this.#context.options.trust)
   }
 
-  /** Like `createStream`, and returns the first partition. @internal */
+  /** Like `createStream`, but returns the stream's first partition. @internal */
   async createPartition (
     name: string,
     settings: StreamSettings = {},
@@ -252,7 +252,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       }
       const { recovery, isNew } = await this.recoverer.recover(nameOrId, { acceptLoss, signer, skip, keep }, signal)
       const stream = await this.openPartition(recovery.stream, { signal })
-      // Asking for the end waits until the new segment has a master.
+      // This request for the stream's end waits until the new segment has a master.
       await stream.heightOf('end', { signal })
 
       return { stream: this.#handleOf(stream), recovery, isNew, missing: await this.recoverer.missing(stream, signal) }
@@ -313,8 +313,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens a stream by its name or its id. The name `orders/3`, or the id of a later partition, opens only that
-   * partition. The name `orders/0` opens only the first partition.
+   * Opens a stream by its name or its id. The name `orders/3`, or the id of any partition but the first, opens only
+   * that partition. The name `orders/0` opens only the first partition.
    *
    * Repeated calls return the same handle, as long as the stream is among the last 4,096 opened partitions and isn't
    * removed.
@@ -345,8 +345,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Opens the partitions of the stream with a name, but no more than `most`. Given an id, it opens only the partition
-   * with that id.
+   * Opens the partitions of the stream with this name, but no more than `most` of them. Given an id, it opens only the
+   * partition with that id.
    */
   async #openAll (
     nameOrId: string,
@@ -489,7 +489,10 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return lists.flat()
   }
 
-  /** Lists the streams. Each partition has a row: see `partitions` and `partitionOf`. */
+  /**
+   * Lists the streams. Each partition has its own entry in the list: see the entry's fields `partitions` and
+   * `partitionOf`.
+   */
   async listStreams (options: CallOptions = {}): Promise<StreamSummary[]> {
     const { signal } = CALL_OPTIONS.listStreams.of(options)
 
@@ -595,8 +598,9 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Returns the block with this token, from any stream. @throws {BlockNotFoundError} {@link StreamUnavailableError} if
-   * a node that may have it can't be reached
+   * Returns the block with this token, from any stream.
+   *
+   * @throws {BlockNotFoundError} {@link StreamUnavailableError} if a node that may have it can't be reached
    */
   async fetch (token: string, options: FetchBlockOptions = {}): Promise<StreamBlock> {
     const { trust, signal } = FETCH_BLOCK_OPTIONS.of(options)
@@ -638,12 +642,12 @@ export class CoreClient<S extends CoreStream = CoreStream> {
 
   /**
    * Ends reads, polls, followers and requests immediately with a `ClosedError`. Pending writes may still be
-   * acknowledged within the timeout; the others are rejected with a `ClosedError` that says whether they may have been
-   * written. Then all connections are closed, and nothing of the client keeps the process alive. A second call with a
-   * shorter timeout shortens the wait; it resolves when everything is closed.
+   * acknowledged within the timeout. After it, the remaining writes are rejected with a `ClosedError` that says whether
+   * they may have been written. Then all connections are closed, and nothing of the client keeps the process alive. A
+   * second call with a shorter timeout shortens the wait; it resolves when everything is closed.
    *
-   * @throws {ClosedError} if blocks of a writer weren't acknowledged; also an earlier failure of a writer that no call
-   * has reported
+   * @throws {ClosedError} if blocks of a writer weren't acknowledged. It also throws a writer's earlier error, if no
+   * call has reported that error yet
    */
   async close (options?: CloseOptions): Promise<void> {
     const limit = closeLimit(this.#context.options.clock, options, CLOSE_TIMEOUT_MS)
@@ -708,7 +712,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     trust = this.#context.options.trust
   ): Promise<{ readonly partition: Partition, readonly others: readonly StreamId[] }> {
     const { metadata } = this.#context
-    // The signal isn't passed to the queue, which would add one listener to it for each of many partitions.
+    // The signal isn't passed to the queue, which would add one listener to the signal for each of many partitions.
     const opening = this.#opening.add(async () => {
       signal.throwIfAborted()
       const found = await metadata.lookup({ key, limit: 1 }, signal, async (answer, signal) => {
@@ -753,8 +757,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   /** Reads the settings from the newest segment's descriptor, for a stream whose genesis no node has returned. */
   async #settingsOf (stream: StreamId, signal: AbortSignal): Promise<Settings> {
     const reader = new Reader(
-      // Nothing can be proven without the genesis, so the node is trusted here. Reads of this stream won't return any
-      // block.
+      // Nothing can be proven without the genesis, so the node is trusted here. That does no harm, because reads of
+      // this stream won't return any block without the genesis.
       { ...this.#context, stream, genesisBytes: undefined, trust: 'node' },
       { from: { type: 'end' }, limit: 0, waitMs: 0, fresh: false, signal }
     )

@@ -86,7 +86,7 @@ const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
  * instead.
  */
 export class CoreStream {
-  /** the id of its first partition */
+  /** the id of the stream's first partition */
   readonly id: StreamId
   /** the requests to erase blocks of this stream, and their progress */
   readonly erasures: StreamErasures
@@ -244,8 +244,8 @@ export class CoreStream {
   }
 
   /**
-   * Returns the blocks after a given one without waiting for new ones; the result may be empty. While no node knows
-   * whether more blocks follow, it retries, and finally returns the blocks that are known.
+   * Returns the blocks after a given block, without waiting for new blocks; the result may be empty. While no node
+   * knows whether more blocks follow, it retries, and at the deadline returns the blocks that are known.
    *
    * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
    */
@@ -298,8 +298,11 @@ export class CoreStream {
   }
 
   /**
-   * Returns the block with this token. @throws {BlockNotFoundError} {@link NotKnownYetError} if it may exist, and no
-   * reachable node knows it; {@link ErasedError} if its data was erased
+   * Returns the block with this token.
+   *
+   * @throws {BlockNotFoundError} if no block has the token
+   * @throws {NotKnownYetError} if the block may exist, but no reachable node knows it
+   * @throws {ErasedError} if the block's data was erased
    */
   async fetch (token: string, options?: FetchBlockOptions): Promise<StreamBlock> {
     const { signal } = FETCH_BLOCK_OPTIONS.of(options)
@@ -323,8 +326,7 @@ export class CoreStream {
 
   /**
    * Returns the end of a partition. For the ends of all partitions, call `positionOf('end')`. With the option `fresh`,
-   * every block that was acknowledged before the call is below the returned end.
-   * @default true
+   * which is true by default, every block that was acknowledged before the call is below the returned end.
    */
   async tail (options?: TailOptions): Promise<Tail> {
     return await this.parts.single('tail: a height').tail(options)
@@ -380,7 +382,7 @@ export class CoreStream {
     return { ...partitions[0]!, name: this.name, locked: partitions.every(({ locked }) => locked), partitions }
   }
 
-  /** Returns the blocks and the bytes that the stream keeps now, in all partitions and in the archive. */
+  /** Returns the number of blocks and bytes that the stream keeps now, in all partitions and in the archive. */
   async size (options?: CallOptions): Promise<StreamSize> {
     const { signal } = CALL_OPTIONS.size.of(options)
     const sizes = await this.parts.eachCurrent(signal, async (stream, signal) => stream.size(signal))
@@ -389,9 +391,9 @@ export class CoreStream {
   }
 
   /**
-   * Returns the bytes that one copy of the stream's segments takes on the disks of its nodes, with their indexes. This
-   * is less than `size` reports if segments are packed. The nodes' answers aren't verified. Segments that no reachable
-   * node has, such as archived ones, don't count, nor do the survivors of compactions.
+   * Returns the bytes that one copy of the stream's segments takes on the disks of its nodes, with their indexes. If
+   * segments are stored compressed, this is less than `size` reports. The nodes' answers aren't verified. Segments that
+   * no reachable node has, such as archived ones, don't count, nor do the survivors of compactions.
    */
   async storedBytes (options?: CallOptions): Promise<number> {
     const { signal } = CALL_OPTIONS.storedBytes.of(options)
@@ -475,13 +477,15 @@ export class CoreStream {
   /**
    * Changes settings in all partitions, and then adds partitions; omitted settings keep their values. The changes apply
    * to the next segments, which start immediately; writers only see the short pause of a segment change. Everything is
-   * checked first, so a refusal changes nothing. If partitions fail after that, the error names them: repeat the call.
+   * checked first, so a refusal changes nothing. If the change then fails in some partitions, the error names them:
+   * repeat the call.
    *
-   * With more partitions, most keys move to another one. Catenary's writers, readers, groups and pipelines keep the
-   * order of each key; Kafka's clients don't.
+   * When partitions are added, most keys move to another partition. Catenary's writers, readers, groups and pipelines
+   * keep the order of each key; Kafka's clients don't.
    *
-   * @throws {InvalidArgumentError} {@link InvalidDescriptorError} naming the invalid setting; also for fewer partitions
-   * than the stream has, more for a table or the target of a pipeline, or a key index if a key is in a wrong partition
+   * @throws {InvalidArgumentError} {@link InvalidDescriptorError} naming the invalid setting. That includes reducing
+   * the number of partitions, adding partitions to a table or to the target of a pipeline, and turning on the key index
+   * while a key is in the wrong partition
    * @throws {NotAllowedError} {@link StreamLockedError} {@link StreamUnavailableError}
    */
   async alter (settings: ChangeableSettings, options: CallOptions = {}): Promise<Settings> {
@@ -561,10 +565,11 @@ export class CoreStream {
   }
 
   /**
-   * Requests that the data of these blocks is destroyed on all nodes. Until the delay is over, `erasures.cancel`
-   * withdraws the request. After the delay, no node serves the data, and `erasures.gone` waits until every node has
-   * destroyed it. Position, time, length and hashes of the blocks remain, so the chain and existing proofs stay valid.
-   * It returns one erasure for each partition that has any of the blocks. If it fails for some, repeat the call.
+   * Requests that the data of these blocks is destroyed on all nodes. Until the erasure's delay (`delayMs`) is over,
+   * `erasures.cancel` withdraws the request. After the delay, no node serves the data, and `erasures.gone` waits until
+   * every node has destroyed it. Position, time, length and hashes of the blocks remain, so the chain and existing
+   * proofs stay valid. It returns one erasure for each partition that has any of the blocks. If it fails for some
+   * partitions, repeat the call.
    *
    * @throws {NotErasableError} if a block doesn't exist, or was written while the stream wasn't erasable. Nothing is
    * requested then
@@ -689,7 +694,9 @@ export class CoreStream {
     return this.#appender.isIdle && [...this.#writers].every(({ isOver }) => isOver)
   }
 
-  /** @throws {InvalidArgumentError} that names the whole stream, if this is one of several partitions @internal */
+  /**
+   * @throws {InvalidArgumentError} that names the whole stream, if this handle is one of several partitions @internal
+   */
   checkWhole (what: string): void {
     const { settings } = this
     if (this.parts.isFixed && partitionCountOf(settings) > 1) {

@@ -40,7 +40,7 @@ export interface MemberTrackerOptions {
 export class MemberTracker implements Network {
   readonly #options: MemberTrackerOptions
   readonly #stop = new AbortController()
-  /** addresses at which a search is running */
+  /** addresses at which a search for members is running */
   readonly #searching = new Set<string>()
   #cluster: StreamId | undefined
   #learn: (nodes: readonly PeerAddresses[]) => void = () => {}

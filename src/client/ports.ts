@@ -11,8 +11,9 @@ import type { Calls, Dialer } from '../protocols/wire/calls.js'
 import type { BidiStream } from '../protocols/wire/streaming-rpc.js'
 
 /**
- * Connects a client to nodes: the core's calls, appends and reads, and any protocol of a feature. A node that is its
- * own client answers in-process. A peer without addresses may still be reachable, because the transport knows it.
+ * Connects a client to nodes: the core's calls, appends and reads, and any protocol of a feature. For a client that
+ * runs inside a node, that node answers in-process. A peer without addresses may still be reachable, because the
+ * transport may know its addresses.
  *
  * Every call ends when its signal aborts, with the signal's reason. Errors that a node reports arrive as the classes of
  * `errors.ts`; transport failures (refused, reset, unreachable) may be any `Error`.

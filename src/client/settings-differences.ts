@@ -4,8 +4,9 @@ import type { Settings } from '../chain/index.js'
 import type { StreamSettings } from './stream-settings.js'
 
 /**
- * Returns a sentence for each setting that was given and differs, such as `partitions is 1, not 4`. The setting
- * `content` is compared even if it wasn't given, because it decides what a program can write.
+ * Returns a sentence for each setting that was given and differs from the existing stream's, such as
+ * `partitions is 1, not 4`. The setting `content` is compared even if it wasn't given, because it decides what a
+ * program can write.
  *
  * @param wanted - the given settings with their defaults
  */

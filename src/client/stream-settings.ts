@@ -45,14 +45,14 @@ export interface StreamSettings {
   /**
    * Maximum bytes of a block's data, from 1 MiB to 8 MiB + 64 KiB. A block that exceeds `frameBytesMax` gets a larger
    * frame of its own. The setting can only be increased.
-   * @default what fits a frame
+   * @default the size of the largest block that fits into an ordinary frame
    */
   readonly blockBytesMax?: number | undefined
   /** `sync`: every acknowledgement waits for the disks; `interval`: disks are synced within 50 ms @default 'sync' */
   readonly durability?: 'sync' | 'interval' | undefined
   /**
-   * which data the nodes store and send compressed. `producer`: what its producer has compressed; `zstd`: everything;
-   * `none`: nothing. A change applies to new segments @default 'producer'
+   * which data the nodes store and send compressed. `producer`: only the data that producers have compressed; `zstd`:
+   * everything; `none`: nothing. A change applies to new segments @default 'producer'
    */
   readonly compression?: Compression | undefined
   /**
@@ -82,20 +82,23 @@ export interface StreamSettings {
   readonly readers?: readonly string[] | undefined
   /** peer ids that have full access and may grant permissions @default the creator */
   readonly admins?: readonly string[] | undefined
-  /** how much of the stream is kept at least. Older segments are deleted @default everything */
+  /** the minimum amount of the stream that is kept. Older segments are deleted @default everything */
   readonly retention?: RetentionOptions | undefined
 }
 
-/** When a stream is compacted. A change replaces all three values. */
+/**
+ * The options that decide when a stream is compacted. Changing them replaces all three values, so omitted values return
+ * to their defaults.
+ */
 export interface CompactOptions {
-  /** younger records aren't compacted, in ms @default 2 minutes, which is also the minimum */
+  /** the minimum age of a record before it is compacted, in ms @default 2 minutes, which is also the minimum */
   readonly minLagMs?: number | undefined
   /**
-   * a compaction starts at the latest when a record or an expired tombstone has waited this long, in ms
+   * a compaction starts at the latest when a record or an expired tombstone has waited this long for it, in ms
    * @default 7 days, or `minLagMs` if that is longer
    */
   readonly maxLagMs?: number | undefined
-  /** a tombstone stays at least this long after its first compaction, in ms @default 1 day */
+  /** a tombstone stays at least this long after the first compaction that it has survived, in ms @default 1 day */
   readonly tombstoneMs?: number | undefined
 }
 

@@ -46,7 +46,11 @@ export async function sizeUpTo (context: SizeContext, newest: NewestSegment, sig
   }
 }
 
-/** Asks the shards of the newest segment for its size, which only they know. @throws {StreamUnavailableError} */
+/**
+ * Asks the shards of the newest segment for that segment's size, which only they know.
+ *
+ * @throws {StreamUnavailableError}
+ */
 export async function newestSegment (
   { metadata, stream }: SizeContext,
   signal: AbortSignal

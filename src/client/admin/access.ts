@@ -15,15 +15,15 @@ import type { ClientContext } from '../client-context.js'
 import type { CatalogClient } from './catalog-client.js'
 
 /**
- * Limits that all peers covered by the grant share. An omitted limit is unlimited. The limits don't apply to a peer
- * that has the same permission through another grant without a quota.
+ * The limits of a grant. All peers that the grant covers share these limits. Where a limit is omitted, there is none.
+ * The limits don't apply to a peer that has the same permission through another grant without a quota.
  */
 export interface QuotaOptions {
   /** bytes that streams created under this grant may use on all nodes together, until they are purged */
   readonly roomBytes?: number | undefined
   /** number of streams that may be created under this grant. Removed streams count until they are purged */
   readonly streams?: number | undefined
-  /** bytes that may be appended per second at each node. The same number may be read */
+  /** bytes that may be appended per second at each node. Reads have a limit of the same size */
   readonly bytesPerSecond?: number | undefined
   /** blocks appended per second at each node */
   readonly blocksPerSecond?: number | undefined
@@ -79,7 +79,7 @@ export interface CredentialOptions {
 }
 
 export interface AccessListOptions {
-  /** lists the rules that apply to this peer, or to `User:name` @default those of everyone */
+  /** lists the rules that apply to this peer, or to `User:name` @default the rules of all peers */
   readonly peer?: string | undefined
   /** a stream's name, or a prefix that ends in `*` @default all */
   readonly pattern?: string | undefined
@@ -147,8 +147,8 @@ const LIST = new Options(
 )
 
 /**
- * Manages the cluster's permissions. When a call resolves, the change applies on the node that has answered. All other
- * nodes that can reach the catalog follow within a moment.
+ * Manages the cluster's permissions. When a call resolves, the change is in effect on the node that has answered. All
+ * other nodes that can reach the catalog apply the change a moment later.
  */
 export class ClusterAccess {
   readonly #context: ClientContext
@@ -227,8 +227,8 @@ export class ClusterAccess {
   }
 
   /**
-   * Lists effective permissions and their sources. Operators and observers see all of them, other clients see those of
-   * their own key and streams.
+   * Lists effective permissions and their sources. Operators and observers see all permissions. Other clients see the
+   * permissions of their own key, and those on their own streams.
    */
   async list (options: AccessListOptions = {}): Promise<AccessEntry[]> {
     const { signal, ...asked } = LIST.of(options)

@@ -17,8 +17,8 @@ import type { CatalogPlace } from '../options.js'
 import type { CatalogQuestion, CatalogVote } from '../routing/catalog-vote.js'
 
 /**
- * If a node rejects a command, the command's time is only suspected as the cause if it differs from the node's clock by
- * at least this much, in µs. Nodes tolerate a much larger difference.
+ * If a node rejects a command, the client only suspects the command's timestamp as the cause if that timestamp differs
+ * from the node's clock by at least this much, in µs. Nodes tolerate a much larger difference.
  */
 const CLOCK_SLACK_MICROS = 60_000_000
 

@@ -22,8 +22,8 @@ export interface ShardClaims {
 export interface Branch<Shard> {
   readonly shard: Shard
   /**
-   * the names of the shards that have committed or signed blocks which the shard that an election prefers lacks. These
-   * shards wouldn't accept that shard as master
+   * the names of the shards that wouldn't accept the shard that an election prefers as their master, because they have
+   * committed or signed blocks which that shard lacks
    */
   readonly dissenters: readonly string[]
   /**
@@ -37,7 +37,7 @@ export interface Branch<Shard> {
  * Returns the shard whose log contains every block that may have a receipt. Normally, that is the first shard.
  *
  * A receipt needs the signatures of a majority, and one of these may come from a malicious node. So a block may have a
- * receipt if one shard fewer than a majority reports that it has signed the block.
+ * receipt if the shards that report having signed it are at most one short of a majority.
  *
  * @param shards - at least one, in the order in which an election prefers them
  * @param count - the number of the segment's shards

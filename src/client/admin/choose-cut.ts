@@ -22,7 +22,7 @@ export interface Cut extends Partial<Pick<Branch<unknown>, 'dissenters' | 'undec
   readonly openProof: OpenProof
   /** true if the segment is sealed, because the stream is locked */
   readonly isLocked: boolean
-  /** the height after the last remaining block */
+  /** the height after the segment's last surviving block, which is the last block that a source still has */
   readonly height: Height
   /** the copy of the segment that has the remaining blocks; undefined if no block remains */
   readonly copy: SourceSegment | undefined
@@ -86,7 +86,8 @@ export async function chooseCut (request: CutRequest, signal: AbortSignal): Prom
   if (receipt != null) {
     await verifyOwn(receipt, segment, verify)
   }
-  // Without a receipt to decide, the longer log is used, because the shorter log may just be behind.
+  // If no receipt decides between the shard's log and the backup's log, the longer log is used, because the shorter log
+  // may just be behind.
   const prefersBackup = receipt == null && (shard?.end ?? 0) < (backup?.end ?? 0)
   const candidates = prefersBackup ? [backup] : [shard, backup]
   for (const copy of candidates) {

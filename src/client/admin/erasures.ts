@@ -53,7 +53,7 @@ import type { ReadBatch } from '../read/survivor-batch.js'
 export const DELAY_MS = 24 * 3_600_000
 const DELAY_MS_MAX = 365 * DELAY_MS
 const REFERENCE_LENGTH_MAX = 64
-/** pause between two requests for statements, in ms */
+/** pause between two requests for the nodes' statements that they have destroyed erased data, in ms */
 const ASK_EVERY_MS = 1_000
 /**
  * While `gone` waits, it polls only one node that still has erased data. After this many polls it asks all nodes again,
@@ -63,8 +63,8 @@ const ASKS_PER_REPORT = 10
 
 export interface EraseOptions extends CallOptions {
   /**
-   * time in which the erasure can be canceled, in ms. For less than 24 hours, the caller must be an admin of the
-   * stream, and not only through a grant to everyone
+   * time in which the erasure can be canceled, in ms. For a delay of less than 24 hours, the caller must be an admin of
+   * the stream. A grant to everyone isn't enough for that
    * @default 24 hours
    */
   readonly delayMs?: number | undefined
@@ -112,7 +112,7 @@ const blocksToErase = listOf(blockToErase)
 export interface ErasureReport {
   /** signed statements of the nodes that have destroyed everything that was due in the stream */
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
-  /** nodes without such a statement, and why */
+  /** the nodes that have no entry in `statements`, each with the reason */
   readonly missing: ReadonlyArray<{ readonly peerId: string, readonly reason: string }>
   /**
    * peer ids of removed nodes, which keep their data directories and erase nothing. Delete these directories, and
@@ -362,8 +362,8 @@ export class PartitionErasures {
   }
 
   /**
-   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. It also
-   * waits for nodes that are down, which `report` names.
+   * Waits until all requested erasures are due, and every node of the cluster has destroyed the data. It also waits for
+   * nodes that are down. Call `report` to see which nodes these are.
    *
    * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
    */
@@ -422,7 +422,10 @@ export class PartitionErasures {
     })
   }
 
-  /** Returns the report and, if a node states that it still has data, a function that asks this node again. */
+  /**
+   * Asks all nodes for their statements, and returns the report. If a node states that it still has erased data,
+   * `isWorking` is a function that asks this node again.
+   */
   async #survey (
     signal: AbortSignal | undefined
   ): Promise<{ readonly report: ErasureReport, readonly isWorking: (() => Promise<boolean>) | undefined }> {
@@ -485,7 +488,7 @@ export class PartitionErasures {
   async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
     const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)
 
-    // If no node has answered, `list` retries, or throws the reason.
+    // If no node has answered, `list` retries, or throws an error that explains why.
     return lists.length === 0 ? await this.list({ signal }) : lists.flat()
   }
 

@@ -3,7 +3,7 @@ import { majority } from '../../chain/index.js'
 import type { SegmentId, Statement } from '../../chain/index.js'
 import type { HeldSegment } from '../../protocols/admin/service.js'
 
-/** A segment that still needs a node. */
+/** A segment that would have too few copies if a certain node were removed. */
 export interface NeededSegment {
   readonly segment: SegmentId
   /** the stream's name */
@@ -17,7 +17,7 @@ export interface NeededSegment {
    */
   readonly copies: number
   readonly wanted: number
-  /** size of its file, as far as known */
+  /** the size of the segment's file in bytes, if the nodes have reported it */
   readonly bytes: number
   /** true if the segment can't be read without the node, or, if it is open, can't be written to */
   readonly isLost: boolean
@@ -36,7 +36,9 @@ export interface Holdings {
   /** size of their files */
   readonly bytes: number
   readonly needed: readonly NeededSegment[]
-  /** signed statements of the other nodes about their copies, if the node drains */
+  /**
+   * signed statements of the other nodes about their copies of these segments. They are collected while the node drains
+   */
   readonly statements: readonly SignedStatement[]
 }
 
@@ -47,7 +49,7 @@ export class HoldingsCount {
   readonly #peerId: string
   readonly #remaining: readonly string[]
   readonly #found = new Map<SegmentId, HeldCopies>()
-  /** the sealed segments that the node lacks. Removing the node doesn't reduce their copies */
+  /** the sealed segments that the node lacks. Removing the node doesn't reduce their number of copies */
   readonly #lacking = new Set<SegmentId>()
   readonly #reportedByOthers = new Set<SegmentId>()
 

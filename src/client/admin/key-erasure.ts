@@ -1,6 +1,6 @@
 /**
- * Erases all records of a key. The individual steps are exported for the command line. Between the steps, it asks for
- * confirmation, and looks for copies of the records in other streams.
+ * Erases all records of a key. The individual steps are exported for the command line. Between the steps, the command
+ * line asks for confirmation, and looks for copies of the records in other streams.
  */
 import { InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
 import { flag, Options } from '../../base/options.js'
@@ -15,13 +15,17 @@ import type { StreamErasure } from '../partitions/stream-erasures.js'
 import type { BlockToErase } from '../validators.js'
 import type { EraseOptions } from './erasures.js'
 
-/** most blocks in one erasure request. This many fit into a request even if no two of them have consecutive heights */
+/**
+ * the maximum number of blocks in one erasure request. This many fit into a request even if no two of them have
+ * consecutive heights
+ */
 const BLOCKS_AT_ONCE = 16_384
 
 export interface EraseKeyOptions extends EraseOptions {
   /**
-   * In a stream with a key index, first delete the key, so that views drop its value. The tombstone contains the key,
-   * needs the permission `append`, and stays if the erasure is canceled @default true
+   * In a stream with a key index, first delete the key by writing a tombstone, so that the table's views drop its
+   * value. That needs the permission `append`. The tombstone contains the key, and stays even if the erasure is
+   * canceled @default true
    */
   readonly tombstone?: boolean | undefined
 }

@@ -1,6 +1,7 @@
 /**
  * Uploads a stream's seals and sealed segments to a node, during a recovery or a restore. The client offers the
- * segments, and each answer of the node names the next part that it can't get from other nodes.
+ * segments, and each answer of the node names the next piece of data that the node needs and can't get from other
+ * nodes.
  */
 import { retry } from '../../base/retry.js'
 import { CatenaryError, StreamUnavailableError } from '../../base/errors.js'
@@ -33,7 +34,7 @@ export interface OfferedSegments {
  * Resolves once the node has all offered segments that it should store, as far as the sources have them.
  *
  * @param progressMs - when each node last made progress with any offer of this client, by peer id. A node copies only a
- * few segments at a time, so one offer may wait long for the others
+ * few segments at a time, so one offer may have to wait a long time for other offers
  * @throws {StreamUnavailableError} if the node makes no progress within the client's deadline; the errors of sources
  */
 export async function offerSegments (
@@ -91,7 +92,10 @@ export async function offerSegments (
 }
 
 class PartServer {
-  /** counts the served parts that weren't served before. It doesn't grow if a node keeps asking for the same part */
+  /**
+   * counts the parts of the upload that were served for the first time. It doesn't grow if a node keeps asking for the
+   * same part
+   */
   progress = 0
   readonly #offered: OfferedSegments
   readonly #signal: AbortSignal

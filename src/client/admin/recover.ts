@@ -1,6 +1,7 @@
 /**
- * Recovers a stream whose last segment has permanently lost most of its shards: chooses the cut, signs a seal after it,
- * records that in the catalog, and serves the segment to its holders. Each step can be repeated, by any operator.
+ * Recovers a stream whose last segment has permanently lost a majority of its shards. It chooses the cut, which is the
+ * point after which the stream continues. Then it signs a seal there, records the seal in the catalog, and uploads the
+ * segment to the nodes that should hold it. Each step can be repeated, by any operator.
  */
 import {
   InvalidArgumentError,
@@ -111,7 +112,7 @@ export interface SigningOptions {
   readonly settings?: Settings | undefined
   /**
    * allows a signer that isn't among the segment's recovery keys
-   * @default whether it is one of the client's `trustKeys`
+   * @default true if the signer is one of the client's `trustKeys`
    */
   readonly isNewKey?: boolean | undefined
 }
@@ -121,11 +122,11 @@ export interface WantedSegment {
   readonly segment: DescribedSegment
   /** the verified seal of the previous segment; undefined for a stream's first segment */
   readonly after: CertifiedSeal | undefined
-  /** the height after the last block that is needed */
+  /** the height after the last block that the backup needs */
   readonly end: Height
   /**
-   * true if a later segment has blocks. This segment's open proof may then lack the table of the producers' last
-   * sequences
+   * true if a later segment has blocks. This segment's open proof, which a node needs to open the segment, may then
+   * lack the table of the producers' last sequences
    */
   readonly isOld?: boolean
   /**
@@ -239,7 +240,7 @@ export class Recoverer {
   /**
    * Asks every member about a stream.
    *
-   * @param purged - the stream's genesis, for the case that the stream was purged and the nodes no longer have it
+   * @param purged - the stream's genesis, in case the stream was purged and the nodes no longer have it
    * @throws {InvalidArgumentError} if a member doesn't answer; {@link StreamNotFoundError} {@link NotAllowedError}
    */
   async survey (nameOrId: string, signal: AbortSignal, purged?: Uint8Array): Promise<Survey> {
@@ -303,7 +304,7 @@ export class Recoverer {
   }
 
   /**
-   * Chooses the cut, and finds out what is left to do. It changes nothing.
+   * Chooses the cut, and finds out which steps of the recovery are still needed. It changes nothing.
    *
    * @param backups - sources of the stream besides the members
    * @throws as {@link chooseCut}
@@ -364,7 +365,8 @@ export class Recoverer {
    * Lets a node choose the shards of the next segment, and signs the recovery's seal. The seal has no effect until
    * `record` has added it to the catalog.
    *
-   * @throws {InvalidArgumentError} for a wrong key or clock; {@link NoRoomError}
+   * @throws {InvalidArgumentError} if the key may not sign the recovery, or this machine's clock is wrong;
+   * {@link NoRoomError}
    */
   async sign (plan: RecoveryPlan, options: SigningOptions, signal: AbortSignal): Promise<SignedRecovery> {
     const { connector, router, options: { clock } } = this.#context
@@ -413,7 +415,11 @@ export class Recoverer {
     return { recovery, seal, frames }
   }
 
-  /** @throws {InvalidArgumentError} if the stream has had another recovery since its survey */
+  /**
+   * Records a signed recovery in the catalog.
+   *
+   * @throws {InvalidArgumentError} if the stream has had another recovery since its survey
+   */
   async record ({ listed }: Pick<Survey, 'listed'>, { seal }: SignedRecovery, signal: AbortSignal): Promise<void> {
     const certificate = encodeCertificate(seal.certificate)
     const streams = [{ sealFrame: seal.frameBytes, certificate, previous: idOf(listed) }]
@@ -466,7 +472,8 @@ export class Recoverer {
   }
 
   /**
-   * Returns a segment's open proof from a node that has its blocks; undefined if every member lacks them.
+   * Returns a segment's open proof, which a node needs to open the segment. It comes from a node that has the segment's
+   * blocks. Returns undefined if every member lacks these blocks.
    *
    * @throws {StreamUnavailableError} if the only members that may have them don't answer
    */

@@ -38,7 +38,8 @@ export async function scrubNode (
     onProgress?.(peer.peerId, progress)
     await pause(options.clock, ASK_EVERY_MS, signal)
     const next = await ask({ start: false })
-    // A node that has restarted has no scrub in progress, and reports a lower total. The scrub is then started again.
+    // A node that has restarted has no scrub in progress, and reports a lower total amount to verify (`of`) than
+    // before. The scrub is then started again.
     progress = next.running || next.of >= progress.of ? next : await ask({ start: true })
   }
 

@@ -22,7 +22,7 @@ import type { InspectedStream, ShardLog } from '../../protocols/recover/service.
 import type { ClientContext } from '../client-context.js'
 
 const RETRY = { firstMs: 50, maxMs: 500 }
-/** how long a member's failures are retried, in ms: the member may be opening or sealing the segment */
+/** how long failed requests to a member are retried, in ms: the member may be opening or sealing the segment */
 const RETRY_FOR_MS = 3_000
 
 type Context = Pick<ClientContext, 'connector' | 'router' | 'options'>
@@ -42,8 +42,8 @@ export interface RecoverySource extends StreamSource {
   /** identifies the source in error messages */
   readonly name: string
   /**
-   * the open proof of the newest segment that the source has blocks of. If that segment is sealed, it is the open proof
-   * of the next segment. It is undefined if the source has no segment
+   * the open proof (which a node needs to open a segment) of the newest segment that the source has blocks of. If that
+   * segment is sealed, it is the open proof of the next segment. It is undefined if the source has no segment
    */
   readonly newest: OpenProof | undefined
 }
@@ -54,7 +54,7 @@ export interface SegmentCopy {
   readonly certificate?: Certificate | undefined
   /** the last receipt that the segment's shards have signed, if the segment isn't sealed */
   readonly receipt?: Receipt | undefined
-  /** the height after its last block */
+  /** the height after the copy's last block */
   readonly end: Height
   /** Yields the frames from the one that begins at this height. The caller may keep them. */
   frames(from: Height, signal: AbortSignal): AsyncIterable<Frame>

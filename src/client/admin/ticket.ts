@@ -1,6 +1,6 @@
 /**
- * Tickets to a cluster. A ticket contains the secret half of a key, and the catalog has the public half. A client uses
- * the key to sign the admission of a node, so the secret itself is never sent.
+ * Tickets with which nodes join a cluster. A ticket contains the secret half of a key, and the catalog has the public
+ * half. A client uses the key to sign the admission of a node, so the secret itself is never sent.
  */
 import { fromBase64Url, fromHex, fromText, isHashId, readCheckpoint, toBase64Url, toText } from '../../chain/index.js'
 import { InvalidArgumentError } from '../../base/errors.js'

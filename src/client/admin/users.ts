@@ -39,7 +39,10 @@ const SET = new Options(
 const LIST = new Options('users.list', { signal: abortSignal })
 const REMOVE = new Options('users.remove', { signal: abortSignal })
 
-/** Manages passwords and quotas. Grant permissions to `User:NAME`, which may also log in without a password. */
+/**
+ * Manages the passwords and quotas of users. To give a user permissions, grant them to `User:NAME`. A user needn't have
+ * a password, because it may log in with a certificate or a token instead.
+ */
 export class ClusterUsers {
   readonly #context: ClientContext
   readonly #catalog: CatalogClient

@@ -30,8 +30,8 @@ import type { ExactPosition, Heights } from './position.js'
 import type { From } from '../validators.js'
 
 /**
- * The most partitions that are read concurrently. A read that follows the stream has no such limit. With 8 instead of
- * 4, reading a record takes a quarter more CPU time.
+ * The maximum number of partitions that are read concurrently. A read that follows the stream has no such limit. With 8
+ * instead of 4, reading a record takes a quarter more CPU time.
  */
 const OPEN_MAX = 4
 
@@ -59,10 +59,7 @@ interface Cursor {
   /** the height up to which the partition was compacted when the reader began, if it was compacted */
   horizon: Height | undefined
   readonly until: Height | undefined
-  /**
-   * the number of partitions that the stream had when the segments were written that this cursor reads, or waits to
-   * read
-   */
+  /** the stream's number of partitions, as stated by the segments that this cursor reads, or waits to read */
   count: number
   /**
    * `atEnd` means that the partition has no more blocks now, but may still get a fence: a segment that is written with
@@ -270,7 +267,7 @@ export class StreamReader {
   }
 
   /**
-   * Returns the height at which each partition has to be read to get the newest `last` blocks of the whole stream, by
+   * Returns the height from which each partition has to be read to get the newest `last` blocks of the whole stream, by
    * their times.
    */
   async #startsOfLast (last: number, signal: AbortSignal): Promise<Heights> {
@@ -350,8 +347,8 @@ export class StreamReader {
       Object.assign(cursor, { state: 'waiting', seeksFence: true })
     }
     const barrier = this.barrier()
-    // The open reads divide one flow-control window among them. A small share doesn't stall a read, because a node
-    // always sends each read at least one message in advance.
+    // The partitions' reads share one flow-control window in equal parts. A small share doesn't stall a read, because a
+    // node always sends each read at least one message in advance.
     const windowBytes = Math.ceil(WINDOW_BYTES / Math.min(cursors.length, follow ? Infinity : OPEN_MAX))
 
     for (const cursor of cursors) {

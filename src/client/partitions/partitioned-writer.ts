@@ -42,7 +42,10 @@ import type { BlockSource, FrameOptions, Writer } from '../write/writer.js'
 import type { Partitions } from './partitions.js'
 
 export interface RouteOptions {
-  /** the partition to write to @default that of the record's key; without a key, the partitions take turns */
+  /**
+   * the partition to write to
+   * @default the partition of the record's key. Records without a key go to the partitions in turn
+   */
   readonly partition?: number | undefined
 }
 
@@ -85,7 +88,7 @@ interface Routes {
 /** The lanes for a number of partitions that the stream had earlier, before partitions were added. */
 interface FormerRoutes extends Routes {
   /**
-   * for each partition, the last sequence that this writer's name has written there while the stream had `count`
+   * for each partition, the last sequence that was written there under this writer's name while the stream had `count`
    * partitions. `last` is the highest of these sequences
    */
   readonly written: readonly Sequence[]
@@ -94,9 +97,9 @@ interface FormerRoutes extends Routes {
 
 /**
  * Writes blocks to a stream, in batches and pipelined. Blocks have sequence numbers, so a block that is sent again is
- * written once. The blocks of one partition, and the records of one key, keep their order, also while partitions are
- * added. A failure in any partition is final: it rejects every later call, and unacknowledged blocks may have been
- * written.
+ * written once. The blocks of one partition, and the records of one key, keep their order, even while partitions are
+ * added. A failure in any partition is final: the writer rejects every later call, and unacknowledged blocks may have
+ * been written.
  */
 export class StreamWriter {
   /** the producer's name */
@@ -107,7 +110,10 @@ export class StreamWriter {
   readonly #toBytes: ToBytes
   readonly #hasKeys: boolean
   #blockBytesMax: number
-  /** the partition at which records without a key begin to take turns. It is derived from the writer's name */
+  /**
+   * Records without a key go to the partitions in turn, beginning with this partition. It is derived from the writer's
+   * name
+   */
   readonly #first: number
   /** aborts with the error that ends the writer */
   readonly #ending: AnySignal
@@ -192,7 +198,7 @@ export class StreamWriter {
     return this.#failure
   }
 
-  /** true if the writer has ended, and its caller knows why */
+  /** true if the writer has ended, and has no error that still has to be reported to a caller */
   get isOver (): boolean {
     return this.#ending.signal.aborted && (this.#failure == null || this.#isReported)
   }
@@ -208,8 +214,9 @@ export class StreamWriter {
    *
    * @throws {InvalidArgumentError} if the data can't be written, or the stream doesn't have the partition
    * @throws {MalformedRecordError} if the data is invalid in a stream of records
-   * @throws {TooLargeError} if it doesn't fit into a frame of the stream
-   * @throws {BusyError} if twice the limit is unacknowledged, because the caller didn't wait for `drained()`
+   * @throws {TooLargeError} if the data doesn't fit into a frame of the stream
+   * @throws {BusyError} if the unacknowledged bytes reach twice that limit, because the caller didn't wait for
+   * `drained()`
    */
   write (data: BlockData, options?: RouteOptions): boolean {
     this.#take(data, options === undefined ? undefined : ROUTE_OPTIONS.of(options))
@@ -414,8 +421,8 @@ export class StreamWriter {
     try {
       lane.writer.writeNumbered(data, sequence, wishes)
     } catch (err) {
-      // This partition allows smaller frames than partition 0, whose limit was checked. The record already has its
-      // sequence number and can't be left out, so the writer fails.
+      // The record was checked against the size limit of partition 0, but this partition has a lower limit. The record
+      // already has its sequence number and can't be left out, so the writer fails.
       this.#hold(data, sequence)
       this.#fail(this.#partitions.named(err as Error, partition))
     }
@@ -563,7 +570,7 @@ export class StreamWriter {
     const { count, counts } = partitions
     await partitions.sealed(count, this.#options.deadlineMs, signal)
     // Find out what a previous writer with this name has written while the stream had fewer partitions. The partitions
-    // no longer accept records that are routed by those earlier numbers, so the answers are final.
+    // no longer accept records that are routed by an earlier number of partitions, so the answers are final.
     const former: FormerRoutes[] = []
     if (this.#options.name != null) {
       for (const earlier of counts.filter(earlier => earlier < count)) {

@@ -21,9 +21,9 @@ import type { ExactPosition, Heights, Place } from './position.js'
 /** the errors whose message already names a partition */
 const namedErrors = new WeakSet<Error>()
 
-/** most partitions that one call works on concurrently */
+/** the maximum number of partitions that one call works on concurrently */
 const CALLS_MAX = 16
-/** most failed partitions that an error lists */
+/** the maximum number of failed partitions that an error message lists */
 const LISTED_MAX = 8
 
 /**
@@ -61,7 +61,7 @@ export class Partitions {
   /** the highest number of partitions that every partition is known to state in the settings of its open segment */
   #sealed = 0
 
-  /** @param openAdded - undefined for a fixed partition */
+  /** @param openAdded - undefined for the handle of a single partition, which never gets further partitions */
   constructor (context: ClientContext, all: readonly Partition[], openAdded?: OpenAdded) {
     this.context = context
     this.#all = Object.freeze([...all])
@@ -85,7 +85,7 @@ export class Partitions {
     return this.#openAdded == null
   }
 
-  /** the partition number of `first`: 0, unless this is the handle of a single later partition */
+  /** the partition number of `first`: 0, unless this is the handle of a single partition other than partition 0 */
   get base (): number {
     return this.first.settings.partition ?? 0
   }
@@ -216,8 +216,8 @@ export class Partitions {
   /**
    * Returns the height of a position in each partition. An undefined height stands for the partition's start.
    *
-   * @throws {InvalidArgumentError} for a partition that doesn't exist, or for a single height that was written when the
-   * stream already had several partitions
+   * @throws {InvalidArgumentError} for a partition that doesn't exist, or for a single height whose block was written
+   * when the stream already had several partitions
    */
   async heightsOf (place: Place, signal: AbortSignal): Promise<Heights> {
     if (place === 'end' || place instanceof Date) {
@@ -291,7 +291,7 @@ export class Partitions {
   }
 
   /**
-   * Calls `work` for every partition, also if it fails for some, and returns the results in order.
+   * Calls `work` for every partition, even if it fails for some of them, and returns the results in order.
    *
    * @throws the first failure, whose message names the partitions that failed
    */

@@ -42,8 +42,8 @@ export class StreamErasures {
   }
 
   /**
-   * Waits until everything that was requested is due, and every node of the cluster has destroyed the data. It also
-   * waits for nodes that are down, which `report` names.
+   * Waits until all requested erasures are due, and every node of the cluster has destroyed the data. It also waits for
+   * nodes that are down. Call `report` to see which nodes these are.
    *
    * @throws {InvalidArgumentError} naming the remedy, if data is left that only an operator can remove
    */
@@ -55,7 +55,7 @@ export class StreamErasures {
    * Returns the statements of a report together with what a third party needs to verify them: see `encodeErasureFile`.
    * The evidence belongs to one partition, so call this on a stream or handle with a single partition.
    *
-   * @throws {BusyError} if the report has no statement, or another erasure became due while it was made
+   * @throws {BusyError} if the report has no statement, or another erasure became due while the report was made
    */
   async evidence (report: ErasureReport, options?: CallOptions): Promise<ErasureEvidence> {
     this.#partitions.single('erasures.evidence: a chain')

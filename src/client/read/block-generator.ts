@@ -75,7 +75,7 @@ export class BlockGenerator<T> implements AsyncGenerator<T, void, undefined> {
     return { done: true, value: undefined }
   }
 
-  /** Returns the next batch. After a failure the generator is at its end. */
+  /** Returns the next batch. If the source throws, this generator ends too. */
   async #nextBatch (): Promise<Batch<T> | undefined> {
     try {
       const next = await this.#batches.next()

@@ -29,9 +29,9 @@ export interface PlainBlock {
 export type BlockJson = Omit<PlainBlock, 'data'> & Readonly<Record<string, unknown>>
 
 /**
- * A verified block. `data`, `hash`, `prevHash` and `producer` alias the memory of the frame that they arrived in, which
- * stays allocated as long as the block: don't modify them, and use `toObject` for what you keep for long or post to
- * another thread. Hashes and the token are computed on first use.
+ * A verified block. `data`, `hash`, `prevHash` and `producer` alias the memory of the frame that they arrived in, so
+ * don't modify them. That memory stays allocated as long as the block is referenced, so use `toObject` for a block that
+ * you keep for a long time or post to another thread. Hashes and the token are computed on first use.
  */
 export class StreamBlock extends FrameBlock {
   readonly segment: SegmentId
@@ -83,7 +83,7 @@ export class StreamBlock extends FrameBlock {
   }
 
   /**
-   * the number of partitions that its stream had when the block was written
+   * the number of partitions that the block's stream had when the block was written
    * @internal
    */
   get partitions (): number {
@@ -286,7 +286,7 @@ export class VerifiedBatch {
     return settingsOf(this.descriptorBytes)?.partition ?? 0
   }
 
-  /** number of requested data blocks, without erased ones */
+  /** the number of data blocks in the requested range. Erased blocks only count if `withErased` is set */
   get count (): number {
     let count = 0
     for (const frame of this.frames) {
@@ -296,7 +296,7 @@ export class VerifiedBatch {
     return count
   }
 
-  /** Yields the requested data blocks in order. Skips those whose data was erased. */
+  /** Yields the data blocks of the requested range in order. Skips erased blocks, unless `withErased` is set. */
   blocks (): BatchBlocks {
     return new BatchBlocks(this)
   }

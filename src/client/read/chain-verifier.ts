@@ -98,7 +98,7 @@ export class ChainVerifier {
     return this.#descriptor
   }
 
-  /** the encoded descriptor, as it was committed */
+  /** the current segment's encoded descriptor, as it was committed */
   get descriptorBytes (): Uint8Array | undefined {
     return this.#descriptorBytes
   }
@@ -179,10 +179,10 @@ export class ChainVerifier {
   }
 
   /**
-   * Parses and verifies consecutive frames, which alias `bytes`. Returns the valid frames before an invalid one,
-   * together with the error.
+   * Parses and verifies consecutive frames, which alias `bytes`. If a frame is invalid, it returns the valid frames
+   * before it, together with the error.
    *
-   * @param parsed - the first of these frames, if they are already parsed
+   * @param parsed - the frames at the start of `bytes` that are already parsed
    */
   take (
     bytes: Uint8Array,

@@ -22,8 +22,8 @@ const NOT_FOUND_ROUNDS = 3
 type Unavailable = (failures: Failures, cause: unknown) => StreamUnavailableError
 
 /**
- * Selects the node to read a segment from. It stays with one node as long as that node serves, and then moves to the
- * next. A round ends when every node has failed once since the last progress.
+ * Selects the node to read a segment from. It stays with one node as long as that node delivers blocks, and moves to
+ * the next node when it fails. A round ends when every node has failed once since the last progress.
  */
 export class CopySelector {
   readonly #unavailable: Unavailable
@@ -58,7 +58,7 @@ export class CopySelector {
     return this.#failed.size > 0 && [...this.#failed.values()].every(err => err instanceof UnknownSegmentError)
   }
 
-  /** each node's error since the last progress */
+  /** each node's error since the read last made progress */
   get troubles (): Iterable<unknown> {
     return this.#failed.values()
   }
@@ -108,7 +108,7 @@ export class CopySelector {
     this.#rounds++
     const errors = [...this.#failed.values()]
     const final = errors.filter((err): err is Error => err instanceof Error && !isRetryable(err))
-    // A `TrimmedError` comes first, because it explains why other nodes lack the segment or have a damaged copy.
+    // A `TrimmedError` takes precedence, because it explains why other nodes lack the segment or have a damaged copy.
     const worst = final.find(err => err instanceof TrimmedError) ??
       final.find(err => err instanceof BrokenChainError) ?? final.find(err => err instanceof BlockNotFoundError) ??
       final[0]
@@ -120,8 +120,8 @@ export class CopySelector {
     const isMissing = (worst instanceof BlockNotFoundError || worst instanceof TrimmedError || isNowhere) &&
       this.#rounds >= NOT_FOUND_ROUNDS
     const isCertain = isUnanimous && !(worst instanceof StreamNotFoundError)
-    // If the worst error concerns only one node's copy, the stream is reported as unavailable instead, because the
-    // other nodes may serve it later.
+    // If the selected error (`worst`) concerns only one node's copy, the stream is reported as unavailable instead,
+    // because the other nodes may serve it later.
     const isOneCopys = (worst instanceof CorruptSegmentError && !isUnanimous) ||
       (worst instanceof StreamNotFoundError && !isNowhere)
 

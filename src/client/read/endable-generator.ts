@@ -3,8 +3,8 @@ import type { AnySignal } from '../../base/abort.js'
 
 /**
  * An async generator that `return()` ends immediately, even while a caller waits for the next value. A native generator
- * would first wait for that value, which may never arrive at the end of a followed stream. It starts with the first
- * `next()`. After it has ended, it has no listeners left on the signals that it uses.
+ * would first wait for that value, which may never arrive at the end of a followed stream. This generator starts with
+ * the first `next()`. After it has ended, it has no listeners left on the signals that it uses.
  */
 export class EndableGenerator<T> implements AsyncGenerator<T, void, undefined> {
   readonly #begin: () => AnySignal

@@ -26,9 +26,9 @@ export class ErasureCheck {
   }
 
   /**
-   * Returns how many bytes of the frames a reader may accept. Usually that is all of them. If a frame lacks data whose
-   * erasure no majority of the stream's shards confirms, the accepted bytes end before that frame, and `error` has the
-   * reason. With `trust: 'node'`, nothing is checked.
+   * Returns how many bytes of the frames a reader may accept. Usually that is all of them. If a frame lacks data, and
+   * no majority of the stream's shards confirms that this data was erased, the accepted bytes end before that frame,
+   * and `error` has the reason. With `trust: 'node'`, nothing is checked.
    */
   async accept (
     frames: Uint8Array,

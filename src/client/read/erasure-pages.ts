@@ -8,7 +8,7 @@ import type { Height, HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
 
-/** time for all pages of one node's list, in ms */
+/** time limit for reading all pages of one node's list of erasures, in ms */
 const LIST_TIMEOUT_MS = 30_000
 /** how long the client keeps asking the same shards before it checks whether the stream has a newer segment, in ms */
 const SHARDS_KEPT_MS = 60_000
@@ -39,7 +39,7 @@ export function rangesOfErasures (erasures: readonly Erasure[]): HeightRange[] {
 /**
  * Returns the erasures of all pages.
  *
- * @param pageAfter - returns the erasures that follow a height of the catalog
+ * @param pageAfter - returns the erasures whose requests come after this height in the catalog
  * @throws {ProtocolError} if a node lists more erasures than a catalog can have
  */
 export async function allErasures (pageAfter: (height: Height) => Promise<readonly Erasure[]>): Promise<Erasure[]> {

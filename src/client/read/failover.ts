@@ -16,8 +16,8 @@ import type { ReadConsistency } from './read-consistency.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
 /**
- * Once a read's time limit has passed, it stops trying further nodes as soon as this many have failed. A malicious node
- * could otherwise prolong the read by naming any number of holders.
+ * Once a read's time limit has passed, the read stops trying further nodes as soon as this many nodes have failed. A
+ * malicious node could otherwise prolong the read by naming any number of holders.
  */
 const LATE_FAILURES_MAX = 8
 
@@ -34,8 +34,8 @@ export interface WantedSegment {
 }
 
 /**
- * Selects the node that serves a read, and another one when it fails. Between rounds it pauses, looks up the segment's
- * holders, or gives up.
+ * Selects the node that serves a read, and another node when that one fails. After each round through all nodes, it
+ * pauses, looks up the segment's holders, or gives up.
  */
 export class Failover {
   /**
@@ -79,7 +79,7 @@ export class Failover {
     this.#giveUpAt = this.#context.options.clock.nowMs() + this.#patienceMs
   }
 
-  /** Records that a node has served something. */
+  /** Records that a node has delivered data for the read, which restarts the read's time limit. */
   progressed (node: string): void {
     this.#node = node
     this.#context.metadata.nodeHealth.answered(node)
@@ -99,7 +99,8 @@ export class Failover {
   }
 
   /**
-   * Makes the next request look up the holders again, because the read continues in another segment, or at the master.
+   * Makes the next request look up the nodes that hold the segment again, because the read continues in another
+   * segment, or at the master.
    */
   restart (): void {
     this.#copies.begin([])
@@ -116,8 +117,8 @@ export class Failover {
     metadata.forgetTail(stream)
     reportBadCopy(this.#context, node, err, segment)
     if (err instanceof NotKnownYetError && clock.nowMs() < this.#waitUntil) {
-      // The node is reachable and is itself waiting for the commit position, so this doesn't count against the time
-      // limit.
+      // The node is reachable and is itself waiting to learn how far the segment is committed. So this wait doesn't
+      // count against the read's time limit.
       this.#giveUpAt = clock.nowMs() + deadlineMs
     }
     if (this.#master?.peer.peerId === node && !(err instanceof UnknownSegmentError)) {

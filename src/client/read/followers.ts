@@ -11,7 +11,10 @@ import { Reader } from './reader.js'
 import type { VerifiedBatch } from './block.js'
 import type { ReaderContext, ReadPlan } from './read-plan.js'
 
-/** limit of buffered frames for one follower, in bytes, after which it continues with its own read */
+/**
+ * the maximum size of the frames that are buffered for one follower, in bytes. Beyond that, the follower continues with
+ * its own read
+ */
 const WAITING_BYTES_MAX = 4 * 1024 * 1024
 /** how long a follower stays with its own read after it has left the shared read, in ms */
 const ALONE_MS = 10_000
@@ -71,7 +74,7 @@ export class Followers {
       }
     } finally {
       // The follower's own read is ended, unless it has become the shared read. If the follower has joined another
-      // read, it doesn't wait for that ending, because the shared read's batches would pile up meanwhile.
+      // read, it doesn't wait until its own read has ended, because the shared read's batches would pile up meanwhile.
       const ended = common?.read === read ? undefined : read.end()
       if (common == null) {
         await ended
@@ -96,7 +99,7 @@ export class Followers {
   }
 }
 
-/** Returns the plan that continues after a batch. */
+/** Returns the plan for a read that continues after a batch. */
 function behind (last: VerifiedBatch, signal: AbortSignal): FollowPlan {
   return {
     from: { type: 'height', height: last.to },
@@ -147,8 +150,8 @@ class CommonRead {
   }
 
   /**
-   * Yields the batches after a given one, like a separate read. Ends when the follower has to continue alone, and at
-   * the stream's end. Also includes batches that arrive before the first `next()`.
+   * Yields the batches after `last`, as if the follower had its own read. Ends when the follower has to continue alone,
+   * and at the stream's end. Batches are buffered from the moment of this call, even before the first `next()`.
    */
   after (last: VerifiedBatch, signal: AbortSignal): CommonBatches {
     const queue = new Queue()

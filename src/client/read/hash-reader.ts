@@ -53,8 +53,8 @@ export class HashReader {
   }
 
   /**
-   * Returns the shard's frame that contains the block below `end`, once it is committed there. Each call must have a
-   * higher `end` than the call before.
+   * Returns the end and the last hash of the frame that contains the block at `end - 1`, once the shard has committed
+   * that frame. Each call must have a higher `end` than the call before.
    *
    * @param until - the height up to which later calls may ask
    * @throws the shard's error
@@ -83,7 +83,7 @@ export class HashReader {
   }
 }
 
-/** One request for the hashes of a shard's frames. It always receives the next message before that is needed. */
+/** One request for the hashes of a shard's frames. It always fetches the next message in advance. */
 class HashRead {
   aheadSinceMs: number | undefined
   readonly #clock: ReaderContext['options']['clock']
@@ -111,7 +111,8 @@ class HashRead {
   }
 
   /**
-   * Returns the frame that contains the block below `end`; undefined if this request doesn't cover that frame.
+   * Returns the end and the last hash of the frame that contains the block at `end - 1`; undefined if this request
+   * doesn't cover that frame.
    *
    * @throws {ProtocolError}
    */

@@ -70,7 +70,7 @@ export async function recoveryToSkip (
  * Returns the recovery that has cut off a token's block. A token has no height, so if the token's segment isn't in the
  * stream's chain, the client can't tell which recovery that was, and assumes the newest one.
  *
- * @param isMissing - a node has the segment, but not the block
+ * @param isMissing - true if a node has the token's segment, but not the block
  */
 async function recoveryOfToken (
   context: ReaderContext,

@@ -2,7 +2,9 @@ import { BlockNotFoundError, TooLargeError } from '../../base/errors.js'
 import { BlockKind, bytesEqual, concat, encodeProofBlock, parseToken } from '../../chain/index.js'
 import type { Frame, Height, Proof } from '../../chain/index.js'
 
-/** maximum size of a proof's blocks: proofs are created and verified in memory */
+/**
+ * the maximum total size of a proof's blocks, in bytes. It is limited because proofs are created and verified in memory
+ */
 const BLOCKS_BYTES_MAX = 32 * 1024 * 1024
 
 /** The blocks of a proof: those in `[from, to)` with their data, and those up to `until` without. */
@@ -10,7 +12,7 @@ export interface ProofRange {
   readonly from: Height
   readonly to: Height
   readonly until: Height
-  /** only the blocks of this producer have their data @default all */
+  /** the proof includes the data of only this producer's blocks @default the data of all blocks */
   readonly producer?: Uint8Array | undefined
   /** the token that the first block must have @default any */
   readonly token?: string | undefined

@@ -43,8 +43,8 @@ async function isBefore (
     case 'end':
       return false
     default:
-      // The request names its segment only by id, which doesn't show whether it comes before `kept`. Accepting a false
-      // claim does little harm: a reader that continues at `kept` loses no block.
+      // The request names its segment only by id, which doesn't show whether that segment comes before `kept`.
+      // Accepting a false claim of a trim does little harm: a reader that continues at `kept` loses no block.
       return segment !== kept.id && segment !== context.proven.lastKnown(context.stream)?.segment
   }
 }

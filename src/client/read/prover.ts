@@ -45,8 +45,8 @@ interface FoundSegment extends BoundedSegment {
 }
 
 /**
- * Creates proofs of a stream's blocks: collects the chain from the stream's id to them, and verifies the proof before
- * returning it. If a node returns invalid evidence, another node is asked.
+ * Creates proofs of a stream's blocks: collects the seals and hashes that link the stream's id to these blocks, and
+ * verifies the proof before returning it. If a node returns invalid evidence, another node is asked.
  */
 export class Prover {
   readonly #context: ReaderContext
@@ -57,7 +57,7 @@ export class Prover {
    * there was another recovery, which may have cut off the seals in `#steps`
    */
   #gaps: number | undefined
-  /** the prover of partition 0, if this prover belongs to a later partition */
+  /** the prover of partition 0, if this prover belongs to any other partition */
   #whole: Prover | undefined
   #genesisBytes: Uint8Array | undefined
 
@@ -70,7 +70,7 @@ export class Prover {
    * Proves a range of blocks. A proof covers one segment, so it ends early if the range continues in the next segment.
    *
    * A recovery may have ended the segment. If the range begins below the last receipt that the shards had signed before
-   * that, the proof also ends at that receipt. A verifier then needn't accept the recovery.
+   * the recovery, the proof ends at that receipt at the latest. A verifier then needn't accept the recovery.
    *
    * @throws {InvalidCertificateError} and other errors of `verifyProof`, if the given receipt is invalid, or if all
    * nodes return invalid receipts
@@ -128,14 +128,14 @@ export class Prover {
   }
 
   /**
-   * Returns the evidence that a later partition belongs to its stream, whose id is that of partition 0.
+   * Returns the evidence that this partition belongs to its stream. The stream's id is that of partition 0.
    *
    * Partition 0 itself needs no such evidence. None is returned either if partition 0 is locked and its shards don't
    * answer, because they may be gone permanently.
    *
    * @param certificates - the certificates that the verifier gets too. If a majority of the shards of partition 0's
    * first segment has signed them, no further signatures are needed
-   * @throws {StreamUnavailableError} if no majority of the shards of partition 0 confirms it
+   * @throws {StreamUnavailableError} if no majority of the shards of partition 0 confirms the partition
    */
   async link (certificates: readonly Certificate[], signal: AbortSignal): Promise<Pick<Proof, 'link'>> {
     const { connector, metadata, proven, router, stream } = this.#context
@@ -221,8 +221,8 @@ export class Prover {
    * Returns the segment that contains a block.
    *
    * @throws {TrimmedError} if `height` was trimmed
-   * @throws {BlockNotFoundError} if it is in the gap of a recovery
-   * @throws {StreamUnavailableError} if no node proves it
+   * @throws {BlockNotFoundError} if a recovery has skipped the block's height
+   * @throws {StreamUnavailableError} if no node proves the segment
    */
   async #segmentAt (height: Height, signal: AbortSignal, block = height, maxAgeMs = 0): Promise<FoundSegment> {
     const { proven, stream } = this.#context
@@ -249,7 +249,8 @@ export class Prover {
    * Requests a receipt that covers a height, and returns what `use` makes of it. For the open segment, the master is
    * asked first. For a sealed segment, any node that has the segment can answer.
    *
-   * @param use - gets a verified receipt, and throws `InvalidProofError` if the path that came with it is invalid
+   * @param use - gets a verified receipt, and throws `InvalidProofError` if the path of hashes that came with the
+   * receipt is invalid
    */
   async #certified<T> (
     found: FoundSegment,
@@ -340,7 +341,10 @@ export class Prover {
     return steps.flatMap(({ seals }) => seals)
   }
 
-  /** Reads the blocks from `from` to `until`, and keeps the data of those before `to`. */
+  /**
+   * Reads the blocks from `from` to `until`, and encodes them for a proof. Only the blocks before `to` include their
+   * data.
+   */
   async #blocks (
     { segment, descriptor: { shards } }: DescribedSegment,
     from: Height,

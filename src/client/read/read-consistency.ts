@@ -89,7 +89,7 @@ export class ReadConsistency {
 
   /**
    * Records that the stream is locked and has no master. Any node that has the stream's last seal has all blocks, so
-   * the read asks the `holders` nodes in turn instead.
+   * the read asks the nodes that hold the last segment in turn instead. `holders` is the number of these nodes.
    */
   onLocked (holders: number): void {
     this.#isLocked = true

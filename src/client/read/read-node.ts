@@ -8,7 +8,8 @@ import type { ReaderContext } from './read-plan.js'
 export interface NodeReadOptions {
   readonly signal: AbortSignal
   /**
-   * returns the time limit for the node's next event, in ms. The time that the caller takes for an event doesn't count
+   * returns the time limit for the node's next event, in ms. The time that the caller takes to handle an event doesn't
+   * count
    */
   readonly limitMs: () => number
 }

@@ -8,12 +8,12 @@ import type { AppendResult } from '../write/acked-frame.js'
 import type { RecordData } from '../write/block-data.js'
 import type { From, Trust } from '../validators.js'
 
-/** default limit of blocks in one poll or batch */
+/** the default for the maximum number of blocks in one poll or batch */
 const BATCH_LIMIT = 1000
 
 interface TrustOption {
   /**
-   * With `node`, the call believes a single node instead of a majority. See the option of the same name of `connect`.
+   * With `node`, the call believes a single node instead of a majority. See the option `trust` of `connect`.
    * @default the client's
    */
   readonly trust?: Trust | undefined
@@ -40,8 +40,9 @@ export interface ReadOptions extends TrustOption {
   /** maximum number of blocks; 0: unlimited @default 0 */
   readonly limit?: number | undefined
   /**
-   * true: the read includes everything acknowledged before the call, or fails; false: it returns the blocks that the
-   * contacted node has. @default like true, but without a master it returns the available blocks
+   * With `true`, the read includes everything that was acknowledged before the call, or fails. With `false`, it returns
+   * the blocks that the contacted node has.
+   * @default like `true`, but while the stream has no master, the read returns the available blocks
    */
   readonly fresh?: boolean | undefined
   /**
@@ -231,13 +232,13 @@ export const VERIFY_OPTIONS = new Options(
 /** The fields of an append's result, all optional, so that such a result can be passed to `prove`. */
 type OfAppended = { readonly [K in keyof AppendResult]?: AppendResult[K] | undefined }
 
-/** The blocks to prove: the result of an append with `proof: true`, or a position. */
+/** The blocks to prove: the result of an append with `proof: true`, or a range of heights. */
 export interface ProveOptions extends OfAppended {
   /** height of the first block */
   readonly height: Height
   /**
-   * Number of blocks of all kinds. A proof ends at the end of a segment at the latest. To prove the remaining blocks,
-   * request another proof from the height `to` of this one.
+   * The number of blocks to prove, including control blocks such as seals. A proof ends at the end of a segment at the
+   * latest. To prove the remaining blocks, request another proof from the height `to` of the returned proof.
    * @default 1
    */
   readonly count?: number | undefined

@@ -25,16 +25,19 @@ export interface ReaderContext extends Omit<ClientContext, 'calls'> {
    * context of that other stream, whose erasures apply to the companion too
    */
   readonly companionOf?: ReaderContext | undefined
-  /** most bytes that a node sends before the reader has consumed them @default the read protocol's window */
+  /**
+   * the maximum number of bytes that a node sends before the reader has consumed them
+   * @default the read protocol's window
+   */
   readonly windowBytes?: number | undefined
 }
 
-/** A read's position in one node's copy. */
+/** A read's position in one node's copy of a segment. */
 export interface NodePlace {
   readonly height: Height
   readonly segment: SegmentId
   readonly node: string
-  /** true if a recovery precedes the segment */
+  /** true if the stream has had a recovery before this segment */
   readonly isRecovered: boolean
 }
 
@@ -63,6 +66,6 @@ export interface ReadPlan {
   /** shards of the segment where the read begins, if known */
   readonly shards?: readonly Shard[]
   readonly signal?: AbortSignal
-  /** called for each node that is read from, once its position is confirmed */
+  /** called for each node that is read from, once the position at which that node begins is confirmed */
   readonly onPlace?: (place: NodePlace) => void
 }

@@ -14,8 +14,8 @@ import type { FirstBlock, SegmentEvent } from './chain-verifier.js'
  */
 const WAYS = ['place', 'end', 'place'] as const
 /**
- * how often one node may report that a segment ends before the read's position. Without a limit, a malicious node could
- * keep the read from ever beginning
+ * how many times one node may report that a segment ends before the read's position. Without a limit, a malicious node
+ * could keep the read from ever beginning
  */
 const PASSES_MAX = 3
 
@@ -47,7 +47,7 @@ export class StartPosition {
     return this.#asked
   }
 
-  /** the required properties of the first frame */
+  /** what the first block that a node sends has to match */
   get first (): FirstBlock {
     return this.#first
   }
@@ -66,10 +66,11 @@ export class StartPosition {
   }
 
   /**
-   * Handles the position at which a node announces to begin. Returns the minimum height to yield. For a read from a
-   * time in the future, the first block to yield may be higher still.
+   * Handles the position at which a node announces that its answer begins. Returns the minimum height to yield. For a
+   * read from a time in the future, the first block to yield may be higher still.
    *
-   * @throws {BrokenChainError} {@link BlockNotFoundError} {@link UnknownSegmentError} if it doesn't match the request
+   * @throws {BrokenChainError} {@link BlockNotFoundError} {@link UnknownSegmentError} if that position doesn't match
+   * the request
    */
   begin ({ segment, height, commitEnd }: SegmentEvent, { number, baseHeight, baseTimestamp }: Descriptor): Height {
     const asked = this.#asked

@@ -89,7 +89,7 @@ export class StreamReads {
     return { end, node, recoveries: recovered.map(({ recovery }) => recovery) }
   }
 
-  /** Returns the last data block below a height, also if it is erased. */
+  /** Returns the last data block below a height, even if it is erased. */
   async #lastBelow (
     end: Height,
     recoveries: readonly Recovery[],
@@ -123,7 +123,7 @@ export class StreamReads {
     }
     const last = await this.#context.proven.recoveries(this.#context, signal)
       .then(async recoveries => await this.#lastBelow(err.cut, recoveries, signal))
-      .catch(() => undefined) // The error's heights are enough for the caller to continue.
+      .catch(() => undefined) // Without the token, the caller can still continue from the heights in the error.
 
     return new LostBlocksError(err.stream, err.recovery, err.cut, err.resumeAt, last?.token)
   }
@@ -170,7 +170,7 @@ export class StreamReads {
     })
   }
 
-  /** Returns the block at a token's position, also if it is erased; undefined if there is none yet. */
+  /** Returns the block at a token's position, even if it is erased; undefined if there is none yet. */
   async blockAt (token: string, signal: AbortSignal): Promise<StreamBlock | undefined> {
     const place = await resolvePlace(this.#context.metadata, this.#context.stream, token, signal)
     const [block] = await this.collect({
@@ -186,7 +186,10 @@ export class StreamReads {
     return block
   }
 
-  /** Returns the blocks after a position, or else from `start` on. Waits up to `waitMs` for at least one. */
+  /**
+   * Returns the blocks after the token `after`, or from `start` on if there is no such token. Waits up to `waitMs` for
+   * at least one block.
+   */
   async collectAfter (
     { after, limit, fresh, waitMs }: PollPlan,
     signal: AbortSignal,
@@ -361,7 +364,7 @@ export class StreamReads {
 
   /**
    * Returns the height from which a read gets the last `count` data blocks before `before`, or before the end. If the
-   * kept segments have fewer data blocks, `missing` is the difference.
+   * kept segments have fewer data blocks, `missing` is the number of blocks that they lack.
    */
   async #heightOfLast (
     count: number,
@@ -413,8 +416,8 @@ export class StreamReads {
   }
 
   /**
-   * Collects the data blocks of a plan. A plan that waits for blocks returns as soon as it has some and has reached the
-   * tail.
+   * Collects the data blocks that a plan selects. If the plan waits for new blocks, this returns as soon as it has some
+   * blocks and has reached the tail.
    */
   async collect (plan: ReadPlan): Promise<StreamBlock[]> {
     const blocks: StreamBlock[] = []

@@ -43,7 +43,8 @@ export function toLines (bytesMax: number, options?: LineOptions): Cut {
   size.check(bytesMax, 'toLines: bytesMax')
   const { skip, onSkipped, crlf } = lineOptions.of(options)
   const end = crlf ? withoutReturn : (line: Uint8Array): Uint8Array => line
-  // An unfinished line may be one byte longer, because its last byte may be a carriage return that will be removed.
+  // An unfinished line may be one byte longer than `bytesMax`, because its last byte may be a carriage return that will
+  // be removed.
   const restMax = crlf ? bytesMax + 1 : bytesMax
 
   return async function* (source) {

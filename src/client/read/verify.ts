@@ -100,8 +100,8 @@ export async function countSurvivors (
 }
 
 /**
- * Reads a part of a stream, which verifies it like any read, and counts what it contains. From the start of a trimmed
- * stream, it also verifies every seal of the trimmed part.
+ * Verifies a range of a stream by reading it, and counts its segments, blocks and bytes. If the range begins at the
+ * start of a trimmed stream, it also verifies every seal of the trimmed part.
  *
  * @throws {BrokenChainError} if no node has a valid chain
  * @throws {InvalidCertificateError} naming the segment, if every node has an invalid certificate for its seal
@@ -137,7 +137,7 @@ export async function verifyStream (
   let isReached = last == null
 
   for await (const batch of reader.batches()) {
-    // A read by time first reports the height before its first block, so the first batch corrects the start.
+    // A read by time first reports the height before its first block, so the first batch corrects `start`.
     start = segments.size === 0 ? batch.from : start
     segments.add(batch.number)
     for (const frame of batch.frames) {
@@ -217,8 +217,8 @@ async function heightOf (context: ReaderContext, token: string, signal: AbortSig
 }
 
 /**
- * Returns the error for a read that ended before a block. If the read has reached the confirmed end of the stream, the
- * block doesn't exist. Otherwise that isn't known yet.
+ * Returns the error for a read that ended before it reached a requested block. If the read has reached the confirmed
+ * end of the stream, the block doesn't exist. Otherwise that isn't known yet.
  */
 export function notReached (reader: Reader, what: string): Error {
   return reader.isEndConfirmed

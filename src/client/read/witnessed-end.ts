@@ -6,8 +6,8 @@ import type { ReaderContext } from './read-plan.js'
 
 /**
  * Returns the highest height that a majority of the newest segment's shards has committed. If too few shards answer, it
- * returns the start of that segment. An ordinary read also has a majority confirm the end, but only the end that its
- * own node reports, even if the other shards have a higher one.
+ * returns the start of that segment. An ordinary read gives a weaker guarantee: a majority only confirms the end that
+ * the serving node reports, even if the other shards have a higher end.
  */
 export async function witnessedEnd (context: ReaderContext, signal: AbortSignal): Promise<Height> {
   const { connector, metadata, options, proven, stream } = context

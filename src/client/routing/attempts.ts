@@ -103,7 +103,8 @@ export class Attempts {
   }
 
   /**
-   * the shortest pause that the nodes have requested since the last pause, in ms; 0 unless all of these nodes are busy
+   * the shortest wait before a retry that a node has requested, in ms, among the errors since the last `pause`. It is 0
+   * unless all of these errors request a wait
    */
   get retryAfterMs (): number {
     return retryAfterOf(this.#recent)

@@ -16,12 +16,12 @@ export interface SilenceHandlers {
    * writers may be ahead in the queue
    */
   heardMs(): number
-  /** called at most once for each `start` */
+  /** called when the session counts as silent, at most once for each call of `start` */
   onSilent(why: string): void
 }
 
 interface Patience {
-  /** limit without any answer, in ms */
+  /** how long the session may give no answer at all, in ms */
   readonly limitMs: number
   readonly endsAt: number
 }
@@ -88,7 +88,7 @@ export class ResponseTimeout {
         handlers.onSilent("doesn't answer, and was replaced")
       }
     }, () => {
-      // No node knows a new master: wait until the limit.
+      // No node knows a new master: wait until the time limit.
     }).finally(() => {
       this.#isProbing = false
       this.#nextProbe?.()

@@ -3,7 +3,7 @@ import type { LookupAnswer, LookupKey, PeerAddresses, SegmentInfo } from '../../
 import type { InfoOptions } from '../options.js'
 import type { MetadataCache } from './metadata-cache.js'
 
-/** maximum number of segments in a request */
+/** maximum number of segments that one lookup request asks for */
 export const SEGMENTS_PER_LOOKUP = 512
 
 /**
@@ -11,7 +11,7 @@ export const SEGMENTS_PER_LOOKUP = 512
  * is kept, or has only the `last` newest segments.
  *
  * It combines the answers of several nodes, because a node without a shard of the newest segment may know only some
- * segments. If the key is a segment, only nodes that know that segment answer.
+ * segments. If `key` names a segment, only nodes that know that segment answer.
  */
 export async function listSegments (
   metadata: MetadataCache,
@@ -35,7 +35,7 @@ export async function listSegments (
   }
 
   // The nodes that answer may have listed nothing, because they know the newest segment only from the master's
-  // announcement. That segment alone is returned then.
+  // announcement. In that case, only the newest segment is returned.
   return list.length === 0 && last !== Infinity ? [answer.tail] : list
 }
 

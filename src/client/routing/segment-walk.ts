@@ -1,6 +1,6 @@
 /**
- * Finds the open segment from an old one, by following the segments' seals, each of which names the next segment. The
- * result is a hint like any other; readers verify what they read.
+ * Finds a stream's open segment, starting from an older segment, by following the segments' seals, each of which names
+ * the next segment. The result is only a hint, and may be false. That is safe, because readers verify what they read.
  */
 import { BlockKind, decodeSeal, hashToId, parseFrame, verifyFrame } from '../../chain/index.js'
 import { BrokenChainError, NotAllowedError, NotKnownYetError } from '../../base/errors.js'

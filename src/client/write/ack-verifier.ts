@@ -42,7 +42,7 @@ export class AckVerifier {
     const { proven, stream } = this.#context
     const { segmentNumber = 0 } = ack
     // If the blocks were repeats, the acknowledgement names the segment in which they were first written, which may be
-    // an earlier one than the node is master of.
+    // earlier than the segment that the node is master of.
     const isMastered = ({ segment, descriptor: { shards } }: DescribedSegment): boolean =>
       (segment === ack.segment || ack.isRepeat === true) && shards.some(({ peerId }) => peerId === node)
     let segment = await proven.at(this.#context, segmentNumber, signal)
@@ -61,8 +61,9 @@ export class AckVerifier {
   }
 
   /**
-   * Verifies the sender, the receipt's signatures, and that the first `count` acknowledged blocks lead to the receipt.
-   * Returns the peer ids of the shards that haven't signed. The caller checks that `lastHash` is that of its blocks.
+   * Verifies the sender of an acknowledgement, the receipt's signatures, and that the first `count` acknowledged blocks
+   * lead to the receipt. Returns the peer ids of the shards that haven't signed. The caller checks that the
+   * acknowledgement's `lastHash` matches the blocks that the caller has sent.
    *
    * @throws as {@link verifySender}; {@link BrokenChainError} if the node reports blocks as erased that aren't
    */

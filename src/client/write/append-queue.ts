@@ -53,16 +53,16 @@ import type { ReaderContext } from '../read/read-plan.js'
 import type { Sessions } from './sessions.js'
 
 export interface AppendQueueOptions {
-  /** limit for a frame's acknowledgement, in ms, after which the queue gives up */
+  /** time limit for a frame's acknowledgement, in ms, after which the queue gives up */
   readonly deadlineMs: number
-  /** limit for a session's next answer while frames wait for one, in ms */
+  /** time limit for a session's next answer while frames are unacknowledged, in ms */
   readonly answerTimeoutMs: number
   readonly backoff: BackoffOptions
   readonly clock: Clock
   /**
    * Whether the queue continues after the master has forgotten the producer.
    *
-   * - `always`: for a new producer name, whose blocks no earlier run can have written.
+   * - `always`: for a new producer name, whose blocks no earlier run of the program can have written.
    * - `afterNewBlock`: for a reused name. The queue continues only if the master has already acknowledged a block that
    *   wasn't a repeat.
    *
@@ -77,8 +77,8 @@ export interface AppendQueueOptions {
    */
   readonly mayBeNew?: boolean
   /**
-   * Lets the first frame follow the producer's last block in this partition, whatever its sequence is. A writer of
-   * several partitions needs this, because it doesn't know which of its earlier sequences each partition has.
+   * Lets the first frame follow the producer's last block in this partition, whatever that block's sequence is. A
+   * writer of several partitions needs this, because it doesn't know which of its earlier sequences each partition has.
    * @default false
    */
   readonly continues?: boolean
@@ -118,7 +118,7 @@ export interface PendingAppend {
   readonly frame: Frame
   /** the parts of the frame that are acknowledged */
   readonly parts: readonly AckedFrame[]
-  /** how often the frame was sent */
+  /** how many times the frame was sent */
   attempts: number
   /**
    * resolves with the frame's position. There are several parts if the blocks were repeats, and were first written in
@@ -139,8 +139,8 @@ interface Entry extends QueuedAppend, PendingAppend {
   /** true if an earlier request may have written the frame, because it wasn't clearly refused */
   mayBeWritten: boolean
   /**
-   * the first height of the segment to which the first request went that may have written the frame. A master that has
-   * forgotten the producer searches the stream for it from this height on
+   * Set by the first request that may have written the frame: the first height of the segment to which that request
+   * went. A master that has forgotten the producer searches the stream for the producer from this height on.
    */
   mayBeFrom?: Height
   /** true if the frame's first block is sent alone, to introduce the producer to a master that has forgotten it */
@@ -164,7 +164,7 @@ interface Link {
   readonly master: Master
   readonly session: AppendSession
   inFlight: number
-  /** the error that failed this session: no further frames are sent to it */
+  /** the error with which this session has failed. Once it is set, no further frames are sent to the session */
   trouble?: unknown
   /**
    * true if all unacknowledged frames must be sent again once nothing is in flight, because an earlier frame was only
@@ -174,8 +174,8 @@ interface Link {
   /** true if the queue has stopped waiting for this session, and ignores its further answers */
   isAbandoned: boolean
   /**
-   * resolves when the answers that wait for a verification are handled; later answers wait for this promise, which
-   * keeps them in order
+   * resolves when the acknowledgements that are still being verified have been handled. Later answers wait for this
+   * promise, which keeps them in order
    */
   verifying?: Promise<void> | undefined
 }
@@ -207,14 +207,14 @@ export class AppendQueue {
   #link: Link | undefined
   #connecting = false
   /**
-   * true once a block was acknowledged that wasn't a repeat, so that no earlier writer with this name had written it.
-   * All later blocks are then new as well
+   * true once a block was acknowledged that wasn't a repeat, which means that no earlier writer with this name had
+   * written it. All later blocks are then new as well
    */
   #hasNewBlock = false
   #last: Written | undefined
   /**
-   * `height` is that of the first block since the producer was last introduced to a master that didn't know it.
-   * `before` is the producer's last block before that
+   * `height` is that of the producer's first block since the producer was last introduced to a master that didn't know
+   * it. `before` is the producer's last block before that introduction
    */
   #introduced: { readonly height: Height, readonly before: Written } | undefined
   #failure: Error | undefined
@@ -285,8 +285,8 @@ export class AppendQueue {
   }
 
   /**
-   * Ends the queue because it is closed, even if frames are unacknowledged: each is rejected with an error that says
-   * whether it may have been written.
+   * Ends the queue because it is closed, even if frames are unacknowledged: each such frame is rejected with an error
+   * that says whether it may have been written.
    */
   close (cause?: unknown): void {
     const left = this.#entries.filter(entry => !entry.settled)
@@ -431,8 +431,8 @@ export class AppendQueue {
     const { connector, stream } = this.#context
     const { introduces, packing, ack, ackTimeoutMs, expectTail, expectKey, proof, traceparent } = entry
     const { frame, follows } = introduces ? introduction(entry.frame) : entry
-    // A node in this process writes the position into the memory that it receives. It gets a copy, so that the original
-    // stays unchanged for a retry.
+    // A master in this process writes the frame's height, time and hashes directly into the bytes that it is passed. So
+    // it gets a copy of the frame, and the original stays unchanged for a retry.
     const own = connector.isLocal(link.master.peer.peerId) ? new Frame(new Uint8Array(frame.bytes)) : frame
     if (packing != null) {
       own.codec = packing.codec
@@ -562,7 +562,9 @@ export class AppendQueue {
     this.#afterAnswer(link)
   }
 
-  /** Removes the acknowledged blocks from the entry's frame. Returns false if some remain. */
+  /**
+   * Removes the acknowledged blocks from the entry's frame. Returns false if the frame still has unacknowledged blocks.
+   */
   #place (entry: Entry, { segment, receipt: given, more = [], ...first }: AppendAck, node: string): boolean {
     // A receipt that wasn't requested isn't verified, so it is dropped.
     const receipt = entry.proof === true ? given : undefined

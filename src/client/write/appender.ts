@@ -16,7 +16,7 @@ export type CheckedAppend = ReturnType<typeof APPEND_OPTIONS.of>
 /** What an appender needs of its writer. */
 type Appending = Pick<Writer, 'failure' | 'close' | 'pendingBytes'> & { flush(): Promise<void> }
 
-/** How an appender reaches one partition, or all of a stream. */
+/** The functions with which an appender writes to one partition, or to all partitions of a stream. */
 export interface Sender<W extends Appending, O extends CheckedAppend, R> {
   /** @throws {InvalidArgumentError} naming the invalid option */
   check(options: AppendOptions | undefined): O
@@ -49,7 +49,7 @@ export function partitionSender (
         writer.takeBack()
         if (expectTail === 'empty' && await isEmpty().catch(() => false)) {
           // All blocks were trimmed, so the stream counts as empty. The master still knows the last trimmed block as
-          // its tail, so the append is repeated with that condition.
+          // its tail, so the append is repeated with that block's token as `expectTail`.
           return await sendIf(writer, data, { ...options, expectTail: err.tail })
         }
       }
@@ -78,7 +78,7 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   readonly #sender: Sender<W, O, R>
   readonly #toBytes: ToBytes
   readonly #clock: Clock
-  /** limit for one append, in ms */
+  /** time limit for one append, in ms */
   readonly #deadlineMs: number
   #writer: W | undefined
   /** settles after the last queued append with a condition. Such an append must be the only one in flight */
@@ -119,7 +119,10 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
     return unlessAborted(this.#append(this.#toBytes(data), checked), signal)
   }
 
-  /** Resolves when each append is acknowledged or rejected. When the signal aborts, all are given up. */
+  /**
+   * Resolves when all earlier appends are acknowledged or rejected. When the signal aborts, the pending appends are
+   * given up.
+   */
   async close (signal: AbortSignal): Promise<void> {
     const generation = this.#generation++
     const stop = onAbort(signal, () => {

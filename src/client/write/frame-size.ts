@@ -15,8 +15,9 @@ export const PROMPT_FRAME_BYTES = 256 * 1024
  */
 export const BACKLOG_BYTES = WINDOW_BYTES
 /**
- * the most bytes that a block takes in a frame besides its data: its length, its salt and its sequence. The sequence
- * always counts, even if the writer stores none, because a pipeline's copy of the block has one and must fit too
+ * the maximum number of bytes that a block takes in a frame besides its data: its length, its salt and its sequence.
+ * The sequence always counts, even if the writer stores none, because a pipeline's copy of the block has a sequence and
+ * must fit too
  */
 const BLOCK_OVERHEAD_BYTES = 28
 

@@ -55,7 +55,10 @@ export interface Producer {
  * writer can't be used again.
  */
 export class SequenceWriter {
-  /** the codec with which the blocks of the next frames have arrived; undefined if they weren't compressed */
+  /**
+   * the codec with which the blocks for the next frames were compressed when the caller received them; undefined if
+   * they weren't compressed
+   */
   codec: Codec | undefined
   readonly #target: WrittenPartition
   readonly #producer: Uint8Array
@@ -119,7 +122,7 @@ export class SequenceWriter {
     return this.#queue.bytes
   }
 
-  /** Writes a copy of the data, unless the target already has that sequence. @throws {TooLargeError} */
+  /** Writes a copy of the data, unless the target partition already has that sequence. @throws {TooLargeError} */
   write (data: Uint8Array, sequence: Sequence, salt?: Uint8Array): void {
     if (sequence <= this.#last) {
       return
@@ -132,8 +135,8 @@ export class SequenceWriter {
         producer: this.#producer,
         sequences: true,
         bytesMax,
-        // The largest possible limit is used here, because the stream's own limit may have grown since the target was
-        // opened. The master checks the stream's limit.
+        // The largest possible size limit is used here, because the stream's own limit may have grown since the target
+        // partition was opened. The master checks the stream's limit.
         largeBytesMax: blockBytesMax(LARGE_FRAME_BYTES_MAX),
         bytesExpected,
         clock

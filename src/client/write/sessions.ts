@@ -48,7 +48,7 @@ export class Sessions {
     return this.#sessions.get(peer.peerId) ?? this.#open(peer)
   }
 
-  /** Records an answer of a session. */
+  /** Records the time at which a session has answered. */
   heard (session: AppendSession, nowMs: number): void {
     this.#heardMs.set(session, nowMs)
   }

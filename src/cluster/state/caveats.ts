@@ -16,8 +16,8 @@ import type { CatalogState } from './catalog-state.js'
 const NODES_MIN = 3
 
 /**
- * Returns a sentence with the remedy for each condition in the catalog that lets one malicious node do more harm. The
- * sentences name no stream.
+ * Finds the conditions in the catalog that let one malicious node do more harm than usual. Returns a sentence for each,
+ * which describes the condition and its remedy. The sentences name no stream.
  */
 export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
   const { members: all, tickets } = partOf(state, members)

@@ -38,8 +38,8 @@ export const clusterLevel: CatalogModule<{ level: number }> = {
 }
 
 /**
- * Checks that this build can apply the commands of a level, and returns the level. Levels below `LEVEL_MIN` pass,
- * because a node replays the catalog from its genesis.
+ * Checks that this build can apply the commands of a level, and returns the level. Levels below `LEVEL_MIN` are
+ * accepted, because a node replays the catalog from its genesis, when the level was lower.
  *
  * @throws {UpgradeNeededError}
  */

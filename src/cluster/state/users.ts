@@ -10,7 +10,10 @@ import type { CatalogModule } from './catalog-module.js'
 
 /** maximum number of users with a password, and of users with a quota: every node keeps all of them in memory */
 export const USERS_MAX = 8192
-/** the most bytes of an encrypted password: enough for the longest salt, two keys, and what the encryption adds */
+/**
+ * the maximum size of an encrypted password, in bytes: enough for the longest salt, two keys, and what the encryption
+ * adds
+ */
 const ENCRYPTED_BYTES_MAX = 1280
 
 export interface Users {

@@ -6,7 +6,7 @@ export interface StreamPageProps {
   readonly place: StreamPlace
   readonly go: (place: Place) => void
   readonly setUtc: (isUtc: boolean) => void
-  /** requests all of a block's value */
+  /** requests a block's complete value, of which only the beginning is shown */
   readonly showAll: (token: string) => void
   readonly stopSearch: () => void
   /** verifies every block of the stream with this name */

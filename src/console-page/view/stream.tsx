@@ -50,8 +50,8 @@ export function StreamPage (props: StreamPageProps): JSX.Element {
   )
   const wholeName = entry?.parts[0]!.whole ?? name
   const kept = entry && sizeOf(entry)
-  // If it shows a single partition, the page follows that partition itself, and so knows its end sooner than the nodes
-  // report it. The blocks beyond the reported end are added to the count.
+  // If the page shows a single partition, it follows that partition itself, and so knows its end sooner than the nodes
+  // report it. The blocks beyond the reported end are added to the number of blocks that is shown.
   const { open } = whole == null && entry != null ? entry.parts[0]! : {}
   const newer = open != null && open.number === stream.segments.at(-1)!.number ? Math.max(0, stream.end - open.end) : 0
   const blocks = kept == null ? '' : counted(kept.blocks + newer, 'block')
@@ -337,7 +337,7 @@ function SettingsOf (
   )
 }
 
-/** Tells screen readers how the live tail goes on, at a pace that they can follow. */
+/** Announces the progress of the live tail to screen readers, at a pace that they can follow. */
 function Summary ({ text }: { readonly text: string }): JSX.Element {
   const said = useRef({ text, atMs: Date.now() })
   if (Date.now() - said.current.atMs >= SUMMARY_MS) {
@@ -410,8 +410,8 @@ function Verdict (
 }
 
 /**
- * The button and the progress for verifying all blocks of the stream. Otherwise the page only verifies the blocks that
- * it shows.
+ * The button and the progress for verifying all blocks of the stream. Until the button is pressed, the page only
+ * verifies the blocks that it shows.
  */
 function CheckAll (
   { check, start }: { readonly check: State['check'], readonly start: () => void }

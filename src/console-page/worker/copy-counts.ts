@@ -1,5 +1,6 @@
 /**
- * Keeps the counts of all streams' copies up to date. A count is work for the nodes, so it is only repeated as needed.
+ * Keeps the counts of all streams' copies up to date. Counting puts load on the nodes, so it is only repeated as
+ * needed.
  */
 import type { Client } from '../../api/client.js'
 import type { Clock } from '../../base/clock.js'
@@ -9,11 +10,11 @@ import type { CountedCopies } from './overview.js'
 const AFTER_CHANGE_MS = 2_000
 /** the pause between two counts while a stream lacks copies, or has an avoidable majority of them in one zone, in ms */
 const AT_RISK_MS = 5_000
-/** the pause between two counts otherwise, in ms */
+/** the pause between two counts of the copies while the cluster is unchanged and no stream is at risk, in ms */
 const CALM_MS = 60_000
 
 export class CopyCounts {
-  /** by the id of the stream */
+  /** the result of the last count of each stream's copies, by the stream's id */
   byStream: ReadonlyMap<string, CountedCopies> = new Map()
   readonly #client: Pick<Client, 'countCopies'>
   readonly #clock: Clock

@@ -6,12 +6,12 @@ import type { StreamFacts, StreamRow } from './overview.js'
 
 /** how long to wait before reading a locked or unreadable stream again, in ms */
 const AGAIN_MS = 15_000
-/** number of streams that one call reads */
+/** the maximum number of streams whose facts one call of `read` reads */
 const STREAMS_AT_ONCE = 64
 
 /**
- * Reads the facts of an open stream once per segment. That is enough, because every change of settings, trim or
- * compaction begins a new segment.
+ * Reads the facts of an open stream (its size, its settings, and whether it is locked) once per segment. That is
+ * enough, because every change of settings, trim or compaction begins a new segment.
  */
 export class FactReader {
   readonly #client: Client
@@ -22,7 +22,9 @@ export class FactReader {
     this.#client = client
   }
 
-  /** Reads the facts of those streams whose facts may have changed, but of at most `STREAMS_AT_ONCE`. */
+  /**
+   * Reads the facts of those streams whose facts may have changed. One call covers at most `STREAMS_AT_ONCE` streams.
+   */
   async read (streams: readonly StreamRow[], signal: AbortSignal): Promise<readonly StreamFacts[]> {
     const atMs = systemClock.nowMs()
     const ageOf = ({ id }: StreamRow): number => atMs - (this.#known.get(id)?.atMs ?? -AGAIN_MS)
@@ -50,8 +52,8 @@ export class FactReader {
     return {
       id,
       open,
-      // In a stream's first segment, the reported end is already its size. That saves a request, which matters with
-      // thousands of small streams.
+      // In a stream's first segment, the end that the nodes have reported already gives the stream's size. That saves a
+      // request, which matters with thousands of small streams.
       ...open?.number === 0 ? { blocks: open.end, bytes: open.bytes } : await stream.size(signal, open),
       settings: open == null || open.number === 0
         ? stream.settings

@@ -16,12 +16,15 @@ import type { StreamBlock } from '../../client/read/block.js'
  */
 const TABLE_BYTES_MAX = 32 * 1024 * 1024
 const KEYS_MAX = 200_000
-/** most keys that are sent to the page. These are the first keys in sorted order */
+/** the maximum number of keys that are sent to the page. These are the first keys in sorted order */
 const KEYS_SHOWN = 500
 /** how often the page gets an update, in ms */
 const UPDATE_MS = 1_000
 
-/** Sends the latest records of the keys that begin with a text, and again when they change, until the signal aborts. */
+/**
+ * Sends the latest record of each key that begins with `text`. It sends the records again whenever they change, until
+ * the signal aborts.
+ */
 export async function watchValues (
   stream: Stream,
   text: string,
@@ -44,7 +47,10 @@ export async function watchValues (
   }
 }
 
-/** Sends the table's values whenever they change. Resolves if the table gets too many keys, or the signal aborts. */
+/**
+ * Sends the table's values whenever they change. Resolves when the table has too many keys to list, or when the signal
+ * aborts.
+ */
 async function listValues (
   { parts }: Stream,
   prefix: Uint8Array,
@@ -81,7 +87,7 @@ async function listValues (
         return
       }
     }
-    // The changes only end if the stream is locked, so the values stay as they are.
+    // The iteration over the table's changes only ends when the stream is locked, so the values are final now.
     update()
     await systemClock.delay(Infinity, signal)
   } finally {

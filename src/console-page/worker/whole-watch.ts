@@ -1,4 +1,4 @@
-/** Reads a stream with all its partitions for the page, and merges what they show. */
+/** Reads a stream with all its partitions for the page, and merges the partitions' views into one. */
 import { AnySignal } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import { ownNameOf } from '../../chain/index.js'
@@ -10,7 +10,8 @@ import type { Search } from '../view/address.js'
 import type { WatchOptions } from './stream-watch.js'
 
 /**
- * most partitions whose blocks a page reads. Each partition needs a read that follows it, and keeps blocks in memory
+ * the maximum number of partitions whose blocks a page reads. Each partition needs a read that follows it, and keeps
+ * blocks in memory
  */
 const PARTITIONS_READ_MAX = 64
 

@@ -22,7 +22,10 @@ export interface NodeFeature {
    * any such copy is listed. The field is required, so that the author of each feature has to think about it.
    */
   readonly copies: 'none' | { left(): Promise<readonly string[]> }
-  /** returns a sentence with the remedy for each condition under which one malicious node can do more harm */
+  /**
+   * returns a sentence for each condition under which one malicious node can do more harm than usual. The sentence
+   * describes the condition and its remedy
+   */
   readonly caveats?: () => Promise<readonly string[]>
   /** provides the sealed segments of which this node has no file */
   readonly coldStorage?: ColdStorage | undefined

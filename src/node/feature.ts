@@ -4,7 +4,7 @@ import type { NodeRuntime } from './runtime.js'
 
 export type { NodeFeature } from './feature-list.js'
 
-/** The components of a node without any feature. */
+/** The components that every node has, not counting those of its features. */
 export type Core = NodeRuntime
 
 export interface Feature<T extends NodeFeature = NodeFeature> {

@@ -18,7 +18,10 @@ export interface StreamRules {
    * and may do its own work before and after.
    */
   change?<T>(owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T>
-  /** Returns what a shard may vote for without an admin's request. It must not rely on the stream's master. */
+  /**
+   * Returns the changes of a stream that a shard may vote for without an admin's request. The answer must not rely on
+   * the stream's master.
+   */
   allowance?(shard: VotingShard, changes: readonly ChangeKind[]): Promise<Allowance>
   /** Throws to refuse more partitions for a stream, before any is created. */
   checkGrowth?(stream: StreamId): Promise<void>

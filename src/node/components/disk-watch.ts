@@ -5,7 +5,7 @@ import type { ReplicateHub } from '../../protocols/replicate/hub.js'
 import type { Storage } from '../../storage/segment-store.js'
 
 const CHECK_EVERY_MS = 5_000
-/** how long the disk may finish neither a check nor a sync, in ms */
+/** the disk counts as hung if it finishes neither the check of the data directory nor any sync for this long, in ms */
 const HUNG_MS = 10_000
 /**
  * `HUNG_MS` is counted in timer steps of this length, in ms, so that a stall of the process counts as only one step.

@@ -36,13 +36,13 @@ import type { LocalReaders } from './local-frames.js'
 /** A search for a producer gives up once it has checked this many evicted producers. */
 export const RECALLED_MAX = 262_144
 /**
- * The memory for cached ranges, in bytes, which is enough for two million producers. A range that was dropped is read
- * again when it is needed.
+ * The memory for the cached ranges of evicted producers, in bytes, which is enough for two million producers. A range
+ * that was dropped is read again when it is needed.
  */
 const CACHE_BYTES_MAX = 64 * 1024 * 1024
 /** the bytes that a range takes in the cache besides its producers */
 const RANGE_BYTES = 512
-/** most ranges of evicted producers that are read from streams concurrently */
+/** the maximum number of ranges of evicted producers that are read from streams concurrently */
 const READS_MAX = 2
 /** how long a producer should wait before it repeats an append for which a search is running, in ms */
 const BUSY_MS = 100
@@ -63,7 +63,10 @@ export type Reach = { readonly from: Height } | { readonly since: Timestamp }
  */
 export interface Recalled {
   readonly last?: LastBlock
-  /** The producer may have written before this time. That part of the stream is trimmed, or beyond `RECALLED_MAX`. */
+  /**
+   * If set, the producer may have written before this time. That part of the stream wasn't searched, because it is
+   * trimmed, or because the search had already checked `RECALLED_MAX` producers.
+   */
   readonly unknownUntil?: Timestamp
 }
 
@@ -83,7 +86,7 @@ interface ProducerRange {
 
 /** Tells a producer to repeat its append, because the node first has to read earlier parts of the stream. */
 export class SearchingError extends BusyError {
-  /** @param ended - resolves when asking again is worthwhile */
+  /** @param ended - resolves when the search has ended, so that the append can be repeated */
   constructor (stream: StreamId, readonly ended: Promise<void>) {
     super(`The master of ${stream} is still looking for the earlier blocks of this producer`, BUSY_MS)
   }
@@ -116,7 +119,7 @@ export class EvictedProducers {
   /**
    * Returns the last block of a producer, as of the end of the owner's log.
    *
-   * @throws {SearchingError} if ranges have to be read first
+   * @throws {SearchingError} if ranges of evicted producers have to be read first
    */
   recall (owner: SegmentOwner, producer: Uint8Array, reach: Reach): Recalled {
     const last = owner.lastBlockOf(producer)
@@ -197,8 +200,8 @@ export class EvictedProducers {
   }
 
   /**
-   * Reads the ranges that `#walk` finds missing. It ends early if the cache drops one of these ranges again, because it
-   * would otherwise never finish.
+   * Reads the ranges that `#walk` finds missing. It ends early if the cache drops one of these ranges again, because
+   * the search would otherwise never finish.
    */
   async #search (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Promise<void> {
     const { log } = this.#options
@@ -221,7 +224,8 @@ export class EvictedProducers {
 
   /**
    * Reads the range that ends at a height. Its producers come from the table at the end of that height's segment. If
-   * that table had already evicted some of the segment's producers, they come from the segment's frames.
+   * that table had already evicted some of the segment's producers, the range's producers come from the segment's
+   * frames instead.
    */
   async #read (stream: StreamId, to: Height): Promise<ProducerRange> {
     const { segments, sealHistory } = this.#options

@@ -1,9 +1,9 @@
 /**
- * Lets a node's large frames take turns, across all its streams, and hashes each in another thread.
+ * Lets a node's large frames take turns, across all its streams, and hashes each of these frames in another thread.
  *
  * A large frame keeps three nodes busy for tens of milliseconds. So on an overloaded node, the next large frame waits
- * until the previous frame is acknowledged, and then for as long again. That leaves at least half of the time to other
- * appends.
+ * until the previous frame is acknowledged, and then once more for as long as that frame has taken. That leaves at
+ * least half of the time to other appends.
  */
 import { hashAhead } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
@@ -46,8 +46,8 @@ export class LargeTurns {
       await hashAhead(frame).catch(() => {/* the shard then hashes the frame itself */})
     })
     this.#waiting.set(stream, begun)
-    // The entry is deleted one microtask after the waiting appends have continued. Otherwise a new append could find no
-    // entry, and overtake them.
+    // The stream's entry in `#waiting` is deleted one microtask after the waiting appends have continued. Otherwise a
+    // new append could find no entry, and overtake them.
     void begun.then().then(() => this.#waiting.get(stream) === begun && this.#waiting.delete(stream))
     this.#free = begun.then(async () => {
       if (!this.#pressure.isOverloaded) {

@@ -25,7 +25,7 @@ export interface LocalFramesOptions {
   readonly from: Height
   /** @default the read follows the stream until it is locked */
   readonly until?: Height
-  /** the peer whose permissions and read quota apply @default the node reads for itself */
+  /** the peer whose permissions and read quota apply @default none: the node reads on its own behalf */
   readonly reader?: { readonly peer: string, readonly rates: Pick<Rates, 'count' | 'over'> }
   /**
    * whether data from this node's disk is yielded as it is stored, in the field `stored`. That avoids creating an
@@ -56,8 +56,9 @@ export interface FramesPart {
 }
 
 /**
- * Yields frames from this node's own disk. They were verified when they were stored, so only their links are checked.
- * Segments that are missing or damaged here are read from other nodes.
+ * Yields frames from this node's own disk. They were verified when they were stored, so this only checks that each
+ * frame continues the hash chain of the frame before it. Segments that are missing or damaged here are read from other
+ * nodes.
  */
 export async function* localFrames (
   { client, services: { read } }: LocalReaders,
@@ -129,7 +130,10 @@ export async function* localFrames (
   }
 }
 
-/** Returns the height of the next block, which is beyond a gap if the frame is the seal of a recovery. */
+/**
+ * Returns the height of the block that follows a frame. After the seal of a recovery, that height is beyond the heights
+ * that the recovery has skipped.
+ */
 export function heightAfter (frame: Frame): Height {
   return frame.kind === BlockKind.seal
     ? decodeSealFrame(frame).successor?.baseHeight ?? frame.end

@@ -18,9 +18,11 @@ export class TailWait {
   readonly #segment: SegmentId
   readonly #isFresh: boolean
   readonly #deadlineMs: number
-  /** when the reader must be notified again that there are no more blocks; undefined before the first time */
+  /** when the reader must be notified again that there are no more blocks; undefined until it was first notified */
   #sendTailAtMs: number | undefined
-  /** set while this shard doesn't know the end: when the read gives up */
+  /**
+   * the time at which the read gives up. It is only set while this shard doesn't know how far the segment is committed
+   */
   #unknownUntilMs: number | undefined
 
   constructor (clock: Clock, segment: SegmentId, { fresh, waitMs }: ReadRequest) {
@@ -40,7 +42,8 @@ export class TailWait {
   /**
    * Returns the event to send now, or else how long to wait for a change, in ms.
    *
-   * @throws {NotKnownYetError} if the time is over, and this shard still doesn't know whether more blocks are committed
+   * @throws {NotKnownYetError} if the time to wait has run out, and this shard still doesn't know whether more blocks
+   * are committed
    */
   next ({ commitEnd, endKnown, current }: Readable): ReadEvent | number {
     const nowMs = this.#clock.nowMs()

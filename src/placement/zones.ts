@@ -28,8 +28,8 @@ export function inEmptiestZones<N extends Zoned> (candidates: readonly N[], chos
 }
 
 /**
- * Sorts nodes so that the zones take turns, and keeps the order otherwise. The first five nodes of three zones are
- * therefore spread 2 + 2 + 1.
+ * Sorts nodes so that the zones take turns, and keeps the order otherwise. With three zones, the first five nodes of
+ * the result are therefore spread 2 + 2 + 1.
  *
  * @param chosen - the nodes that already have a shard
  */

@@ -8,7 +8,10 @@ import type { DescribedSegment, Signer, StreamId, VerifySignature } from '../../
 import type { SettingsChange } from './field-types.js'
 
 const DOMAIN = fromText('catenary/request/1')
-/** most bytes of a signed request. The request is stored in a seal, for which a segment reserves only limited space */
+/**
+ * the maximum size of a signed request, in bytes. The request is stored in a seal, for which a segment reserves only
+ * limited space
+ */
 const SIGNED_BYTES_MAX = 512
 
 /**

@@ -12,13 +12,13 @@ import type { Channel, Pieces } from '../wire/channel.js'
 
 export const MESSAGE_PART_BYTES = 256 * 1024
 /**
- * most bytes of large messages' parts that are in flight. This limits how long any other message on the link has to
- * wait behind them
+ * the maximum total size of the parts of large messages that are in flight, in bytes. This limits how long any other
+ * message on the link has to wait behind them
  */
 export const PARTS_WINDOW_BYTES = 1024 * 1024
 /**
- * most bytes that wait to be sent. Further messages are dropped, which the replication core treats like a loss on the
- * network
+ * the maximum number of bytes that wait to be sent. Further messages are dropped, which the replication core treats
+ * like a loss on the network
  */
 const QUEUE_BYTES_MAX = 128 * 1024 * 1024
 const PART_FIELD = 18
@@ -36,12 +36,12 @@ export class LargeMessages {
   readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
   readonly #queue: Uint8Array[] = []
   #queuedBytes = 0
-  /** all bytes that were ever queued. `#grantedBytes` is how many of them the other side has handled */
+  /** the number of bytes that were ever queued. `#grantedBytes` is how many of them the other side has handled */
   #totalBytes = 0
   #grantedBytes = 0
   /**
-   * for each segment with a message in flight: the value of `#totalBytes` after its last message. The message is
-   * delivered once `#grantedBytes` reaches that value
+   * for each segment with a message in flight: the value of `#totalBytes` after that segment's last message was queued.
+   * The message is delivered once `#grantedBytes` reaches that value
    */
   readonly #ends = new Map<SegmentId, number>()
   #receiving = Promise.resolve()

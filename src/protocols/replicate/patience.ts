@@ -5,7 +5,10 @@
  * (docs/decisions/0069-slow-is-not-dead.md).
  */
 
-/** longest gap between two messages that isn't late, in ms: a quarter of the shortest election timeout */
+/**
+ * the longest time between two messages for which the second message doesn't count as late, in ms. It is a quarter of
+ * the shortest election timeout
+ */
 const USUAL_GAP_MS = 150
 /** the upper limit of the expected gap between two messages, in ms, however late a node is */
 const GAP_MS_MAX = 2_500
@@ -26,8 +29,8 @@ const FEW_SHARDS = 1_000
 /** by how much each shard beyond `FEW_SHARDS` lengthens the expected gap, in ms */
 const GAP_MS_PER_SHARD = 0.5
 /**
- * The least gap that an overloaded node expects, in ms. The other nodes probably have the same load, and may stall
- * without warning.
+ * The shortest gap between two messages that an overloaded node expects, in ms. The other nodes probably have the same
+ * load, and may stall without warning.
  */
 const OVERLOADED_GAP_MS = 1_000
 
@@ -42,7 +45,7 @@ export class Patience {
     return GAPS_TOLERATED * (this.#gapMs - USUAL_GAP_MS)
   }
 
-  /** Records the time between two messages. */
+  /** Records the time between two consecutive messages from the other node. */
   observe (gapMs: number): void {
     this.#gapMs = Math.max(this.#gapMs, Math.min(gapMs, GROWTH_MAX * this.#gapMs, GAP_MS_MAX))
   }

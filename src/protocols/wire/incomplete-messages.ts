@@ -1,6 +1,6 @@
 import { BusyError } from '../../base/errors.js'
 
-/** most bytes that the messages which are still arriving may take, for all clients together */
+/** the maximum number of bytes that the messages which are still arriving may take, for all clients together */
 export const INCOMPLETE_BYTES_MAX = 512 * 1024 * 1024
 
 interface Sender {

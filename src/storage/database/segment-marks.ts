@@ -82,7 +82,10 @@ export class SegmentMarks {
     this.#decided.delete(segment)
   }
 
-  /** Ends the writes at intervals, and ignores all later heights. Call `flush` for the heights that still wait. */
+  /**
+   * Stops the periodic writes to the database, and ignores all heights that are reported later. Call `flush` to write
+   * the heights that are still pending.
+   */
   stop (): void {
     this.#isStopped = true
     this.#stopTimer?.()

@@ -55,8 +55,8 @@ const PART_ROW_BYTES = 24
 /** the offset after the length field, which is the same in a pack and in a frame */
 const LENGTH_END = 12
 /**
- * At most this many of the hash tree's lowest rows aren't stored. The stored rows then take a quarter of a byte per
- * block.
+ * The maximum number of the hash tree's lowest rows that are left out of the file. The stored rows then take a quarter
+ * of a byte per block.
  */
 const OMITTED_ROWS_MAX = 4
 
@@ -249,8 +249,8 @@ export function lowestRowOf (parts: readonly Part[]): number {
 }
 
 /**
- * Writes the ending after the parts, and syncs the file. `index` must describe the frames in these parts. Returns the
- * file's size in bytes.
+ * Writes the file's ending (token table, hash tree and directory) after the parts, and syncs the file. `index` must
+ * describe the frames in these parts. Returns the file's size in bytes.
  */
 export async function writeEnding (
   file: DiskFile,
@@ -330,7 +330,8 @@ export async function rebuildEnding (
 }
 
 /**
- * Reads the directory of a file with this size. Returns undefined if it is damaged, or not that of this segment.
+ * Reads the directory of a file with this size. Returns undefined if the directory is damaged, or doesn't belong to
+ * this segment.
  *
  * @param read - returns the available part of the bytes `[from, to)`
  */

@@ -69,7 +69,7 @@ export class PackedSegment {
 
   /**
    * Opens a packed file: checks its header, its directory and its seal, and rebuilds its ending if that is damaged. The
-   * scrubber checks the rest.
+   * rest of the file is checked later, by the scrubber.
    *
    * @param known - where the segment was sealed; if that isn't known, the whole file is verified
    * @throws {CorruptSegmentError | StorageError}
@@ -153,7 +153,7 @@ export class PackedSegment {
     }
   }
 
-  /** Like `SegmentStore.read`. It returns one piece for each part. */
+  /** Like `SegmentStore.read`. It returns one array of bytes for each part of the file that it reads from. */
   read (from: Height, to: Height, maxBytes: number): Uint8Array[] {
     const pieces: Uint8Array[] = []
     for (let next = from, total = 0; next < this.place.end;) {
@@ -208,8 +208,8 @@ export class PackedSegment {
     const count = leavesBelow(receipt.end, baseHeight)
     const row = lowestRowOf(this.#parts)
     const tree = new PartialTree()
-    // The lowest rows of the tree aren't stored. The path only needs them in two places: around its own leaf, and at
-    // the end of the receipt's tree.
+    // The lowest rows of the tree aren't stored. The path of hashes only needs them in two places: around the leaf at
+    // which the path begins, and at the end of the receipt's tree.
     for (const from of new Set(row === 0 ? [] : [index, count].map(leaf => leaf - leaf % 2 ** row))) {
       tree.addLeaves(from, await this.#leaves(from, Math.min(count, from + 2 ** row)))
     }
@@ -410,7 +410,7 @@ export function readParts (
   return readExtents(disk, path, wanted).then(all => all.map(({ bytes }) => partOf(bytes)))
 }
 
-/** Reads adjacent extents, and checks them. */
+/** Reads adjacent extents, and verifies their checksums. */
 async function readExtents (
   disk: Disk,
   path: string,

@@ -2,9 +2,10 @@
  * The token table finds a block by its hash, in a packed segment or in an object of the archive
  * (`docs/reference/formats.md`). It takes about 3 bytes per block.
  *
- * The file is divided into chunks, and the table only tells which chunks may have a block. The first bits of a block's
- * hash select a page, and a bucket in that page. The block's entry in the bucket has the next 12 bits of the hash, and
- * the number of its chunk. So a reader loads one page, and then searches the chunks that it names.
+ * The segment's file is divided into chunks, and the table only tells which chunks may contain a given block. The first
+ * bits of a block's hash select a page, and a bucket in that page. The block's entry in the bucket has the next 12 bits
+ * of the hash, and the number of its chunk. So a reader loads one page, and then searches the chunks that the matching
+ * entries name.
  */
 import { nextTurn } from '../../base/clock.js'
 import { allocate, bytesEqual, PREFIX_WORDS } from '../../chain/index.js'
@@ -27,7 +28,7 @@ const PAGE_HEADER_BYTES = 4 * BUCKETS
 /** While a table is built, other work gets a turn after this many entries, which take a few milliseconds. */
 const ENTRIES_PER_TURN = 2 ** 18
 
-/** The first word of each block's hash, and the number of its chunk. */
+/** For each block, the first 32 bits of its hash, and the number of the chunk that contains the block. */
 interface Entries {
   readonly words: Uint32Array
   readonly chunks: Uint16Array
@@ -98,7 +99,7 @@ function newEntries (count: number): Entries {
   return { words: new Uint32Array(count), chunks: new Uint16Array(count) }
 }
 
-/** Writes the entries `[from, to)` to the next free place of their bucket. */
+/** Writes the entries `[from, to)` into `table`, each at the next free offset of its bucket. */
 function distribute (
   { words, chunks }: Entries,
   table: Uint8Array,
@@ -116,12 +117,12 @@ function distribute (
   }
 }
 
-/** Returns the number of pages in the table of this many blocks, which is a power of two. */
+/** Returns the number of pages in the token table for this many blocks. The result is a power of two. */
 export function tokenPagesOf (blocks: number): number {
   return 2 ** (32 - Math.clz32(Math.max(1, Math.ceil(blocks / PAGE_ENTRIES)) - 1))
 }
 
-/** Returns the size in bytes of the table of this many blocks. */
+/** Returns the size in bytes of the token table for this many blocks. */
 export function tokenTableBytes (blocks: number): number {
   return tokenPagesOf(blocks) * PAGE_HEADER_BYTES + blocks * ENTRY_BYTES
 }
@@ -139,7 +140,7 @@ function wordOf (hash: Uint8Array): number {
   return new DataView(hash.buffer, hash.byteOffset, hash.length).getUint32(0)
 }
 
-/** Returns the number of the page for a hash, in the table of this many blocks. */
+/** Returns the number of the page that a hash belongs to, in the token table for this many blocks. */
 export function tokenPageWith (hash: Uint8Array, blocks: number): number {
   return wordOf(hash) >>> bucketShiftOf(blocks) >>> BUCKET_BITS
 }

@@ -1,7 +1,6 @@
 /**
- * Detects connections on which nothing arrives. It replaces libp2p's limits for the duration of a handshake or a ping.
- * Those limits also close the connections of peers that are only slow, and all connections of a process that is slow
- * itself.
+ * Detects connections on which nothing arrives. It replaces libp2p's time limits for a handshake and for a ping. Those
+ * limits also close the connections of peers that are only slow, and all connections of a process that is slow itself.
  */
 import { DeadlineError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'

@@ -1,6 +1,6 @@
 /**
- * Lets a yamux stream report the bytes of a frame while that is still arriving. Yamux delivers whole frames only, and a
- * frame can be as large as the stream's window, so on a slow link a stream would seem silent for seconds
+ * Lets a yamux stream report the bytes of a frame while the frame is still arriving. Yamux delivers whole frames only,
+ * and a frame can be as large as the stream's window, so on a slow link a stream would seem silent for seconds
  * (findings/yamux-ignores-message-size.sh).
  */
 import { DISCARDED_EVENT, PROGRESS_EVENT } from '../../protocols/wire/channel.js'
@@ -8,7 +8,7 @@ import { withPrivateMembers } from './private-members.js'
 import type { StreamMuxer } from '@libp2p/interface'
 import type { Uint8ArrayList } from 'uint8arraylist'
 
-/** Progress is reported in steps of at least so many bytes. */
+/** Progress is reported in steps of at least this many bytes. */
 const STEP_BYTES = 32 * 1024
 /** the offset of the stream's id in the header of a frame */
 const STREAM_ID_AT = 4

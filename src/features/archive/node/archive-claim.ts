@@ -21,7 +21,10 @@ const LISTED_FOR_MS = 10_000
  * hours
  */
 const RULES_FOR_MS = 10 * 60_000
-/** The maximum number of claims that are listed. A cluster only has one or two, so a longer list is of other files. */
+/**
+ * The maximum number of objects that are listed under `claims/`. A cluster has only one or two claims, so a longer
+ * listing must include files that aren't claims.
+ */
 const LISTED_MAX = 256
 /** how long `keepsVersions` waits for the store, in ms. It is short, because a status request waits for the result */
 const VERSIONS_TIMEOUT_MS = 1_000
@@ -55,8 +58,8 @@ export class ArchiveClaim {
     const { catalog, catalogStream, clock, log } = this.#runtime
     const atMs = clock.nowMs()
     const ids = await this.#list(signal)
-    // The catalog is read after the listing. A claim enters the catalog before the store, so the catalog then knows
-    // every listed claim that is this cluster's.
+    // The catalog is read after the claims in the store were listed. A claim is recorded in the catalog before it is
+    // written to the store, so the catalog then knows every listed claim that belongs to this cluster.
     await unlessAborted(catalogStream.catchUp(), signal)
     const unknown = ids.find(id => !catalog.archive.claims.includes(id))
     let problem: string | undefined
@@ -108,9 +111,9 @@ export class ArchiveClaim {
   }
 
   /**
-   * Returns true if the store keeps earlier versions, so that nodes can't destroy objects permanently. As a test, it
-   * looks for an earlier version under `claims/`, where nodes have deleted objects before. If the store doesn't answer
-   * promptly, the result is true.
+   * Returns true if the store keeps earlier versions of overwritten and deleted objects, so that nodes can't destroy
+   * objects permanently. As a test, it looks for an earlier version under `claims/`, where nodes have deleted objects
+   * before. If the store doesn't answer promptly, the result is true.
    */
   async keepsVersions (signal: AbortSignal): Promise<boolean> {
     const { clock } = this.#runtime
@@ -132,10 +135,11 @@ export class ArchiveClaim {
   }
 
   /**
-   * Prepares the location, and claims it. Returns the claim's id.
+   * Prepares the bucket or directory as an archive, and claims it for this cluster. Returns the claim's id.
    *
-   * @param takeOver - replace unknown claims, and accept a location that lacks the archive
-   * @throws {InvalidArgumentError} if the location contains something else, or must be taken over
+   * @param takeOver - if true, claims that the catalog doesn't know are replaced, and the location is accepted even if
+   *   it lacks the archive to which the cluster has already moved segments
+   * @throws {InvalidArgumentError} if the location contains something else, or needs `takeOver` and that is false
    */
   async take (takeOver: boolean, signal: AbortSignal): Promise<string> {
     const { cluster, catalog, clock } = this.#runtime
@@ -173,8 +177,9 @@ export class ArchiveClaim {
       return
     }
     if (ids.length > 1 || ids[0] !== claims.at(-1)) {
-      // A renewal was interrupted, so it is finished with the same id. The catalog only keeps the last few ids, so new
-      // ids for each failed attempt would push out the claim that the store still has.
+      // A renewal of the claim was interrupted, so it is finished with the same claim id. The catalog only keeps the
+      // last few ids. If each failed attempt used a new id, the catalog would soon forget the claim that the store
+      // still has.
       await this.#replace(ids, claims.at(-1)!, signal)
     } else if (Math.abs(clock.nowMicros() - claimedAt) >= RENEW_EVERY_MS * 1000) {
       await this.#replace(ids, clock.randomHex(16), signal)

@@ -29,7 +29,8 @@ const STREAMS_MAX = 4
  */
 const RETRY = { firstMs: 500, maxMs: 60 * 60_000 }
 /**
- * the maximum pause between attempts while the store fails, or this node waits for another to rewrite an object, in ms
+ * The maximum pause between two attempts to erase, in ms, in two cases: while the store is failing, and while this node
+ * waits for another node to rewrite an object.
  */
 const WAIT_MAX_MS = 15_000
 /** the maximum number of a stream's objects that are reported as still having erased data */
@@ -45,7 +46,10 @@ interface Check {
   left: readonly string[]
   /** the keys of the objects that a recovery has cut off, in all partitions of the stream */
   cutOff?: readonly string[]
-  /** when the check began, or last found a segment without erased data while it was another node's turn */
+  /**
+   * When the check began, or when it last made progress. Progress means finding another segment whose objects lack the
+   * erased data, while it is another node's turn to rewrite them.
+   */
   progressMs: number
   /** true if erased data remained after the last attempt, although this node has done all that it can */
   isStuck?: boolean
@@ -59,16 +63,16 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
   readonly #sweeper: Pick<ArchiveSweeper, 'removeAbandoned'>
   readonly #cutOff: CutOffObjects
   /**
-   * for each stream: the value of `#stateOf` when this node last made sure that the archive has its statement of
-   * erasures
+   * for each stream: the value of `#stateOf` when this node last made sure that the archive has this node's signed
+   * statement of the stream's erasures
    */
   readonly #stated = new Map<StreamId, string>()
   /** for each stream: the height in the catalog below which this node has checked all erasures */
   readonly #checkedTo = new Map<StreamId, Height>()
   readonly #checks = new Map<StreamId, Check>()
   /**
-   * No stream is checked before this time, because the store may still complete an upload from before this node's
-   * restart.
+   * No stream's objects are checked for erased data before this time, because the store may still complete an upload
+   * from before this node's restart.
    */
   #quietUntilMs: number
 
@@ -118,7 +122,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     })
   }
 
-  /** Begins the unfinished checks again, because objects were discarded. */
+  /** Restarts the unfinished checks for erased data. Call this after cut-off objects were deleted. */
   recheck (): void {
     this.#checks.clear()
     this.wake()
@@ -170,7 +174,10 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     return this.#checks.get(stream)?.isStuck === true ? undefined : WAIT_MAX_MS
   }
 
-  /** Returns the streams with erasures that this node has yet to check, and the height at which the last became due. */
+  /**
+   * Returns each stream with erasures that this node has yet to check, together with the height in the catalog at which
+   * the stream's last erasure became due.
+   */
   async #unchecked (): Promise<Array<[StreamId, Height]>> {
     const { catalog, segments, storage } = this.#runtime
     if (catalog.archive.claims.length === 0) {
@@ -180,8 +187,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     // The map is copied, because it may change during the loop.
     const lastDues = [...catalog.lastDue]
     for (const [stream, lastDue] of lastDues) {
-      // A node also checks a stream of which it only has another partition, if that partition was recovered. Only the
-      // nodes of that partition know which of its objects are cut off.
+      // A node checks a stream if it stores that stream. It also checks a stream if it only stores another partition of
+      // it, and that partition was recovered. The reason is that only the nodes of the recovered partition know which
+      // of that partition's objects are cut off.
       const isKnown = segments.has(stream) ||
         catalog.partitionsOf(stream).some(other => this.#isRecoveredHere(other.stream))
       if (catalog.isPurged(stream) || (isKnown && kindOf(catalog.nameOf(stream) ?? '').isArchived)) {
@@ -294,7 +302,7 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
     const { others } = await listSegment(this.#store, segment.stream, segment.number, { signal: this.signal })
     await this.#sweeper.removeAbandoned(others)
     await this.#objects.settle(segment, true).catch((err: unknown) => {
-      // A damaged object has been reported already, and must not keep the other segments from being erased.
+      // If the object is damaged, `settle` has already reported that. The erasure continues with the other segments.
       if (!(err instanceof ArchiveDamagedError)) {
         throw err
       }
@@ -321,8 +329,9 @@ export class ArchiveEraser extends KeyedJob<StreamId> {
         }
       }
     }
-    // Earlier versions can't be read. But erasures only accumulate, so a version with the same number of erased blocks
-    // (its form) as a clean object lacks the same data.
+    // The earlier versions of objects, which a bucket may keep, can't be read. But erasures only accumulate. So if a
+    // version has as many erased blocks (the same `form`) as an object that is known to lack the erased data, the
+    // version lacks that data too.
     const isClean = (object: SegmentObject): boolean =>
       clean.includes(object) ||
       (object.version != null && own.includes(object) && clean.some(({ form }) => form === object.form))

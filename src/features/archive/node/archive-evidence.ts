@@ -1,4 +1,7 @@
-/** Uploads what an auditor needs besides segments: the links of partitions, and this node's erasure statements. */
+/**
+ * Uploads what an auditor needs besides segments: the proofs that tie each partition to its stream (links), and this
+ * node's signed statements of erasures.
+ */
 import { evidenceKeyOf, listEvidence } from '../store/layout.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveDamagedError, StreamUnavailableError } from '../../../base/errors.js'
@@ -15,7 +18,10 @@ import type { StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 
-/** how long the upload of a segment waits for its partition's link, in ms */
+/**
+ * How long the upload of a segment waits for the upload of its partition's link, in ms. The link proves which stream
+ * the partition belongs to.
+ */
 const LINK_TIMEOUT_MS = 5_000
 
 export class ArchiveEvidence {
@@ -76,7 +82,7 @@ export class ArchiveEvidence {
     const statement = { ...await readErasureStatement(signed, {}, verify), signed }
     const erasures = catalog.erasuresOf(stream).filter(({ due }) => due != null && due < statement.asOf)
       .map(erasure => ({ ...erasure, ranges: erasure.runs }))
-    // The file needs no seals, because its readers take them from the archive.
+    // The file needs no seals, because its readers take the seals from the archive.
     const file = encodeErasureFile([{ genesisBytes, seals: [], erasures, statements: [statement] }])
     await this.#put(evidenceKeyOf(stream, 'erasures', label, clock), file, signal)
     for (const { key } of own) {

@@ -56,8 +56,8 @@ export class ArchiveRoller extends KeyedJob<SegmentOwner> {
 }
 
 /**
- * Seals a master's open segment unless it is empty. Returns the number of the first segment that has no acknowledged
- * blocks.
+ * Seals a master's open segment unless it is empty. Returns a segment number such that all blocks that were
+ * acknowledged so far are in segments with lower numbers.
  */
 export async function sealForArchive (owner: SegmentOwner): Promise<number> {
   const { baseHeight, number } = owner.descriptor

@@ -1,6 +1,7 @@
 /**
- * Deletes the objects that are no longer needed, and finds missing ones. The holders of a stream's newest segment take
- * turns, and the catalog's master renews the claim and deletes purged streams.
+ * Deletes the archive's objects that are no longer needed, and finds missing ones. Doing that for one stream is called
+ * a sweep. The nodes that store a stream's newest segment take turns to sweep the stream. The catalog's master also
+ * renews the cluster's claim on the archive, and deletes the objects of purged streams.
  */
 import { isEvidence, listSegment, listStream, sealNameOf } from '../store/layout.js'
 import { isTemporary } from '../store/object-store.js'
@@ -21,8 +22,8 @@ import type { SegmentObjects } from './segment-objects.js'
 const LOOK_EVERY_MS = 5_000
 const SWEEP_EVERY_MS = 24 * 60 * 60_000
 /**
- * interval between checks that the store still belongs to this cluster, so that an idle node notices a change too, in
- * ms
+ * The interval between checks that the store still belongs to this cluster, in ms. With these checks, even an idle node
+ * notices when another cluster has taken the store over.
  */
 const CLAIM_EVERY_MS = 60_000
 /** age at which a temporary file no longer belongs to an upload in progress, in ms */
@@ -40,7 +41,7 @@ const PAGE_SEALS = 256
 
 /** The result of listing a stream's objects. */
 export interface Inspection {
-  /** the objects of the sealed segments in the stream's chain, by their numbers */
+  /** the objects of the sealed segments in the stream's chain, by segment number */
   readonly own: ReadonlyMap<number, readonly SegmentObject[]>
   readonly others: readonly ListedObject[]
 }
@@ -48,7 +49,8 @@ export interface Inspection {
 /** What this node knows of a stream's objects. */
 interface Swept {
   /**
-   * the number of the last sweep period (by default a day) in which this node has checked if it should sweep the stream
+   * The number of the last sweep period in which this node has checked whether it is its turn to sweep the stream. By
+   * default, a period is one day.
    */
   period: number
   /**
@@ -93,8 +95,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
   }
 
   /**
-   * Returns what this node's last listing of a stream has found: the numbers of uploaded segments, of objects from
-   * another history, and of objects with unknown names.
+   * Returns three counts from this node's last listing of a stream's objects: how many segments are uploaded, how many
+   * objects are from another history, and how many objects have unknown names.
    */
   countsOf (stream: StreamId): Readonly<Pick<Swept, 'uploaded' | 'foreign' | 'unknown'>> | undefined {
     return this.#streams.get(stream)
@@ -165,7 +167,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
   }
 
   /**
-   * Returns the number of the first segment whose object must be kept. Objects stay for `trimDelayMs` after their trim.
+   * Returns the number of the first segment whose object must be kept. The object of a trimmed segment is kept for
+   * `trimDelayMs` after this node has noticed the trim.
    */
   trimmedBelow (stream: StreamId): number {
     const { segments, clock } = this.#runtime
@@ -183,7 +186,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     return due === -1 ? 0 : trims[0]!.number
   }
 
-  /** Returns true if the objects of a trim that this node noticed at this time may be deleted. */
+  /** Returns true if the objects of trimmed segments may be deleted now, given when this node noticed the trim. */
   isTrimDue (noticedMs: number): boolean {
     const { clock, nodeOptions } = this.#runtime
 
@@ -209,7 +212,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
       await this.#removeTrimmed(stream, swept.deletedBelow, trimmedBelow)
     }
     swept.period = period
-    // If it was another node's turn and that node fails, the next sweep finds the remaining objects.
+    // The trimmed objects count as deleted even if deleting them was another node's turn. If that node fails, the next
+    // sweep finds the remaining objects.
     swept.deletedBelow = trimmedBelow
   }
 
@@ -225,11 +229,12 @@ export class ArchiveSweeper extends KeyedJob<string> {
     }
   }
 
-  /** Lists a stream, and reports the archived segments without an object. */
+  /** Lists a stream's objects, and reports each archived segment that has no object as missing. */
   async inspect (stream: StreamId, signal: AbortSignal): Promise<Inspection> {
     const { catalog, segments, shards } = this.#runtime
     await this.#claim.confirm(signal)
-    // These numbers are read before the listing, so that the listing includes the objects of all segments below them.
+    // `sealed` and `archivedBelow` are read before the objects are listed. Otherwise they could cover segments that
+    // were uploaded too late to be in the listing.
     const sealed = sealedBelow(this.#runtime, stream)
     const archivedBelow = Math.min(sealed, catalog.archivedBelow(stream))
     const { objects, others } = await listStream(this.#store, stream, { signal })
@@ -240,7 +245,8 @@ export class ArchiveSweeper extends KeyedJob<string> {
     const isCurrent = shards.tail(stream) != null || shards.isLocked(stream)
     let rechecks = LISTINGS_MAX
     for (let number = segments.firstKept(stream)?.number ?? 0; number < archivedBelow && isCurrent; number++) {
-      // A missing segment is listed again on its own, because a long listing can miss an object that is being replaced.
+      // If a segment seems to have no object, its objects are listed again with a separate request, because a long
+      // listing can miss an object that is being replaced.
       const again = own.has(number) || rechecks-- <= 0
         ? []
         : await this.own(stream, (await listSegment(this.#store, stream, number, { signal })).objects)
@@ -263,7 +269,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     }
   }
 
-  /** Deletes what a stream no longer needs, and verifies one of its objects. */
+  /** Deletes the objects that a stream no longer needs, and verifies one of the remaining objects. */
   async #sweep (stream: StreamId, trimmedBelow: number): Promise<void> {
     const { catalog, segments, sealedSegments, clock } = this.#runtime
     const { own, others } = await this.inspect(stream, this.signal)
@@ -271,11 +277,12 @@ export class ArchiveSweeper extends KeyedJob<string> {
     for (const { key } of [...own.values()].flat().filter(({ number }) => number < trimmedBelow)) {
       await this.#objects.remove(key)
     }
-    // This also replaces lost pages of seals (the objects that store a stream's seals), and deletes duplicates of pages
-    // that two nodes have written.
+    // Besides writing new pages of seals (the objects that store a stream's seals), this call replaces lost pages, and
+    // deletes the duplicates that arise when two nodes write the same page.
     await this.#objects.writeSeals(stream, Math.min(catalog.archivedBelow(stream), segments.newest(stream)!.number))
     // The catalog only records the newest sealed segment as archived once the next one is sealed, which can take long.
-    // The check above only covers recorded segments, so a lost object of this segment is only noticed here.
+    // `inspect` only looks for the objects of recorded segments, so the code below checks whether the newest sealed
+    // segment has lost its object.
     const last = segments.numbered(stream, sealedBelow(this.#runtime, stream) - 1)
     if (
       last != null && !own.has(last.number) && sealedSegments.serves(last.segment) &&
@@ -293,7 +300,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
       const number of kept.filter(number => number === chosen || own.get(number)!.length > 1 || isUnchecked(number))
     ) {
       await this.#objects.settle(await this.#objects.certified(stream, number)).catch((err: unknown) => {
-        // The damage has been reported, and is retried as a task of its own.
+        // If the segment is damaged, `settle` has already reported that, and a separate task checks the segment again.
         if (!(err instanceof ArchiveDamagedError)) {
           throw err
         }

@@ -18,7 +18,10 @@ import type { SegmentObjects } from './segment-objects.js'
 const LOOK_EVERY_MS = 1_000
 const STREAMS_MAX = 4
 const RETRY = { firstMs: 1_000, maxMs: 60_000 }
-/** most segments of a stream in one run, so that a long history doesn't delay the other streams */
+/**
+ * The maximum number of a stream's segments that are verified in one attempt, so that a stream with many segments
+ * doesn't delay the other streams.
+ */
 const SEGMENTS_MAX = 16
 
 export class ArchiveWitness extends Job {
@@ -82,14 +85,18 @@ export class ArchiveWitness extends Job {
   }
 
   /**
-   * Returns true if a stream is archived at all. Verifying a segment uploads it if it has no object. Without this
-   * check, a node that falsely records segments as archived could therefore make other nodes upload any stream.
+   * Returns true if archiving is turned on for a stream. When a node verifies a segment that has no object, it uploads
+   * the segment. Without this check, a node that falsely records segments as archived could therefore make other nodes
+   * upload any stream.
    */
   #isOn (stream: StreamId): boolean {
     return this.#runtime.catalog.whyGone(stream) == null && policyOf(this.#runtime, stream).mode === 'on'
   }
 
-  /** Verifies a stream's next objects. Returns the stream's new `archivedBelow`, or nothing if it hasn't increased. */
+  /**
+   * Verifies the objects of a stream's next few segments that another node has recorded as archived. Returns the
+   * stream's new `archivedBelow`, or nothing if it hasn't increased.
+   */
   async #verify (stream: StreamId, signal: AbortSignal): Promise<ArchivedStream[]> {
     const { catalog, client } = this.#runtime
     const { archivedBelow, proposed } = catalog.byStream(stream)?.archiving ?? { archivedBelow: 0 }

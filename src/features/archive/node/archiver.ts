@@ -18,7 +18,10 @@ import type { SegmentObjects } from './segment-objects.js'
 const LOOK_EVERY_MS = 1_000
 /** number of streams that a node works on concurrently */
 const STREAMS_MAX = 4
-/** number of a stream's segments in progress, so that one can be sent while another one is read back */
+/**
+ * The number of a stream's segments that are archived concurrently. With two, one segment can be uploaded while the
+ * object of the other is read back for verification.
+ */
 const SEGMENTS_MAX = 2
 const RETRY = { firstMs: 500, maxMs: 60_000 }
 /** maximum pause after a failure on a node that is short of room, in ms */
@@ -29,8 +32,8 @@ const SHORT_RETRY_MAX_MS = 2_000
  */
 const SHORT_TAKEOVER_MS = 10_000
 /**
- * Limits the rate of the commands that record segments as archived, because the catalog keeps them forever. A node that
- * is short of disk space ignores this limit.
+ * Limits the rate of the commands that record segments as archived, because the catalog keeps every command forever. A
+ * node that is short of disk space ignores this limit.
  */
 const RECORDS = { perSecond: 1 / 60, most: 16 }
 /**
@@ -47,15 +50,21 @@ const HURRY_MS = 30_000
 
 /** This node's work on a stream. It is only a cache: after a restart, the node finds the objects and verifies them. */
 interface Progress {
-  /** the stream's last recovery. The segment numbers below refer to the history after this recovery */
+  /**
+   * The id of the stream's last recovery. The segment numbers in the other fields refer to the history after this
+   * recovery.
+   */
   readonly recovery: SegmentId | undefined
   /** Each segment below this number is archived or trimmed, or this node has verified its object. */
   verifiedBelow: number
-  /** the last segment that this node has found an object of, or has uploaded */
+  /** the number of the last segment that this node has uploaded, or whose object it has found in the archive */
   uploaded: number
-  /** the first segment that the last attempt has failed to archive */
+  /** the number of the first segment that the last attempt has failed to archive */
   failed?: number | undefined
-  /** the work that this node has been leaving to others, and since when */
+  /**
+   * The first segment that still has to be archived, whether its object can be verified yet, and since when this node
+   * has been waiting for other nodes to archive it.
+   */
   waiting?: { readonly number: number, readonly isVerifiable: boolean, readonly sinceMs: number } | undefined
 }
 
@@ -143,7 +152,10 @@ export class Archiver extends KeyedJob<StreamId> {
     }
   }
 
-  /** Returns the numbers of the stream's next segments, if it is this node's turn. */
+  /**
+   * Returns the numbers of the stream's segments that this node should upload or verify now. The list is empty if there
+   * are none, or if it is another node's turn.
+   */
   #next (stream: StreamId, isUrgent: boolean): number[] {
     const { segments, sealedSegments, clock, nodeOptions } = this.#runtime
     const progress = this.#progress.get(stream)!
@@ -172,8 +184,8 @@ export class Archiver extends KeyedJob<StreamId> {
         rankOf(this.#runtime, listed) * takeoverMs <= clock.nowMs() - progress.waiting!.sinceMs
     }
 
-    // A segment is only verified once the next one is sealed, which the nodes that store it may never learn. So the
-    // nodes that store the next segment may verify it too.
+    // A segment's object is only verified once the next segment is sealed. The nodes that store the segment may never
+    // learn of that later seal. So the nodes that store the next segment may verify the object too.
     const numbers: number[] = []
     for (let number = first; number < first + SEGMENTS_MAX && (isTurnAt(number) || isTurnAt(number + 1)); number++) {
       numbers.push(number)
@@ -190,8 +202,8 @@ export class Archiver extends KeyedJob<StreamId> {
     }
     const numbers = this.#next(stream, this.#isUrgent)
     const verifiable = numbers.filter(number => number + 1 < sealedBelow(this.#runtime, stream))
-    // If the stream has moved to other nodes, the object is verified now. The nodes that verify it later have no copy
-    // from which they could replace a damaged object.
+    // If the stream has moved to other nodes, this node verifies each object immediately after uploading it. The nodes
+    // that would verify the object later have no copy of the segment, so they couldn't replace a damaged object.
     const hasMoved = shards.tail(stream) == null && !shards.isLocked(stream)
     const done = new Set<number>()
     try {
@@ -213,8 +225,8 @@ export class Archiver extends KeyedJob<StreamId> {
       })
     } finally {
       progress.failed = numbers.find(number => !done.has(number))
-      // The progress counts even if a later segment has failed, so that a segment that keeps failing doesn't hold back
-      // earlier ones.
+      // The segments that have succeeded are recorded in `progress` even if a later segment has failed, so that a
+      // segment that keeps failing doesn't hold back earlier ones.
       for (let number = numbers[0]!; done.has(number); number++) {
         progress.uploaded = number
         progress.verifiedBelow = verifiable.includes(number) ? number + 1 : progress.verifiedBelow

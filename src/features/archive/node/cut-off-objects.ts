@@ -25,8 +25,8 @@ export class CutOffObjects {
   readonly #objects: SegmentObjects
   readonly #sweeper: Pick<ArchiveSweeper, 'own'>
   /**
-   * The archived streams that the catalog doesn't know, each with the id of its partition 0. They are listed only once.
-   * That is enough, because only a former history of the cluster can have written them, so no more are added.
+   * The archived streams that the catalog doesn't know, each with the id of its partition 0. The archive is searched
+   * for such streams only once. Only a former history of the cluster can have uploaded them, so no new ones can appear.
    */
   #unnamed: Map<StreamId, StreamId | undefined> | undefined
 
@@ -43,8 +43,8 @@ export class CutOffObjects {
   }
 
   /**
-   * Returns the keys of a partition's cut-off objects. For partition 0, it includes all objects of partitions that a
-   * restore has lost.
+   * Returns the keys of a partition's cut-off objects. For partition 0, the result also includes all objects of the
+   * stream's partitions that the catalog no longer knows after a restore.
    */
   async keysOf (stream: StreamId, signal: AbortSignal): Promise<string[]> {
     const sealed = sealedBelow(this.#runtime, stream)
@@ -78,7 +78,8 @@ export class CutOffObjects {
       }
     }
     if (pages.length > 0) {
-      // Those pages also have the seals that both histories share, so these seals are written to new pages first.
+      // The pages that are about to be deleted also have seals from before the cut, which the current history still
+      // needs. So these seals are written to new pages first.
       await this.#objects.writeSeals(stream, this.#runtime.segments.firstNeeded(stream))
     }
     await inParallel([...pages, ...keys], REMOVED_AT_ONCE, async key => await this.#objects.remove(key))

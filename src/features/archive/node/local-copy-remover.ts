@@ -16,7 +16,10 @@ import type { ArchiveRuntime } from './archive-runtime.js'
 import type { SegmentObjects } from './segment-objects.js'
 
 const LOOK_EVERY_MS = 1_000
-/** the interval between searches for copies to delete, in ms, unless more was archived or the node is short of space */
+/**
+ * The interval between searches for copies to delete, in ms. The next search comes sooner if more segments were
+ * archived, or if the node is short of space.
+ */
 const SEARCH_EVERY_MS = 10_000
 const RETRY = { firstMs: 500, maxMs: 10 * 60_000 }
 /** maximum pause after the store has failed, in ms */
@@ -86,8 +89,8 @@ export class LocalCopyRemover extends Job {
           this.#retries.fail('store', isShortOfRoom(this.#runtime) ? SHORT_RETRY_MAX_MS : STORE_RETRY_MAX_MS)
           this.#searchAtMs = 0
         }
-        // The retry of this segment is delayed longer than that of the store, so that other segments come first next
-        // time. Perhaps the store works, and only this segment's object is unreadable.
+        // This segment is retried only after a longer pause than the store as a whole, so that the next attempt begins
+        // with other segments. Perhaps the store works, and only this segment's object is unreadable.
         this.#retries.fail(record.segment, err instanceof ArchiveUnavailableError ? 2 * STORE_RETRY_MAX_MS : undefined)
         if (!this.#retries.isDue('store')) {
           return
@@ -151,8 +154,8 @@ export class LocalCopyRemover extends Job {
     if (rule != null) {
       throw new ArchiveUnavailableError(archiveStore!.location, `a lifecycle rule would destroy its objects: ${rule}`)
     }
-    // The next segment must be sealed, because until then this segment may be needed to open it. `fill` throws if the
-    // next segment has no seal.
+    // The next segment must be sealed, because until then a node may need this segment's blocks in order to open the
+    // next segment. `fill` throws if the next segment has no seal.
     const next = await sealHistory.segment(stream, number + 1, signal)
     if (!sealedSegments.serves(next.segment)) {
       await sealHistory.fill(stream, number + 2, signal)
@@ -178,8 +181,8 @@ export class LocalCopyRemover extends Job {
   }
 
   /**
-   * Drops the segments before each stream's oldest local copy from the node's list, so that the list doesn't grow with
-   * the archive.
+   * Removes the segments before each stream's oldest local copy from this node's list of the stream's segments
+   * (`segments`), so that the list doesn't grow with the archive.
    */
   async #shortenLists (signal: AbortSignal): Promise<void> {
     const { catalog, segments, sealedSegments, sealHistory, shards, log } = this.#runtime
@@ -197,7 +200,8 @@ export class LocalCopyRemover extends Job {
     const streams = [...segments.streams]
     for (const stream of streams) {
       const list = segments.of(stream)
-      // One more segment is kept, because the descriptor before a copy is needed to verify that copy.
+      // The segment before the oldest local copy stays in the list, because its descriptor is needed to verify that
+      // copy.
       const before = Math.min(catalog.archivedBelow(stream), oldest.get(stream) ?? Infinity, list.at(-1)?.number ?? 0) -
         1
       if (before > (list[0]?.number ?? Infinity) && !signal.aborted) {

@@ -26,9 +26,9 @@ import type {
   StreamArchiveReport
 } from '../protocol/archive.pb.js'
 
-/** limit for the requests to the store that one call of an operator causes, in ms */
+/** the time limit for all requests to the store that one call of an operator causes, in ms */
 const STORE_TIMEOUT_MS = 20_000
-/** A page of a report ends after this time, in ms. */
+/** The time limit for collecting one page of an archive report, in ms. The remaining streams go on later pages. */
 const PAGE_MS = 3_000
 
 /** The figures for a node's metrics. Computing them takes no request to the store. */
@@ -45,7 +45,7 @@ export interface ArchiveFigures {
   readonly hasInvalidClaim: boolean
 }
 
-/** The components of a node that has a store. */
+/** The components of the archive, which only exist on a node that was started with `--archive`. */
 interface Parts {
   readonly claim: ArchiveClaim
   readonly objects: SegmentObjects
@@ -148,7 +148,10 @@ export class NodeArchive {
     return this.#parts
   }
 
-  /** Returns how many of a stream's segments before a number this node can't confirm to be in the archive. */
+  /**
+   * Returns how many of a stream's segments with numbers less than `below` this node can't confirm to be in the
+   * archive.
+   */
   async progress ({ stream, below }: ArchiveProgressRequest): Promise<number> {
     const { segments, shards } = this.#runtime
     const { archiver, objects } = this.#neededParts

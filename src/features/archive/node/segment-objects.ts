@@ -1,7 +1,7 @@
 /**
- * Uploads, verifies and deletes the objects of single segments. Any nodes may do that concurrently, and may crash at
- * any point, because of two rules. No key is ever written twice, and an object is only deleted as superseded after its
- * replacement has been verified.
+ * Uploads, verifies and deletes the objects of individual segments. Any number of nodes may do that concurrently, and
+ * may crash at any point, because of two rules. No key is ever written twice, and an object is only deleted as
+ * superseded after its replacement has been verified.
  */
 import { ArchivedSegment, ObjectGoneError } from '../store/archived-segment.js'
 import { listSegment, sealNameOf, segmentPrefix, supersedes } from '../store/layout.js'
@@ -18,7 +18,8 @@ import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 
 /**
- * After this many invalid objects of one segment, the store evidently damages what it gets, so no more are uploaded.
+ * If a segment has this many invalid objects, the store evidently damages what it receives, so the segment isn't
+ * uploaded again.
  */
 const INVALID_MAX = 3
 /** how long after a failed request the store may still complete it, in ms */
@@ -68,7 +69,7 @@ export class SegmentObjects {
     })
   }
 
-  /** the segments that this node has found damaged or missing, and that are still kept */
+  /** the segments that this node has found damaged or missing, except those that were trimmed since */
   get damaged (): DamagedSegment[] {
     const { segments } = this.#runtime
     for (const [prefix, { stream, number }] of this.#damaged) {
@@ -266,7 +267,9 @@ export class SegmentObjects {
     }
   }
 
-  /** Resolves once the uploads of a stream that have begun can no longer add an object. */
+  /**
+   * Resolves once every upload that this node has started for a stream has ended, and can no longer create an object.
+   */
   async uploadsEnded (stream: StreamId): Promise<void> {
     const { clock } = this.#runtime
     await Promise.allSettled(

@@ -19,7 +19,10 @@ import type { ColdReader, SealedSegment } from '../../../actors/sealed/cold-stor
 /** the memory for verified chunks, and for footers */
 const CHUNKS_BYTES_MAX = 64 * 1024 * 1024
 const FOOTERS_BYTES_MAX = 16 * 1024 * 1024
-/** the bytes that each entry counts in addition to its data, so that the entries of tiny segments are limited too */
+/**
+ * The size that is added to each cache entry's data when the cache's memory is counted, in bytes. It limits the number
+ * of entries even if the segments are tiny.
+ */
 const ENTRY_BYTES = 4096
 const CHUNK_BYTES = 1024 * 1024
 /** the maximum number of concurrent requests to the store: for all readers together, and for one peer */
@@ -46,12 +49,15 @@ export interface ArchiveCacheOptions {
   readonly store: ObjectStore
   readonly verify: VerifySignature
   readonly clock: Clock
-  /** the limit for reading from the store @default none */
+  /** the maximum rate of reading from the store @default none */
   readonly bytesPerSecond?: number
-  /** Returns the blocks that an object lacks although their erasure isn't due. Such an object counts as damaged. */
+  /**
+   * Returns the blocks whose data an object lacks although no erasure of them is due. Such an object counts as damaged.
+   */
   readonly notDue: (archived: ArchivedSegment) => Promise<readonly HeightRange[]> | readonly HeightRange[]
   /**
-   * Is called if a segment has no object. It may return an explanation, or throw if the real problem is another one.
+   * Is called if a segment has no object. It may return an explanation, or throw if the real problem is something else,
+   * such as a wrong location.
    */
   readonly explainMissing?: (segment: SealedSegment, signal: AbortSignal) => Promise<string | undefined>
   /** called when a read finds no valid object of a segment */
@@ -81,9 +87,9 @@ export class ArchiveCache {
    */
   readonly #heights = lruCache<string, Height>(REMEMBERED_MAX)
   readonly #failures = lruCache<string, { readonly err: Error, readonly untilMs: number }>(REMEMBERED_MAX)
-  /** the loads of footers, chunks and whole objects, by the keys of their results */
+  /** the loads of footers, chunks and whole objects that are in progress, by the cache key of what each one loads */
   readonly #loading = new Map<string, Promise<unknown>>()
-  /** when each object was last read in order */
+  /** when each object was last read sequentially, by the object's key */
   readonly #sequentialMs = new Map<string, number>()
   /**
    * The buffers of finished requests, which later requests reuse. The first use of new memory is slow, and would delay
@@ -172,8 +178,8 @@ export class ArchiveCache {
   }
 
   /**
-   * Opens the best object of a segment that isn't known to be damaged. The best has the most erasures, and then the
-   * newest id.
+   * Opens the best object of a segment that isn't known to be damaged. The best object is the one with the largest
+   * number of erased blocks. If several have that number, it is the newest of them.
    */
   async #open (
     sealed: SealedSegment,
@@ -231,9 +237,9 @@ export class ArchiveCache {
   }
 
   /**
-   * Starts to load the chunks after `index`, if the chunks before it were read too. The size of the requests doubles up
-   * to 8 chunks. Sequential reading is recognized only by what is in the cache, so this also works for readers that
-   * send a new request for each part, as Kafka's consumers do.
+   * Starts to load the chunks after `index`, if the chunks before it were read too. The number of chunks in each
+   * request doubles while the reader continues, up to 8. Sequential reading is recognized only by what is in the cache,
+   * so this also works for readers that send a new request for each range of blocks, as Kafka's consumers do.
    */
   readAhead (archived: ArchivedSegment, index: number, reader: ColdReader): void {
     const has = (index: number): boolean => this.#has(archived, index)
@@ -300,8 +306,8 @@ export class ArchiveCache {
   }
 
   /**
-   * Reads chunks. Each chunk gets a buffer of its own, without parsed frames, so that evicting it frees exactly what
-   * was counted.
+   * Reads chunks. Each chunk gets a buffer of its own, without parsed frames, so that evicting the chunk frees exactly
+   * as much memory as the cache has counted for it.
    */
   async #read (archived: ArchivedSegment, from: number, count: number): Promise<ProvenChunk[]> {
     const { clock } = this.#options

@@ -92,13 +92,18 @@ export interface VerifiedChunk extends ProvenChunk {
 }
 
 export interface VerifyObjectOptions extends StoreOptions {
-  /** the stream's blocks that may lack their data, ascending @default any that the footer names */
+  /**
+   * the heights of the blocks that may lack their data, ascending @default all blocks that the footer lists as erased
+   */
   readonly due?: readonly HeightRange[] | undefined
   /** is called with the size in bytes of each chunk. The next chunk is only processed once the promise resolves */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
   /** @default the system's clock */
   readonly clock?: Clock | undefined
-  /** a buffer that each request may overwrite. Only give one if you keep no chunks @default new memory */
+  /**
+   * A buffer that each request may overwrite. The returned chunks point into it, so only pass one if you don't keep the
+   * chunks. @default a new buffer for each request
+   */
   readonly scratch?: Uint8Array | undefined
 }
 
@@ -135,9 +140,11 @@ export class ArchivedSegment {
   }
 
   /**
-   * Reads an object's footer, usually with one request, and verifies its seal and its name.
+   * Reads an object's footer, usually with one request, and verifies the seal in the footer. It also checks that the
+   * object's key matches the footer.
    *
-   * @param segment - from a source that the caller trusts, such as the previous seal
+   * @param segment - the segment's id and descriptor. They must come from something that the caller trusts, such as the
+   *   previous seal
    */
   static async open (
     store: ObjectStore,
@@ -237,23 +244,24 @@ export class ArchivedSegment {
   }
 
   /**
-   * Returns the blocks that lack their data although its erasure isn't due. The result is meaningless for a companion
-   * (the stream with the survivors of a compaction), because erasures name the heights of the compacted stream.
+   * Returns the blocks that lack their data in this object although no erasure of them is due. The result is
+   * meaningless for a companion (the stream with the survivors of a compaction), because erasures name the heights of
+   * the compacted stream.
    */
   notDue (due: readonly HeightRange[]): HeightRange[] {
     return without(this.erased, due)
   }
 
   /**
-   * Returns the blocks that still have their data although its erasure is due. The result is meaningless for a
-   * companion (the stream with the survivors of a compaction), because erasures name the heights of the compacted
-   * stream.
+   * Returns the blocks that still have their data in this object although their erasure is due. The result is
+   * meaningless for a companion (the stream with the survivors of a compaction), because erasures name the heights of
+   * the compacted stream.
    */
   notErased (due: readonly HeightRange[]): HeightRange[] {
     return without(clipped(due, this.segment.descriptor.baseHeight, this.#footer.dataEnd), this.erased)
   }
 
-  /** Returns the index of the chunk with a height of this segment. */
+  /** Returns the index of the chunk that contains `height`, which must be within this segment. */
   chunkAt (height: Height): number {
     return Math.max(0, this.chunks.findLastIndex(chunk => chunk.height <= height))
   }
@@ -272,8 +280,8 @@ export class ArchivedSegment {
   }
 
   /**
-   * Returns the indexes of the chunks that may have a block, according to the token table. Unless `isVerified` is true,
-   * the table may omit the right chunk.
+   * Returns the indexes of the chunks that may contain the block with this hash, according to the object's token table,
+   * which maps block hashes to chunks. Unless `isVerified` is true, the table may omit the right chunk.
    */
   async chunksWith (hash: Uint8Array, { signal }: StoreOptions = {}): Promise<number[]> {
     const blocks = this.end - this.segment.descriptor.baseHeight
@@ -307,7 +315,10 @@ export class ArchivedSegment {
     return Math.max(1, fitting)
   }
 
-  /** Reads the chunks `[from, to)` with one request, and verifies them. They may share their memory. */
+  /**
+   * Reads the chunks `[from, to)` with one request, and verifies them. The returned chunks may all point into the same
+   * buffer.
+   */
   async readChunks (from: number, to: number, options: VerifyObjectOptions = {}): Promise<VerifiedChunk[]> {
     const places = this.chunks.slice(from, to)
     const { offset } = places[0]!
@@ -500,8 +511,8 @@ export class ArchivedSegment {
       const { pageOffsets, offset: footerOffset } = this.#footer
       if (
         offset + rest.length !== this.object.bytes ||
-        // The footer that `open` has read is compared too, because the store may have returned other bytes then than it
-        // does now.
+        // The computed footer is also compared with the footer that `open` read earlier, because the store may have
+        // returned different bytes at that time.
         !bytesEqual(sha256(rest.subarray(footerOffset - offset, -TRAILER_BYTES)), this.#footerDigest)
       ) {
         throw new InvalidProofError("its footer doesn't match its blocks")
@@ -591,7 +602,10 @@ async function blaming<T> (
   }
 }
 
-/** Returns undefined if an object is damaged, and adds that error to `errors`. */
+/**
+ * Returns the result of `reading`. If it fails because an object is damaged, this adds the error to `errors`, and
+ * returns undefined.
+ */
 export async function unlessDamaged<T> (reading: Promise<T>, errors?: ArchiveDamagedError[]): Promise<T | undefined> {
   try {
     return await reading

@@ -13,7 +13,10 @@ import type { ColdReader, ColdStore, SealedSegment } from '../../../actors/seale
  */
 const WAIT_MS = 2_000
 
-/** A reader has waited long enough for the archive. The load continues, and `loading` settles when it has ended. */
+/**
+ * Is thrown when a reader has waited too long for a load from the archive. The load continues, and `loading` settles
+ * when it has ended.
+ */
 export class ArchiveSlowError extends BusyError {
   constructor (number: number, readonly loading: Promise<unknown>) {
     super(`Segment ${number} is still being loaded from the archive`)
@@ -21,8 +24,9 @@ export class ArchiveSlowError extends BusyError {
 }
 
 /**
- * One reader's view of an archived segment, with the reading half of a `SegmentStore`. Its end and its seal are known
- * without the archive. Loads throw `ArchiveSlowError`, `ArchiveUnavailableError` and `ArchiveDamagedError`.
+ * One reader's view of an archived segment, with those methods of a `SegmentStore` that only read. The segment's end
+ * and seal are known without a request to the archive. Loads throw `ArchiveSlowError`, `ArchiveUnavailableError` and
+ * `ArchiveDamagedError`.
  */
 export class ArchivedStore implements ColdStore {
   readonly isCold = true
@@ -92,7 +96,7 @@ export class ArchivedStore implements ColdStore {
 
   /**
    * Returns the height of the first block at or after a time; undefined if there is none. It verifies the blocks on
-   * both sides of that height, because the footer's times may be false.
+   * both sides of that height, because the timestamps in the object's footer may be forged.
    */
   async findTime (time: Timestamp): Promise<Height | undefined> {
     if (time > new Frame(this.header.seal.frameBytes).timestamp) {
@@ -112,8 +116,8 @@ export class ArchivedStore implements ColdStore {
   }
 
   /**
-   * Returns the path in the hash tree that proves the block below `end`, to the root in the seal's certificate or in an
-   * earlier receipt.
+   * Returns the path in the segment's hash tree that proves the block at the height `end - 1`. The path leads to the
+   * root hash in `receipt`, which is the seal's certificate or an earlier receipt.
    */
   async pathOf (end: Height, receipt: Certificate): Promise<Uint8Array[]> {
     return anchorEndOf(end, receipt) === receipt.end

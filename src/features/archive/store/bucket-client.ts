@@ -1,4 +1,7 @@
-/** Sends requests to an S3 server: time limits, retries, limits for answers, and errors with their remedy. */
+/**
+ * Sends requests to an S3 server. It applies time limits, retries failed requests, limits the size of answers, and adds
+ * advice for the operator to errors.
+ */
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { retry } from '../../../base/retry.js'
 import { ArchiveUnavailableError } from '../../../base/errors.js'
@@ -46,8 +49,8 @@ export interface HttpResponse {
 /** Sends requests without following redirects. */
 export interface HttpSender {
   /**
-   * Resolves once the response's headers have arrived. The signal also ends the response's body. The caller aborts it
-   * after every request.
+   * Resolves once the response's headers have arrived. Aborting the signal also stops the download of the response's
+   * body. The caller aborts the signal after every request.
    */
   send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse>
   close(): void
@@ -63,9 +66,12 @@ export interface BucketRequest extends HttpRequest, GetOptions {
 export interface BucketAnswer {
   readonly status: number
   readonly isOk: boolean
-  /** the code in the document of an error, such as `NoSuchKey` */
+  /** the error code in the XML body of an error response, such as `NoSuchKey` */
   readonly code: string | undefined
-  /** true if the bucket has created or deleted a version */
+  /**
+   * True if the response's headers show that this request has created or deleted a version of the object, or a delete
+   * marker. Only a bucket with versioning sends these headers.
+   */
   readonly isVersioned: boolean
   readonly body: Uint8Array
 }
@@ -85,8 +91,8 @@ export class BucketClient {
   }
 
   /**
-   * Returns the server's answer, also if that is an error. An upload is sent only once, because a failed upload may
-   * still take effect, and on some servers a second upload to the same key damages the object.
+   * Returns the server's answer, even if it is an error response. An upload is sent only once, because a failed upload
+   * may still take effect, and on some servers a second upload to the same key damages the object.
    *
    * @throws {ArchiveUnavailableError} if there is no valid answer
    */
@@ -201,8 +207,8 @@ async function readRange (
   { from, to }: ByteRange,
   into?: Uint8Array
 ): Promise<Uint8Array> {
-  // The range is checked by the header `content-range` if there is one, because rclone's S3 server answers a range
-  // request with status 200. A browser may hide the header, and then only the status is checked.
+  // If the response has the header `content-range`, that header is checked instead of the status, because rclone's S3
+  // server answers a range request with status 200. A browser may hide the header, and then only the status is checked.
   const sent = header('content-range')
   const wrong = (): Error => new WrongAnswer(`the server sent other bytes than ${from} to ${to - 1}`)
   if (sent == null ? status !== 206 && from > 0 : !sent.startsWith(`bytes ${from}-${to - 1}/`)) {

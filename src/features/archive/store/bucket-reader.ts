@@ -70,7 +70,10 @@ export class BucketReader {
     }
   }
 
-  /** Yields nothing if the server doesn't implement versions. */
+  /**
+   * Lists the versions and the delete markers of the objects whose keys begin with `prefix`. It yields nothing if the
+   * server doesn't implement versioning.
+   */
   async *versions (prefix: string, { signal }: StoreOptions = {}): AsyncIterable<ListedVersion> {
     for await (const page of this.#pages(prefix, 'ListVersionsResult', { versions: '' }, signal)) {
       for (const name of ['Version', 'DeleteMarker']) {

@@ -16,7 +16,8 @@ const SYNC_BYTES = 256 * 1024
 const QUICK_SYNC_MS = 50
 const NAMES_PER_READ = 1024
 /**
- * how often a write creates its folder again, after a concurrent `remove` has deleted the folder because it was empty
+ * the maximum number of times that a write creates its folder again, after a concurrent `remove` has deleted the folder
+ * because it was empty
  */
 const FOLDER_RETRIES = 5
 const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string]> = [
@@ -26,8 +27,9 @@ const REMEDIES: ReadonlyArray<readonly [codes: readonly string[], remedy: string
 ]
 
 /**
- * An object is written to a temporary file `<key>.<random>.tmp`, and then renamed. Listings include these files, so
- * that those of a crashed process can be found and removed. A directory that doesn't exist is empty.
+ * An object store in a directory. An object is written to a temporary file `<key>.<random>.tmp`, and then renamed.
+ * Listings include these files, so that those of a crashed process can be found and removed. A directory that doesn't
+ * exist counts as empty.
  */
 export class DirectoryStore implements ObjectStore {
   readonly location: string
@@ -124,7 +126,7 @@ export class DirectoryStore implements ObjectStore {
 
   close (): void {}
 
-  /** Creates a file, and its folders durably. */
+  /** Creates a file and opens it for writing. Any missing folders on its path are created durably. */
   async #create (path: string): Promise<FileHandle> {
     for (let retries = FOLDER_RETRIES;; retries--) {
       try {
@@ -156,9 +158,10 @@ export class DirectoryStore implements ObjectStore {
 }
 
 /**
- * Syncs what was written so far, and returns the number of bytes until the next sync. A file is synced in small parts,
- * because a node on the same disk would otherwise wait for the sync of a whole segment. After a slow sync the result is
- * Infinity, because the directory may be a mounted bucket, which uploads the whole file at each sync.
+ * Syncs what was written so far, and returns how many more bytes may be written before the next sync. A file is synced
+ * in small parts, because a node on the same disk would otherwise wait for the sync of a whole segment. After a slow
+ * sync the result is Infinity, because the directory may be a mounted bucket, which uploads the whole file at each
+ * sync.
  */
 async function syncIfQuick (file: FileHandle): Promise<number> {
   const startedMs = systemClock.nowMs()

@@ -46,7 +46,7 @@ export interface SegmentObject extends ListedObject {
 /** An object with the seals of `count` consecutive segments. */
 export interface SealPage extends ListedObject {
   readonly stream: StreamId
-  /** the number of the first segment */
+  /** the number of the first segment whose seal is in this page */
   readonly first: number
   readonly count: number
   readonly id: string
@@ -55,11 +55,15 @@ export interface SealPage extends ListedObject {
 /** The objects under a prefix, by their kinds. */
 export interface Listing {
   /**
-   * Ordered by segment number, and for each number the best first: the one with the most erased blocks, then the
-   * newest. Objects with the same number may have different seals, if they are from different histories.
+   * The objects of segments, ordered by segment number. Among those with the same number, the best comes first: objects
+   * with more erased blocks precede those with fewer, and otherwise newer ones precede older ones. Objects with the
+   * same number may have different seals, if they are from different histories.
    */
   readonly objects: SegmentObject[]
-  /** ordered by their first numbers, and for each number the longest first */
+  /**
+   * The pages of seals, ordered by the number of their first segment. Among pages that begin with the same segment, the
+   * one with the most seals comes first.
+   */
   readonly pages: SealPage[]
   /** objects with other names, such as statements of erasures, links of partitions, and temporary files */
   readonly others: ListedObject[]
@@ -108,7 +112,7 @@ function fieldsOf (bytes: Uint8Array): Readonly<Record<string, unknown>> {
 }
 
 /**
- * Returns the contents of `catenary.json`, which must have the given values.
+ * Returns the contents of `catenary.json`, after checking that it has the given `format` and `cluster`.
  *
  * @throws {InvalidArgumentError} naming what was found instead
  */
@@ -184,7 +188,7 @@ export function segmentPrefix (stream: StreamId, number: number): string {
   return `${streamPrefix(stream)}${digitsOf(number)}-`
 }
 
-/** Returns the part of a name that identifies the seal with this hash. */
+/** Returns the abbreviation of a seal's hash that identifies the seal in the key of an object. */
 export function sealNameOf (hash: Uint8Array): string {
   return toHex(hash.subarray(0, 8))
 }
@@ -248,8 +252,8 @@ function parseSealPage (listed: ListedObject): SealPage | undefined {
 }
 
 /**
- * Returns true if `object` replaces `other`, provided that it is valid: both have the same segment, and `object` is
- * better.
+ * Returns true if `object` makes `other` unnecessary, provided that `object` is valid. That is the case if both are
+ * objects of the same segment, and `object` has more erased blocks, or has equally many and is newer.
  */
 export function supersedes (object: SegmentObject, other: SegmentObject): boolean {
   return object.stream === other.stream && object.number === other.number && object.seal === other.seal &&
@@ -260,7 +264,7 @@ function greatestFirst (a: SegmentObject, b: SegmentObject): number {
   return b.form - a.form || newestFirst(a, b)
 }
 
-/** Compares objects or pages by the times in their ids. */
+/** Compares objects or pages of seals by the times in their ids, so that sorting puts the newest first. */
 export function newestFirst (a: { readonly id: string }, b: { readonly id: string }): number {
   if (a.id === b.id) {
     return 0
@@ -283,7 +287,10 @@ export async function listStream (store: ObjectStore, stream: StreamId, options?
   return await listingOf(store, streamPrefix(stream), Infinity, options)
 }
 
-/** Lists the pages of a stream's seals by their first numbers, and for each number the longest first. */
+/**
+ * Lists the pages of a stream's seals, ordered by the number of their first segment. Among pages that begin with the
+ * same segment, the one with the most seals comes first.
+ */
 export async function listSealPages (store: ObjectStore, stream: StreamId, options?: ListOptions): Promise<SealPage[]> {
   return (await listingOf(store, `${streamPrefix(stream)}seals/`, Infinity, options)).pages
 }

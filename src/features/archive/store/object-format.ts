@@ -1,7 +1,7 @@
 /**
- * The object of a sealed segment (`docs/reference/formats.md`): the header of its file, its packs and frames, the token
- * table, the footer, the footer's length and `CTNA`. Everything after the frames follows from them, so an object is
- * checked by computing that part again.
+ * The object of a sealed segment (`docs/reference/formats.md`): the header of the segment's file, the segment's packs
+ * and frames, the token table, the footer, the footer's length and the magic bytes `CTNA`. Everything after the frames
+ * can be computed from the frames, so an object is checked by computing that ending again, and comparing it.
  */
 import { BrokenChainError, InvalidProofError, TooLargeError } from '../../../base/errors.js'
 import { countOf, joined } from '../../../chain/heights.js'
@@ -72,7 +72,10 @@ export interface ChunkPlace {
   readonly anchor: Anchor
 }
 
-/** A footer that is consistent, but not verified. */
+/**
+ * A decoded footer. Its fields are consistent with each other, but haven't been verified against the segment's blocks
+ * or signatures.
+ */
 export interface Footer {
   readonly genesisBytes: Uint8Array
   readonly seal: CertifiedSeal
@@ -87,7 +90,11 @@ export interface Footer {
   readonly offset: number
 }
 
-/** Returns the length of the footer of an object with these last bytes. @throws {InvalidProofError} */
+/**
+ * Returns the length of an object's footer, given the object's last bytes (`ending`) and its size.
+ *
+ * @throws {InvalidProofError}
+ */
 export function footerLengthOf (ending: Uint8Array, objectBytes: number): number {
   const view = new DataView(ending.buffer, ending.byteOffset, ending.length)
   if (ending.length < TRAILER_BYTES || view.getUint32(ending.length - 4, true) !== MAGIC) {
@@ -183,7 +190,10 @@ export async function verifiedFramesOf (bytes: Uint8Array): Promise<Frame[]> {
   return frames
 }
 
-/** Takes all frames of a segment in order, checks them against its certificate, and computes the rest of its object. */
+/**
+ * Takes all frames of a segment in order, checks them against its certificate, and computes what follows the frames in
+ * the segment's object.
+ */
 export class ObjectEnding {
   readonly #segment: DescribedSegment
   readonly #certificate: Certificate
@@ -192,8 +202,9 @@ export class ObjectEnding {
   readonly #chunks: Array<{ length: number, framesBytes: number, height: Height, timestamp: Timestamp, end: Height }> =
     []
   /**
-   * The encoded blocks of all anchors, by height. An anchor leads from a chunk's last block to the certificate, through
-   * the following blocks. Anchors share this map, because those of chunks with few blocks overlap.
+   * The encoded blocks of all anchors, by height. An anchor proves a chunk's last block: it leads through some of the
+   * following blocks to the segment's certificate. All anchors share this map, because the anchors of neighbouring
+   * chunks overlap if these chunks have few blocks.
    */
   readonly #anchorBlocks = new Map<Height, Uint8Array>()
   #anchorEnd = 0
@@ -210,13 +221,13 @@ export class ObjectEnding {
     this.#last = { end: baseHeight, hash: idToHash(segment.segment), timestamp: baseTimestamp }
   }
 
-  /** the number of blocks without data so far */
+  /** the number of blocks whose data is erased, among the blocks that were added so far */
   get form (): number {
     return countOf(this.#erased)
   }
 
   /**
-   * Adds packs and frames as they are stored, and keeps none of their memory.
+   * Adds packs and frames as they are stored, without keeping any reference to their buffers.
    *
    * @param frames - all frames in these parts, verified
    * @throws {BrokenChainError}

@@ -84,7 +84,10 @@ export interface ObjectStore {
   close(): void
 }
 
-/** Returns true for the key of a file that a directory is still writing, or that a crashed process has left there. */
+/**
+ * Returns true for the key of a temporary file, which a `DirectoryStore` is still writing, or which a crashed process
+ * has left behind.
+ */
 export function isTemporary (key: string): boolean {
   return /\.[0-9a-f]{12}\.tmp$/.test(key)
 }

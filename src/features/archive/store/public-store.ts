@@ -21,8 +21,8 @@ const FETCH: HttpSender = {
 export class PublicStore implements ObjectStore {
   readonly location: string
   /**
-   * The same URL can name the bucket by the first part of its path, or by its host. There is a reader for each meaning,
-   * until the first listing shows which is right.
+   * The bucket's name may be the first part of the URL's path, or part of its host name, and the URL doesn't show
+   * which. So there is one reader for each interpretation, until the first listing shows which of them is right.
    */
   #readers: readonly [BucketReader, BucketReader?]
 

@@ -91,7 +91,8 @@ export class S3Store implements ObjectStore {
 
   async *list (prefix: string, options: ListOptions = {}): AsyncIterable<ListedObject> {
     yield* this.#reader.list(prefix, options)
-    // Versions are listed afterwards, so that an object that is deleted in between appears in one of the two listings.
+    // The earlier versions of objects are listed after the current objects, so that an object that is deleted in
+    // between appears in one of the two listings.
     const versions = options.versions === true ? this.#reader.versions(prefix, options) : []
     for await (const { isLatest, isMarker, ...object } of versions) {
       if (!isLatest && !isMarker) {

@@ -4,7 +4,7 @@
  */
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" }
-/** storage classes from which objects can only be read after a restore */
+/** the storage classes whose objects can't be read until S3 has been asked to retrieve them from cold storage */
 const UNREADABLE = ['GLACIER', 'DEEP_ARCHIVE']
 
 /** Returns the contents of all elements with this name. */

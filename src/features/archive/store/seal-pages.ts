@@ -32,11 +32,14 @@ export interface ForkOptions extends StoreOptions {
 
 export interface WriteSealPagesOptions extends StoreOptions {
   readonly stream: StreamId
-  /** the number of the first segment whose seal isn't needed */
+  /** the pages must have the seals of all segments with numbers below this one */
   readonly before: number
   /** returns the seals of `limit` consecutive segments */
   readonly seals: (from: number, limit: number) => Promise<readonly CertifiedSeal[]> | readonly CertifiedSeal[]
-  /** also reads the older full pages, and replaces those that are damaged or of another history @default false */
+  /**
+   * If true, all full pages are read, not only the last two. Those that are damaged or from another history are
+   * replaced. @default false
+   */
   readonly readsAll?: boolean
   readonly clock: Clock
 }
@@ -89,8 +92,8 @@ export async function* readSealPages (
   const choose = async (): Promise<{ seals: CertifiedSeal[], isComplete: boolean }> => {
     const index = number % PAGE_SEALS
     const found = { seals: [] as CertifiedSeal[], id: '', isComplete: true }
-    // The newest page comes first. Where two histories diverge, `prevails` then compares the time of each one's newest
-    // page.
+    // The pages are examined from the newest to the oldest. So where two histories diverge, `prevails` compares the
+    // newest page of one history with the newest page of the other.
     for (const page of pages.get(number - index)?.toSorted(newestFirst) ?? []) {
       const seals = page.count > index ? (await readSealPage(store, page, options))?.slice(index) : []
       found.isComplete &&= seals != null
@@ -128,9 +131,9 @@ export async function* readSealPages (
 }
 
 /**
- * Makes the pages contain the seals of all segments before a number. It writes the missing pages, reads them back, and
- * deletes the pages that these supersede. To save requests, it only reads a full page if that is one of the last two,
- * or `readsAll` is set.
+ * Makes sure that the stored pages have the seals of all segments with numbers below `options.before`. It writes the
+ * missing pages, reads them back, and deletes the pages that these supersede. To save requests, it only checks an
+ * existing full page if that is one of the last two pages, or if `readsAll` is set.
  *
  * @throws {ArchiveDamagedError} if the store doesn't return a page that it has accepted
  */

@@ -31,7 +31,9 @@ export interface WriteSegmentOptions extends StoreOptions {
    * is called with the size in bytes of each piece that was sent. The next piece is only sent once the promise resolves
    */
   readonly pace?: ((bytes: number) => Promise<void>) | undefined
-  /** like `pace`, but is called for each piece that was verified, before anything is sent */
+  /**
+   * like `pace`, but is called for each piece during the first pass, which verifies the frames before the upload begins
+   */
   readonly paceCheck?: ((bytes: number) => Promise<void>) | undefined
 }
 
@@ -99,9 +101,11 @@ export async function writeSegmentObject (store: ObjectStore, options: WriteSegm
 }
 
 /**
- * Yields the frames of a node's sealed segment in pieces, packed if its file is.
+ * Yields the frames of a node's sealed segment in pieces. If the segment's file stores them in packs (frames that are
+ * compressed together), they are yielded as packs.
  *
- * @param open - is called for each piece, because a node closes the segments that were read least recently
+ * @param open - opens the segment. It is called again for each piece, because a node closes the segments that were read
+ *   least recently
  * @throws {CorruptSegmentError}
  */
 export async function* framesOfStore (

@@ -46,7 +46,10 @@ export interface ArchiveSourceOptions extends ArchiveReaderOptions {
   readonly backup: RecoverySource | undefined
   /** The number of the stream's partitions in the catalog. Segments from a time with more partitions are left out. */
   readonly partitions: number
-  /** If this is set, the history ends before the first segment with a transaction's record at this height or above. */
+  /**
+   * If this is set, the stream's history ends before the first segment that contains a record of a transaction at this
+   * height or above.
+   */
   readonly transactionsEnd?: Height | undefined
   /** the blocks whose erasure is due in the catalog, ascending */
   readonly due: readonly HeightRange[]
@@ -57,11 +60,14 @@ export class ArchiveSource implements RecoverySource {
   readonly name: string
   newest: OpenProof | undefined
   damage: ArchiveDamagedError | undefined
-  /** the height after the segments that are left out because of transactions; 0 if there are none */
+  /**
+   * the height after the last archived segment that is left out because of `transactionsEnd`; 0 if no segment is left
+   * out
+   */
   cutOffEnd: Height = 0
   /**
-   * If segments are left out because of transactions: the blocks of the first such segment that the backup has, but
-   * whose data the archive lacks because of a later erasure.
+   * Only has entries if `transactionsEnd` leaves segments out. It then lists the blocks of the first omitted segment
+   * that the backup has, but whose data the archive lacks because they were erased after the backup.
    */
   #erasedBeforeCut: HeightRange[] = []
   readonly #options: ArchiveReaderOptions
@@ -100,7 +106,11 @@ export class ArchiveSource implements RecoverySource {
     return source
   }
 
-  /** Opens a stream for a restore, up to the last segment that can be continued. @throws {ArchiveUnavailableError} */
+  /**
+   * Opens a stream for a restore, up to the last segment from which the nodes can continue the stream.
+   *
+   * @throws {ArchiveUnavailableError}
+   */
   static async open (options: ArchiveSourceOptions): Promise<ArchiveSource> {
     const source = new ArchiveSource(options, options.due)
     await source.list()
@@ -132,7 +142,7 @@ export class ArchiveSource implements RecoverySource {
     this.#verifiedBelow = pages.reduce((most, { first, count }) => Math.max(most, first + count), 0)
   }
 
-  /** Returns the segment with a number in this history. */
+  /** Returns the segment that has this number in the history that this source follows. */
   numbered (number: number): DescribedSegment | undefined {
     const before = this.#seals[number - 1]
 
@@ -171,8 +181,8 @@ export class ArchiveSource implements RecoverySource {
     }
 
     return {
-      // An open proof lets a node open a segment. Only that of the last segment needs the producers that its
-      // predecessor hands over, so the other segments get a bare proof without them.
+      // An open proof lets a node open a segment. Only the open proof of the stream's last segment needs the table of
+      // producers from the previous segment. The other segments get a bare proof without that table.
       openProof: opened.next == null ? this.newest ?? this.#bareOpenProof(number) : this.#bareOpenProof(number),
       certificate: opened.seal.certificate,
       end: opened.end,
@@ -184,14 +194,15 @@ export class ArchiveSource implements RecoverySource {
     this.#numbers.set(hashToId(seal.certificate.hash), this.#seals.push(seal))
   }
 
-  /** the segment whose seal isn't known yet; undefined if the stream is locked */
+  /** the segment after the last known seal; undefined if that seal locks the stream */
   get #open (): DescribedSegment | undefined {
     return this.numbered(this.#seals.length)
   }
 
   async #endsOpen (seal: CertifiedSeal): Promise<boolean> {
     const open = this.#open
-    // A seal that only needs a newer version must fail the restore. Treating it as invalid would cut the stream there.
+    // If a seal can only be read by a newer version of Catenary, the restore must fail. Treating the seal as invalid
+    // would make the restored stream end there.
     const onError = (err: Error) => err instanceof UpgradeNeededError ? Promise.reject(err) : unlessInvalid(err)
 
     return open != null && await verifySeal(open, seal, this.#options.verify).then(() => true, onError) === true
@@ -247,15 +258,15 @@ export class ArchiveSource implements RecoverySource {
   }
 
   /**
-   * Ends the history before the first segment with a transaction's record at `end` or above. A binary search finds that
-   * segment.
+   * Ends the stream's history before the first segment that contains a record of a transaction at the height `end` or
+   * above. A binary search finds that segment.
    */
   async #endBeforeTransactions (end: Height, backedUp: number): Promise<void> {
     let low = backedUp
     let high = this.#seals.length
     for (let middle = high; low < high; middle = Math.ceil((low + high) / 2)) {
-      // A restored stream never ends with an unreadable segment, so the last readable segment before it is checked
-      // instead.
+      // A restored stream never ends with an unreadable segment, so if the segment before `middle` is unreadable, the
+      // search checks the nearest earlier segment that is readable.
       let number = middle - 1
       while (number >= low && await this.#valid(number) == null) {
         number--
@@ -274,7 +285,9 @@ export class ArchiveSource implements RecoverySource {
     }
   }
 
-  /** Returns true if a segment, or one before it, may have a transaction's record at `end` or above. */
+  /**
+   * Returns true if a segment, or one before it, may contain a record of a transaction at the height `end` or above.
+   */
   async #hasTransaction (number: number, end: Height, backedUp: number): Promise<boolean> {
     const opened = await this.#valid(number)
     if (opened == null) {
@@ -295,8 +308,8 @@ export class ArchiveSource implements RecoverySource {
   }
 
   /**
-   * Shortens the history until its newest segment can be opened, which needs a valid object of the segment before it.
-   * The seals that the backup has are never dropped.
+   * Drops seals from the end of the history until nodes could open the newest segment. For that, they need a valid
+   * object of the segment before it. The seals that the backup has are never dropped.
    */
   async #endWithObject ({ backup, partitions }: ArchiveSourceOptions, backedUp: number): Promise<void> {
     for (let sealed = this.#seals.length; sealed > backedUp && this.newest == null; sealed--) {
@@ -339,7 +352,7 @@ export class ArchiveSource implements RecoverySource {
       : { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
   }
 
-  /** Returns the objects with a segment's number from all histories, the best first. */
+  /** Returns all objects with this segment number, whichever history they belong to. The best object comes first. */
   async #objectsAt (number: number): Promise<SegmentObject[]> {
     const { store, signal } = this.#options
 
@@ -348,7 +361,10 @@ export class ArchiveSource implements RecoverySource {
       : this.#objects.get(number) ?? []
   }
 
-  /** Returns the objects that have the seal of this history's segment with a number, the best first. */
+  /**
+   * Returns the objects with this segment number that belong to the history that this source follows, as their seal
+   * shows. The best object comes first.
+   */
   async #objectsOf (number: number): Promise<SegmentObject[]> {
     const hash = this.#seals[number]?.certificate.hash
 
@@ -364,7 +380,10 @@ export class ArchiveSource implements RecoverySource {
     return this.#verified.get(number)
   }
 
-  /** Like `#valid`, but it may have verified only the footer. */
+  /**
+   * Like `#valid`, returns the best usable object of a segment. But unless `#valid` has been called for the segment,
+   * only the object's footer is verified.
+   */
   async #opened (number: number): Promise<ArchivedSegment | undefined> {
     return this.#verified.has(number) ? this.#verified.get(number) : await this.#greatest(number, false)
   }
@@ -380,7 +399,11 @@ export class ArchiveSource implements RecoverySource {
     return undefined
   }
 
-  /** Returns undefined if the object belongs to another history. @throws {ArchiveDamagedError} */
+  /**
+   * Opens an object as the given segment. Returns undefined if the object belongs to another history.
+   *
+   * @throws {ArchiveDamagedError}
+   */
   async #unlessForeign (object: SegmentObject, segment: DescribedSegment): Promise<ArchivedSegment | undefined> {
     const { store, signal } = this.#options
 

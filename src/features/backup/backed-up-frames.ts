@@ -21,7 +21,7 @@ import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 import type { StreamFiles } from './stream-files.js'
 
-/** A segment of a backed-up stream, with the part that one run (one execution of `catenary backup`) contains. */
+/** A segment of a backed-up stream, and how much of it one run (one execution of `catenary backup`) contains. */
 export interface BackedUpSegment extends DescribedSegment {
   /** the next segment's first height, or the stream's end in this run */
   readonly end: Height
@@ -128,7 +128,7 @@ export async function* framesOfSegment (
 /**
  * Verifies every byte of a segment's files.
  *
- * @param onBytes - is called with the size of each part that was verified, and may throw
+ * @param onBytes - is called with the number of bytes each time that more have been verified, and may throw
  * @throws {InvalidBackupError} naming the file, if it is damaged or missing
  */
 export async function verifySegment (
@@ -152,8 +152,8 @@ export async function verifySegment (
 }
 
 /**
- * Opens the object with a run's blocks of a segment. If the segment was still open in that run, its seal is unknown, so
- * the object is recognized by the run's last block.
+ * Opens the object that contains a segment's blocks as a run has them. If the segment was still open in that run, the
+ * run doesn't know its seal. The right object is then the one that contains the run's last block of the stream.
  */
 async function objectWith (
   folder: BackupFolder,
@@ -173,7 +173,8 @@ async function objectWith (
         return opened
       }
     } catch (err) {
-      // An object that fails the check may be intact, and belong to another history.
+      // If this object can't be read as the segment, the next one is tried. This one may be intact, but belong to
+      // another history.
       if (!(err instanceof ArchiveDamagedError)) {
         throw err
       }
@@ -189,7 +190,10 @@ function asBackupError (folder: BackupFolder, err: unknown): unknown {
   return err instanceof ArchiveDamagedError ? folder.damaged(err.key, err.reason) : err
 }
 
-/** Yields the data blocks in these ranges that a run contains, ascending. Each cursor is valid until the next one. */
+/**
+ * Yields the data blocks in these ranges that a run contains, ascending. A yielded cursor may only be used until the
+ * next block is requested.
+ */
 export async function* blocksWithin (
   folder: BackupFolder,
   stream: BackedUpStream,

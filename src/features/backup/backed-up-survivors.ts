@@ -69,7 +69,11 @@ export async function generationIn (
   return compacted && { horizon: firstKept!.height, compacted, companion: companion! }
 }
 
-/** Yields the survivors of a generation, those of one frame at a time. @throws {InvalidBackupError} */
+/**
+ * Yields the records that one compaction has kept (the survivors of its generation), as one list for each frame.
+ *
+ * @throws {InvalidBackupError}
+ */
 export async function* survivorsOf (
   folder: BackupFolder,
   { compacted: { planHeight, manifestHeight, manifestHash }, companion }: BackedUpGeneration
@@ -91,7 +95,10 @@ export async function* survivorsOf (
   throw new InvalidBackupError(`${companion.name} doesn't have the generation that its stream names`)
 }
 
-/** Yields all survivors that a run has of a stream, also those of unfinished and replaced generations. */
+/**
+ * Yields all survivors (records that a compaction has kept) that a run has of a stream. That includes the survivors of
+ * compactions that didn't finish, or that a later compaction has replaced.
+ */
 export async function* allSurvivors (
   folder: BackupFolder,
   { streams }: Manifest,
@@ -104,7 +111,7 @@ export async function* allSurvivors (
   }
 }
 
-/** Yields the frames of data of the segments that begin at a height or later. */
+/** Yields the companion's data frames, from its segments that have blocks at the height `from` or above. */
 async function* framesFrom (
   folder: BackupFolder,
   companion: BackedUpStream,

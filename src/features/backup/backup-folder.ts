@@ -167,7 +167,11 @@ export class BackupFolder {
     await inParallel(files, REMOVALS_AT_ONCE, async ({ key }) => await this.store.remove(key))
   }
 
-  /** Returns undefined if the segment has no such file. @throws {InvalidBackupError} if it is damaged */
+  /**
+   * Reads the file with a segment's open proof; undefined if there is none.
+   *
+   * @throws {InvalidBackupError} if it is damaged
+   */
   async openProof (stream: StreamId, place: SegmentPlace): Promise<OpenProof | undefined> {
     const key = `${placePrefix(stream, place)}.open`
     const bytes = await this.store.get(key)
@@ -195,7 +199,7 @@ export class BackupFolder {
     return await StoredSeals.read(this.store, stream)
   }
 
-  /** Stores the seals of a stream from its first one on, unless the backup has them. */
+  /** Stores a stream's seals, unless the backup has them already. `all` must begin with the seal of segment 0. */
   async writeSeals (stream: StreamId, all: readonly CertifiedSeal[]): Promise<void> {
     const last = all.at(-1)
     if (last != null && (await this.seals(stream)).before(hashToId(last.certificate.hash)) == null) {

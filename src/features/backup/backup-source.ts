@@ -141,8 +141,9 @@ class BackupSource implements RecoverySource {
         if (!(err instanceof InvalidBackupError) || before == null || index === this.#segments.length - 1) {
           throw err
         }
-        // The backup has no open proof, because the segment was archived and no node had one. A proof that lacks the
-        // producers of the previous segment is enough, because only a stream's last segment needs them.
+        // The backup has no open proof of this segment, because the segment was archived, and no node had such a proof.
+        // A proof that lacks the producers of the previous segment is enough, because only a stream's last segment
+        // needs these producers.
         return { sealFrame: before.frameBytes, certificate: before.certificate, producersFrames: [] }
       })
     }

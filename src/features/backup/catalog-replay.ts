@@ -31,7 +31,7 @@ import type { BackedUpStream } from './manifest.js'
 type OnApplied = (command: CatalogCommand) => void
 
 /**
- * Brings `state` up to the end of a backed-up catalog, by applying the blocks that follow it.
+ * Brings `state` up to the end of a backed-up catalog, by applying the blocks that `state` doesn't include yet.
  *
  * @throws {InvalidBackupError} naming a damaged file
  */
@@ -55,9 +55,10 @@ export async function replayCatalog (
 }
 
 /**
- * Brings `state` up to the end of a running cluster's catalog, by applying the blocks that follow it.
+ * Brings `state` up to the end of a running cluster's catalog, by applying the blocks that `state` doesn't include yet.
  *
- * @throws {StreamUnavailableError} if a node ends the read before an end that a majority reports
+ * @throws {StreamUnavailableError} if the node that serves the read stops before the end of the catalog that a majority
+ *   of the shards reports
  */
 export async function applyNew (
   catalog: Partition,
@@ -110,8 +111,9 @@ async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnAppli
 }
 
 /**
- * Returns true if the catalog shows that a stream was removed, in the state `since` or later. A node's error isn't
- * enough: a malicious node could otherwise keep a stream out of the backup while the stream's own nodes are down.
+ * Returns true if the catalog shows that a stream was removed. It checks the catalog's state `since`, and the catalog's
+ * later blocks. It isn't enough that a node reports the stream as removed: a malicious node could otherwise keep a
+ * stream out of the backup while the stream's own nodes are down.
  */
 export async function wasRemoved (
   catalog: Partition,
@@ -150,7 +152,10 @@ export function streamsToBackUp (state: CatalogState): NamedStream[] {
   return namedStreams(state).filter(({ name }) => kindOf(name).backup !== 'omit')
 }
 
-/** Returns true if the cluster has ever been asked for a transaction. */
+/**
+ * Returns true if the catalog has a stream of a transaction coordinator, which means that a client has asked for a
+ * transaction at some time.
+ */
 export function hasCoordinators (state: CatalogState): boolean {
   return TRANSACTION_STREAMS.some(name => partOf(state, streams).byName.has(name))
 }

@@ -15,7 +15,7 @@ import type { BackedUpStream } from './manifest.js'
  *
  * @param before - the catalog in the newest run
  * @throws {InvalidBackupError} unless the catalog contains the last block of that run
- * @throws {InvalidArgumentError} if it was restored with a new key since
+ * @throws {InvalidArgumentError} if the cluster was restored with a new recovery key since that run
  */
 export async function checkHistory (
   catalog: Partition,
@@ -36,9 +36,9 @@ export async function checkHistory (
 }
 
 /**
- * Checks the recoveries that a catalog has had since the newest run.
+ * Checks that the recoveries of the catalog since the newest run continue the history in the backup.
  *
- * @param segmentAt - returns the catalog's segment with a number
+ * @param segmentAt - returns the catalog's segment with the given number
  * @throws as `checkHistory`
  */
 export async function checkRecoveries (

@@ -30,7 +30,7 @@ import type { StreamCut, StreamEnd, StreamStart } from './stream-cut.js'
  */
 const PROOFS_AT_ONCE = 2
 
-/** A stream's part of the manifest, without what the catalog decides. */
+/** A stream's entry in the manifest, without the fields that come from the catalog: name, permissions and erasures. */
 export type CopiedStream = Omit<BackedUpStream, 'name' | 'settings' | 'erased'> & Pick<StreamStart, 'settings'>
 
 export interface CopyContext {
@@ -39,7 +39,8 @@ export interface CopyContext {
   /** Asks the nodes for the proof that opens a segment. Returns undefined if no node has the segment's blocks. */
   readonly openProofOf: (wanted: WantedSegment) => Promise<OpenProof | undefined>
   /**
-   * Returns the number below which a stream's segments are archived: as of the run's start or, with `now`, at present.
+   * Returns the segment number below which a stream's segments are archived. By default, that is the number when the
+   * run began. With `now`, it is the current number.
    */
   readonly archivedBelow: (stream: StreamId, when?: 'now') => Promise<number>
   readonly onRead: (bytes: number) => void
@@ -47,9 +48,9 @@ export interface CopyContext {
 }
 
 /**
- * Copies the blocks that the backup lacks, and returns the stream's part of the manifest. If the stream is trimmed
- * meanwhile, the copy begins later. Its end must stay, because a later end could include only some records of a
- * transaction.
+ * Copies the blocks that the backup lacks, and returns the stream's entry in the manifest. If the stream is trimmed
+ * meanwhile, the copy begins at a higher height. The height at which the copy ends must not change, because a later end
+ * could include only some records of a transaction.
  *
  * @throws {InvalidBackupError} if the stream doesn't continue the previous run
  */
@@ -102,7 +103,9 @@ async function copyCut (
   }
 }
 
-/** Returns the encoded open proof of a trimmed stream's first segment, in base64; undefined if that is archived. */
+/**
+ * Returns the encoded open proof of a trimmed stream's first segment, in base64; undefined if that segment is archived.
+ */
 async function firstOpenProof (
   cut: StreamCut,
   { folder, openProofOf, archivedBelow }: CopyContext
@@ -127,7 +130,7 @@ function segmentAt ({ stream, genesis, seals }: StreamCut, number: number): Pick
 /** Returns the seals before the run's last segment, and stores them unless the backup has them. */
 async function copySeals (cut: StreamCut, { folder, signal }: CopyContext): Promise<readonly CertifiedSeal[]> {
   const { stream, firstSegment, receipt } = cut
-  // Even if an earlier run has stored the seals, their pages may have been damaged or deleted since.
+  // Seals that an earlier run has stored are read back, because their files may have been damaged or deleted since.
   const stored = cut.seals == null && receipt != null
     ? (await folder.seals(stream.id)).before(receipt.segment)
     : undefined
@@ -154,7 +157,8 @@ interface MissingRange extends HeightRange {
 }
 
 /**
- * Copies all missing ranges. Returns the heights that neither a node nor the archive has.
+ * Copies all ranges of a stream's heights that the backup lacks. Returns the heights that neither a node nor the
+ * archive has.
  *
  * @param damaged - the first heights of the segments whose objects in the archive are missing or damaged
  */
@@ -306,7 +310,7 @@ async function findMissing (
 }
 
 /**
- * Stores the open proof of the empty segment after the run's last block, so that a restore can continue there although
+ * Stores the open proof of the empty segment after the run's last block, so that a restore can continue there even if
  * the last sealed segment is lost. Returns false if there is no such proof.
  */
 async function keepSuccessor (cut: StreamCut, number: number, { folder, openProofOf }: CopyContext): Promise<boolean> {
@@ -353,7 +357,7 @@ async function copyRange (
   }
   try {
     for await (const batch of stream.frames({ from, until, signal })) {
-      // A read may begin with blocks before its position, which are left out.
+      // The first batch may contain blocks below the requested height. These blocks are left out.
       const frames = batch.frames.filter(frame => frame.end > at)
         .map(frame => frame.height < at ? restOfFrame(frame, at) : frame)
       if (frames.length === 0) {

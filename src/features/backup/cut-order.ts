@@ -14,8 +14,8 @@ import type { Decisions } from '../transactions/protocol/transaction.pb.js'
 import type { Answers, Listed, Round } from './judge-round.js'
 
 /**
- * A stream is cut by determining where it ends in this run. Many streams are cut concurrently, because these small
- * requests mostly wait for signatures.
+ * A stream is cut by determining where it ends in this run. Many streams are cut concurrently, because a cut only takes
+ * a few small requests, and spends most of its time waiting for the shards' signatures.
  */
 const CUTS_CONCURRENTLY = 32
 const COPIES_CONCURRENTLY = 4
@@ -27,16 +27,22 @@ const ROUND_OF_ALL = 3
 export interface RunSteps<Cut, Copy, Catalog> {
   /** Returns the streams in the current catalog, including those of the coordinators of transactions. */
   list(): Promise<readonly Listed[]>
-  /** Pauses a coordinator's commits, or ends the pause. Returns the error if the coordinator doesn't answer. */
+  /**
+   * Makes a transaction coordinator pause its commits, or end the pause. Returns the error if the coordinator doesn't
+   * answer.
+   */
   pauseCommits(coordinator: Listed, isPause: boolean, since: number | undefined): Promise<Decisions | Error>
-  /** Called before each round cuts these streams. */
+  /** Is called at the start of each round, with the streams that the round is about to cut. */
   onRound?(streams: readonly Listed[]): void
   /**
    * Does as much as possible in advance, while commits aren't paused. Returns the function that determines where the
    * stream ends in this run (its cut).
    */
   prepare(stream: Listed): Promise<Array<() => Promise<Cut[]>>>
-  /** Copies a stream up to its cut. Returns `overtaken` if a compaction or a trim has made the cut useless. */
+  /**
+   * Copies a stream up to the end that was determined for it (its cut). Returns `overtaken` if a compaction or a trim
+   * has since removed blocks that the copy needs.
+   */
   copy(cut: Cut): Promise<Copy[] | 'overtaken'>
   /** Cuts and copies the catalog. */
   catalog(): Promise<Catalog>
@@ -63,7 +69,8 @@ export async function inCutOrder<Cut, Copy, Catalog> (
   for (let number = 1;; number++) {
     const { cuts, round } = await cutRound(steps, touched, number >= ROUND_OF_ALL)
     const flaw = flawOf(round)
-    // If a coordinator didn't answer its first call, which is retried for a long time, another round wouldn't help.
+    // The first request of a round to each transaction coordinator is retried for a long time. If a coordinator didn't
+    // answer even that request, another round wouldn't help.
     const isLast = number === ROUNDS_MAX || round.answers.some(({ first }) => first instanceof Error)
     if (flaw != null && !isLast) {
       continue

@@ -21,11 +21,14 @@ export interface DataSource extends RecoverySource {
   close(): Promise<void>
 }
 
-/** Returns a stream's source. A damaged segment counts as missing. */
+/**
+ * Returns a source that serves a stream's seals and segments from a data directory. A damaged segment counts as
+ * missing.
+ */
 export async function dataSource ({ path, storage, shards }: DataDirectory, stream: StreamId): Promise<DataSource> {
   const records = shards.get(stream) ?? []
   let open: SegmentStore | undefined
-  /** Opens a segment's file, and closes the previous one, because a stream may have thousands. */
+  /** Opens a segment's file, and closes the previous one, because a stream may have thousands of segments. */
   const storeOf = async (segment: SegmentId): Promise<SegmentStore> => {
     if (open?.header.segment !== segment) {
       await open?.close()

@@ -18,13 +18,17 @@ import type { BackedUpStream } from './manifest.js'
 export interface DueErasures {
   /** the state at the end of the backed-up catalog */
   readonly state: CatalogState
-  /** the heights whose erasure is due, by stream. It includes the streams that were purged after the saved state */
+  /**
+   * the heights whose erasure is due, by stream. It includes the streams that were purged after the catalog's state
+   * that the previous run saved in the backup
+   */
   readonly due: ReadonlyMap<StreamId, readonly HeightRange[]>
 }
 
 /**
- * Returns the catalog's state up to which erasures have been applied to the backup's files, so that a run only has to
- * read the newer blocks. If no usable state is saved, it returns the catalog's first state.
+ * Returns the catalog's state that an earlier run saved in the backup. The erasures that are due in this state have
+ * already been applied to the backup's files, so a run only has to read the catalog's newer blocks. If no usable state
+ * is saved, it returns the catalog's initial state.
  *
  * @param end - the end of the backed-up catalog
  */
@@ -63,8 +67,8 @@ export async function dueErasures (
 }
 
 /**
- * Destroys the data whose erasure became due after the saved state, also in streams that only earlier runs have. Then
- * saves the new state.
+ * Destroys the data whose erasure became due after the catalog's state `saved`, even in streams that only earlier runs
+ * have. It then saves the catalog's newer state in the backup.
  *
  * @throws {InvalidBackupError} naming a damaged file of a stream that exists
  */

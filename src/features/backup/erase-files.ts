@@ -18,8 +18,8 @@ import type { OpenPart } from './stream-files.js'
  * Destroys the data of erased blocks in the files of a stream, which all runs share, so that restoring an earlier run
  * can't bring the data back. This includes the files that an interrupted run has left.
  *
- * @param damaged - what happens to a file that is too damaged to be rewritten: if no run will copy the stream again,
- *   deleting the file is the only remedy
+ * @param damaged - whether a file that is too damaged to be rewritten is reported or deleted. If no run will copy the
+ *   stream again, deleting the file is the only remedy
  * @param isCompanion - true if the files are those of a companion, which has the survivors of another stream's
  *   compaction. `runs` are then heights in that compacted stream
  * @throws {InvalidBackupError} naming a damaged file

@@ -45,8 +45,8 @@ export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
     if (exists) {
       await write(true)
     }
-    // The other lock files are checked too, because another process may have deleted this file and taken the lock just
-    // before the file was rewritten.
+    // The other lock files are checked too, because another process may have deleted this process's lock file and taken
+    // the lock just before this process rewrote its file.
     if (!exists || (await othersOf(store, key)).some(({ isLive, isHeld }) => isLive && isHeld === true)) {
       lost.abort(
         new InvalidArgumentError(`another process has taken over ${store.location}. Run the backup again after it`)

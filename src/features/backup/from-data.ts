@@ -33,14 +33,19 @@ import type { SalvageContext } from './salvage-stream.js'
 import type { DueErasures } from './due-erasures.js'
 
 export interface FromDataOptions {
-  /** as for a client: the new keys with which the cluster was restored @default none */
+  /**
+   * the peer ids of the new recovery keys with which the cluster was restored, like a client's `trustKeys`
+   * @default none
+   */
   readonly trustKeys?: readonly string[] | undefined
   readonly signal: AbortSignal
 }
 
 export interface FromDataReport {
   readonly run: number
-  /** the time of the newest block that this run has added; the previous run's moment if it has added none */
+  /**
+   * the time of the newest block that this run has added; the previous run's `moment` if this run has added no block
+   */
   readonly moment: Date
   readonly streams: number
   readonly groups: number
@@ -51,11 +56,14 @@ export interface FromDataReport {
   /** the blocks of older segments that neither these nodes nor the backup have */
   readonly holes: readonly BackupHole[]
   /**
-   * the names of the streams with holes that also have archived segments, so that a restore may fill the holes from the
-   * archive
+   * The names of the streams that have both `holes` and archived segments. A restore may be able to fill their holes
+   * from the archive.
    */
   readonly archived: readonly string[]
-  /** true if a node had applied more of the catalog than the run could get from the data directories and the backup */
+  /**
+   * true if a node had applied more blocks of the catalog than the run could get from the data directories and the
+   * backup
+   */
   readonly isCatalogBehind: boolean
   /** true if the cluster has used transactions, so that the run may have only some records of a transaction */
   readonly isTorn: boolean
@@ -143,7 +151,7 @@ async function addRun (
   }
   const { name, ...lists } = first.genesis.descriptor.settings
   const catalog = { name, ...salvaged, settings: { ...lists, ...salvaged.settings }, erased: [] }
-  // All erasures are applied, from the catalog's first state on, because a stopped node may still have data whose
+  // All erasures are applied, from the beginning of the catalog on, because a stopped node may still have data whose
   // erasure was already due at an earlier run.
   const erasures = await dueErasures(folder, catalog, first, signal)
 
@@ -203,7 +211,10 @@ async function salvageFrom (
   }
 }
 
-/** Adds all streams that the salvaged catalog names. Returns them, and why the others are missing. */
+/**
+ * Adds the streams that the salvaged catalog names to the backup. Returns the streams that were added, and the reason
+ * for each stream that couldn't be added.
+ */
 async function salvageAll (
   nodes: readonly DataDirectory[],
   erasures: DueErasures,

@@ -12,7 +12,10 @@ export interface Listed {
   readonly stream: StreamId
 }
 
-/** A coordinator's answers: before all cuts, at the start and the end of the pause of commits, and after all cuts. */
+/**
+ * The decisions that a transaction coordinator has reported at four moments: before all cuts, at the start and the end
+ * of the pause of commits, and after all cuts.
+ */
 export interface Answers extends Readonly<Record<'first' | 'paused' | 'resumed' | 'last', Decisions | Error>> {
   readonly coordinator: Listed
 }

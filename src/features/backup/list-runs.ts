@@ -6,7 +6,7 @@ import { countsOf } from './manifest.js'
 export type BackupRun =
   | {
     readonly run: number,
-    /** everything that was acknowledged before this time is included */
+    /** everything that was acknowledged before this time is in the run */
     readonly moment: Date,
     readonly streams: number,
     readonly groups: number,

@@ -2,10 +2,11 @@ import { InvalidBackupError } from '../../base/errors.js'
 import type { BackedUpStream } from './manifest.js'
 
 /**
- * Returns the error for a stream that no longer has what its backup contains, as after its nodes were restored from
- * older disks.
+ * Returns the error for a stream that no longer has what its backup contains, for example because its nodes were
+ * restored from older disks.
  *
- * @param before - the stream in the run whose last block is missing
+ * @param before - the stream as an earlier run has it, if the cluster lacks the last block that this run has of the
+ *   stream
  */
 export function lostBlocks (stream: string, evidence: string, before?: BackedUpStream): InvalidBackupError {
   const doubt = before?.unsigned == null

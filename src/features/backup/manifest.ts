@@ -33,7 +33,10 @@ export interface BackedUpStream {
   readonly end: Height
   /** the encoded genesis, in base64 */
   readonly genesis: string
-  /** the encoded receipt of its last segment, in base64. It is for `end`, unless `unsigned` is set */
+  /**
+   * The encoded receipt of the stream's last segment, in base64. The receipt covers all blocks below `end`, unless
+   * `unsigned` is set.
+   */
   readonly receipt?: string
   /**
    * The segment and the hash of the last block. It is only set if no receipt covers that block, because it comes from
@@ -73,14 +76,17 @@ export interface Manifest {
 
 /**
  * Returns a segment's timeline: the id of the last recovery at or before that segment, or undefined if there is none.
- * Without a number, it returns the id of the newest recovery. A recovery gives its segment another end, and the numbers
- * after it are used again. So each timeline has a folder of its own for the parts and open proofs of its segments.
+ * Without a number, it returns the id of the newest recovery. A recovery seals its segment at a different height, and
+ * the later segment numbers are used again. So each timeline has a folder of its own for the parts and open proofs of
+ * its segments.
  */
 export function timelineOf ({ recoveries }: Pick<BackedUpStream, 'recoveries'>, number = Infinity): string | undefined {
   return recoveries?.findLast(recovery => recovery.number <= number)?.id
 }
 
-/** Returns the segment and the hash of a stream's last block in a run; undefined if the run has none. */
+/**
+ * Returns the segment and the hash of a stream's last block in a run; undefined if the run has no blocks of the stream.
+ */
 export function lastBlockOf (
   { receipt, unsigned }: BackedUpStream
 ): { readonly segment: SegmentId, readonly hash: Uint8Array } | undefined {
@@ -141,7 +147,7 @@ export function encodeManifest (manifest: Manifest): Uint8Array {
   return fromText(`${content}${CHECKSUM}${toHex(sha256(fromText(content)))}"\n}\n`)
 }
 
-/** @throws {InvalidBackupError} if the file is damaged or of a newer version */
+/** @throws {InvalidBackupError} if the file is damaged or needs a newer version of Catenary */
 export function decodeManifest (bytes: Uint8Array, path: string): Manifest {
   const text = toText(bytes)
   const at = text.lastIndexOf(CHECKSUM)

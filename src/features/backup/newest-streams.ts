@@ -3,8 +3,8 @@ import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream, Manifest } from './manifest.js'
 
 /**
- * Returns each stream as the newest run with that stream has it. It reads the runs back to the last one that lacks no
- * stream.
+ * Returns the most recent backup of each stream, by the stream's id. It reads the runs from the newest backwards, and
+ * stops after the first run in which no stream is missing.
  */
 export async function newestStreams (folder: BackupFolder): Promise<Map<StreamId, BackedUpStream>> {
   const manifests: Manifest[] = []

@@ -20,9 +20,10 @@ export interface FramePiece {
 type ChainEnd = Pick<Frame, 'end' | 'lastHash' | 'timestamp'>
 
 /**
- * Yields the frames of consecutive parts, and verifies each of them and its link to the previous one.
+ * Yields the frames of consecutive parts, and verifies each frame's hashes and its link to the previous frame.
  *
- * @param prevHash - what the first frame follows @default anything
+ * @param prevHash - the hash of the block that the first frame must follow @default the first frame's link isn't
+ *   checked
  * @throws {InvalidBackupError} naming a part that is damaged or missing
  */
 export async function* readParts (

@@ -2,7 +2,7 @@ import { systemClock } from '../../base/clock.js'
 import { pause } from '../../base/deadline.js'
 import { RateLimiter } from '../../base/rate-limiter.js'
 
-/** Slows down a transfer to a rate. Time that wasn't used doesn't add up to a burst. */
+/** Limits a transfer to a number of bytes per second. An idle period doesn't allow a faster burst afterwards. */
 export class Pace {
   readonly #limiter: RateLimiter | undefined
 
@@ -11,7 +11,7 @@ export class Pace {
     this.#limiter = perSecond == null ? undefined : new RateLimiter({ clock: systemClock, perSecond, most: 0 })
   }
 
-  /** Waits until these bytes fit into the rate. */
+  /** Counts transferred bytes, and waits for as long as is needed to stay within the limit of bytes per second. */
   async passed (bytes: number, signal: AbortSignal): Promise<void> {
     this.#limiter?.use('', bytes)
     const waitMs = this.#limiter?.backInMs('') ?? 0

@@ -30,9 +30,9 @@ import type { CatalogState } from '../../cluster/state/catalog-state.js'
 import type { CopiedRun, RunSteps } from './cut-order.js'
 
 /**
- * Shards sign their end for readers at most once a second. They have just done so, because the backup determines each
- * stream's end once as a rehearsal before it pauses commits. The pause begins this many ms later, so that it doesn't
- * have to include the wait for the next signatures.
+ * The delay between the rehearsal and the pause of commits, in ms. Before the backup pauses commits, it determines each
+ * stream's end once as a rehearsal, for which the shards sign that end. Shards give readers such a signature at most
+ * once a second. Without the delay, commits would stay paused while the backup waits for the next signatures.
  */
 const AFTER_REHEARSAL_MS = 1_000
 
@@ -142,7 +142,7 @@ export class RunCopier {
         async (to, peer, signal) => to.pauseCommits(peer, request, signal),
         signal
       )
-    // A request for a pause has a time limit, because each repetition of it would extend the pause.
+    // The request to pause commits is only retried for `pauseMaxMs`, because each repetition would extend the pause.
     return await (isPause ? withTimeout(systemClock, pauseMaxMs, signal, call) : call(signal)).catch(
       (err: unknown) => {
         signal.throwIfAborted()
@@ -192,7 +192,7 @@ export class RunCopier {
     return streams
   }
 
-  /** Copies one stream up to its cut, and returns its part of the manifest. */
+  /** Copies one stream up to the end that was determined for it, and returns its entry in the manifest. */
   async #copy (end: DescribedEnd): Promise<BackedUpStream> {
     const { state, known } = this.#options
     const { stream: { name: ownName }, descriptor: { recoveryKeys = [] } } = end

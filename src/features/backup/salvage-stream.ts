@@ -71,8 +71,8 @@ export async function salvageStream (
   const files = await folder.files(id)
   const isEmpty = cut.height === descriptor.baseHeight
   const last = descriptor.number - Number(isEmpty)
-  // The stream's last block in a run must be in a segment that the run has. So if no source has the last segment with
-  // blocks, the run gets no blocks of this stream at all.
+  // The stream's last block in a run must be in a segment that the run has. So if neither the nodes nor the backup have
+  // the stream's last segment that isn't empty, the run gets no blocks of this stream at all.
   const first = last >= kept && copies.get(last) == null ? descriptor.number : kept
   const endOf = (number: number): Height => seals[number]?.certificate.end ?? cut.height
   let lastHash: Uint8Array | undefined
@@ -204,7 +204,10 @@ async function completeCopy (
   return undefined
 }
 
-/** Continues a segment's files up to a height, and returns the hash of the last block below it. */
+/**
+ * Adds a segment's blocks below the height `end` to the segment's files in the backup, and returns the hash of the last
+ * of these blocks.
+ */
 async function copySegment (
   options: SegmentWriterOptions,
   copy: SourceSegment,

@@ -6,7 +6,10 @@ import { BlockKind } from '../../chain/index.js'
 import type { Frame, SegmentId } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 
-/** What a segment hands over to its successor. */
+/**
+ * What the next segment needs from the end of a segment: its seal, its table of producers, and its last data block's
+ * hash.
+ */
 export interface SegmentEnd {
   /** undefined if the segment is open */
   readonly sealFrame: Uint8Array | undefined
@@ -15,7 +18,7 @@ export interface SegmentEnd {
   readonly lastData: Uint8Array | undefined
 }
 
-/** Reads all frames of a segment. */
+/** Reads all frames of a segment, and returns what the next segment needs from them. */
 export async function endOf (frames: AsyncIterable<Frame>): Promise<SegmentEnd> {
   let sealFrame: Uint8Array | undefined
   let producersFrames: Uint8Array[] = []

@@ -40,7 +40,10 @@ export class SegmentWriter {
   readonly #place: SegmentPlace
   readonly #existing: readonly OpenPart[]
   readonly #temporary: OpenPart[] = []
-  /** the buffered frames after the parts: complete pieces, and copies of the frames for the next piece */
+  /**
+   * The frames that aren't in a part (a file) yet. `#pieces` has full buffers of concatenated frames, and `#frames` has
+   * copies of the frames that will form the next such buffer.
+   */
   #pieces: Uint8Array[] = []
   #frames: Uint8Array[] = []
   #bufferedBytes = 0

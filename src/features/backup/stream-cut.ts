@@ -33,7 +33,10 @@ export interface StreamStart {
 export interface BegunCut extends StreamStart {
   readonly stream: Partition
   readonly genesis: Uint8Array
-  /** the newest segment as a single node reports it. It isn't verified, and only tells what to look for */
+  /**
+   * the newest segment as a single node reports it. It isn't verified, and only serves as a hint for the request for
+   * the stream's end
+   */
   readonly reported: { readonly number: number, readonly baseHeight: Height }
 }
 
@@ -56,9 +59,9 @@ export interface StreamCut extends StreamEnd {
 }
 
 /**
- * Determines where a stream begins in this run, and its settings. Changes are proven by seals, so a single node can't
- * invent a trim or other settings. The start is determined before the end, so that the run contains the seal that has
- * trimmed the stream.
+ * Determines where a stream begins in this run, and its settings. Any change of these since the previous run is
+ * verified against the stream's seals, so a single node can't invent a trim or other settings. The start is determined
+ * before the end, so that the run contains the seal that has trimmed the stream.
  *
  * @param before - the stream in the previous run
  */
@@ -78,7 +81,8 @@ export async function beginCut (
   const known = before == null
     ? startIn(decodeGenesis(genesis).descriptor)
     : { firstSegment: before.firstSegment, from: before.from, settings: segmentSettingsOf(before.settings) }
-  // The reported start is only proven if it has changed since the previous run, because a proof has to read all seals.
+  // The first segment and the settings that the node has reported are only verified if they have changed since the
+  // previous run, because verifying them means reading all seals.
   const start = JSON.stringify(reported) === JSON.stringify(known) ? known : await provenStart(stream, signal)
 
   return { ...start, stream, genesis, reported: { number, baseHeight } }
@@ -87,7 +91,7 @@ export async function beginCut (
 /**
  * Determines the end of a stream: everything that was acknowledged before the call is below it, and a majority of the
  * shards has signed it. A single node can't shorten the stream. Commits of transactions may be paused during this call,
- * so it makes no requests that could be made before or afterwards.
+ * so to keep that pause short, it leaves all other requests to `beginCut` and `completeCut`.
  *
  * @throws {InvalidBackupError} if the cluster has lost blocks of the previous run, and no recovery has cut them off
  */
@@ -131,8 +135,8 @@ function endsAt (before: BackedUpStream | undefined, end: Height): boolean {
 }
 
 /**
- * Completes a cut with the stream's seals, and with whether the stream is locked. A lock is verified, so a single node
- * can't invent one.
+ * Completes a cut with the stream's seals, and with whether the stream is locked. The seal that locks the stream is
+ * verified, so a single node can't pretend that the stream is locked.
  *
  * @throws {InvalidBackupError} if the stream doesn't continue the previous run
  */
@@ -156,7 +160,10 @@ export async function completeCut (
   return { ...at, isLocked, seals }
 }
 
-/** Returns true if the stream has had a recovery since a run, which may have cut off blocks of that run. */
+/**
+ * Returns true if the stream has had a recovery since the run that `before` is from, and that recovery may have cut off
+ * blocks that the run has.
+ */
 export function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<StreamCut, 'recoveries'>): boolean {
   const last = recoveries.at(-1)
 
@@ -165,8 +172,8 @@ export function isRecoveredSince (before: BackedUpStream, { recoveries }: Pick<S
 
 /**
  * Returns true if a stream continues the previous run. Unlike `hasLastBlock`, it doesn't read a segment that was sealed
- * since, because that segment may be lost. The rest of such a segment is compared with the run's last block when it is
- * copied.
+ * since, because that segment may be lost. When the remaining blocks of such a segment are copied, the copy checks that
+ * they follow the previous run's last block.
  */
 async function continues (
   stream: Partition,

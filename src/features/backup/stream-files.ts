@@ -1,6 +1,7 @@
 /**
- * The files of one stream in a backup. A sealed segment is an object as in an archive, which its seal identifies. An
- * open one consists of parts, because buckets can't append.
+ * The files of one stream in a backup. A sealed segment is stored as one object, as in an archive, and the hash of its
+ * seal identifies that object. An open segment is stored as several files (parts), because a bucket can't append to an
+ * object.
  */
 import { listStream, sealNameOf, streamPrefix } from '../archive/store/layout.js'
 import { isTemporary } from '../archive/store/object-store.js'
@@ -62,7 +63,7 @@ export class StreamFiles {
     return new StreamFiles(stream, await listStream(store, stream))
   }
 
-  /** Returns the objects with a number, of any history. */
+  /** Returns all objects with this segment number, whichever history they belong to. */
   objectsAt (number: number): readonly SegmentObject[] {
     return this.#objectsByNumber.get(number) ?? []
   }

@@ -16,7 +16,8 @@ export interface TrimmedSearch {
 }
 
 /**
- * Returns the records with a key that any run of a backup has below a height, ascending.
+ * Returns the heights and tokens of a stream's records that have the key `key` and are below the height `below`,
+ * ascending. It searches all runs of a backup.
  *
  * @throws {InvalidBackupError} {@link InvalidArgumentError} if the backup is of another cluster
  */

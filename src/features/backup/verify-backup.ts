@@ -13,9 +13,15 @@ import type { BackedUpStream, BackupHole } from './manifest.js'
 export interface VerifyBackupOptions {
   /** number of the run @default the newest one */
   readonly run?: number | undefined
-  /** peer id of a key: also verify that it may sign the recovery of each stream @default no key is tested */
+  /**
+   * The peer id of a key. If it is given, the verification includes a check that this key may sign the recovery of each
+   * stream. @default no key is tested
+   */
   readonly recoveryKey?: string | undefined
-  /** as for a client: the new keys with which the cluster was restored @default none */
+  /**
+   * the peer ids of the new recovery keys with which the cluster was restored, like a client's `trustKeys`
+   * @default none
+   */
   readonly trustKeys?: readonly string[] | undefined
   /** called from time to time with the number of bytes that were verified */
   readonly onProgress?: ((bytes: number) => void) | undefined
@@ -91,7 +97,9 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
     while ((await survivors?.next())?.done === false) {
       signal?.throwIfAborted()
     }
-    // `backupSource` is also called for a stream without blocks, because it checks the seals, which a restore needs.
+    // This branch runs in two cases. If `recoveryKey` is given, `checkKey` tests it. If the stream has no receipt, as
+    // when it has no blocks, there may be no key to test, but `backupSource` checks the stream's seals, which a restore
+    // needs.
     if (recoveryKey != null || stream.receipt == null) {
       checkKey(stream, (await backupSource(folder, stream)).newest?.sealFrame, recoveryKey)
     }
@@ -102,7 +110,7 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
  * Checks that a key may recover a stream.
  *
  * @param sealFrame - the seal that names the segment that a restore would recover; undefined for segment 0
- * @throws {InvalidBackupError} unless that segment names the key
+ * @throws {InvalidBackupError} unless the key is one of that segment's recovery keys
  */
 function checkKey (stream: BackedUpStream, sealFrame: Uint8Array | undefined, key: string | undefined): void {
   const { id, name, genesis, isLocked } = stream

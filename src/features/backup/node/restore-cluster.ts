@@ -33,7 +33,10 @@ import type { Storage } from '../../../storage/segment-store.js'
 import type { ClusterFile, ClusterNode, NodeLayout } from '../../../node/start/cluster-file.js'
 import type { Manifest } from '../manifest.js'
 
-/** how long a former node may take to answer, in ms */
+/**
+ * how long to wait for a node of the original cluster to answer, in ms, when checking that none of them is still
+ * running
+ */
 const ANSWER_TIMEOUT_MS = 5_000
 
 export interface RestoreClusterOptions extends NodeLayout {
@@ -45,7 +48,10 @@ export interface RestoreClusterOptions extends NodeLayout {
    * (a test of the restore), or if all recovery keys are lost.
    */
   readonly recoveryKey: Signer | 'new'
-  /** peer id of the key of a join secret, with which further nodes may join @default only tickets admit them */
+  /**
+   * The peer id of the key that is derived from a join secret. Further nodes that know this secret may join the
+   * cluster. @default new nodes can only join with a ticket
+   */
   readonly joinKey?: string | undefined
   /** the new keys of earlier restores in this backup's history @default none */
   readonly trustKeys?: readonly string[] | undefined
@@ -56,10 +62,13 @@ export interface RestoredCluster {
   readonly cluster: ClusterFile
   /** the recovery of the catalog */
   readonly recovery: Recovery
-  /** the run whose catalog was restored, which is always the newest one, and when it began */
+  /**
+   * the number of the run whose catalog was restored, which is always the newest run, and the time at which that run
+   * began
+   */
   readonly run: number
   readonly moment: Date
-  /** the nodes that count as removed from now on */
+  /** the nodes of the original cluster, which count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
   /** true if the cluster has used an archive, which a restore can continue */
   readonly hadArchive: boolean
@@ -141,7 +150,10 @@ export interface ContinueCatalogOptions {
   readonly signal: AbortSignal
 }
 
-/** Signs the recovery of a catalog, applies it to the catalog's state, and stores both on the new nodes. */
+/**
+ * Signs the recovery of a catalog, applies it to the catalog's state, and stores the recovered catalog and its state on
+ * the new nodes.
+ */
 export async function continueCatalog (
   { state, source, cut }: CatalogToRestore,
   { nodes, openStorage, signer, isNewKey, joinKey, signal }: ContinueCatalogOptions
@@ -221,8 +233,8 @@ async function checkSilent (nodes: readonly MemberRecord[], signal: AbortSignal)
 }
 
 /**
- * Stores the catalog's sealed segments on a node, in the same way as a repair. The node opens the next segment when it
- * starts.
+ * Stores the catalog's sealed segments on a node, in the same way as a node stores the segments that it copies during a
+ * repair. The node opens the next segment when it starts.
  */
 async function storeCatalog (
   storage: Storage,

@@ -72,7 +72,10 @@ export interface ArchivedVerifyResult extends VerifyResult {
    * newest objects, so compare this with a token from another source.
    */
   readonly token: string | undefined
-  /** for a partition after the first: the id of its stream, if the shards of that stream have confirmed it */
+  /**
+   * For a partition other than partition 0: the id of the stream that it belongs to. It is only set if the shards of
+   * that stream have confirmed that the partition is theirs.
+   */
   readonly partitionOf?: StreamId
 }
 
@@ -124,7 +127,7 @@ export class ArchivedStream {
   /** only in a backup: the open segment after the seals, with at least the frames that its receipt covers */
   #last: SegmentCopy | undefined
   readonly #walk: SealWalk
-  /** the segment that the last seal names or, if that seal locks the stream, the segment that it ends */
+  /** the segment after the last seal or, if that seal locks the stream, the segment that ends with this seal */
   #newest: DescribedSegment
   /** the segment that was proven last. The proof of a later segment starts there instead of at the genesis */
   #proven: DescribedSegment
@@ -176,7 +179,7 @@ export class ArchivedStream {
     return this.#last?.receipt?.end ?? this.#seals.at(-1)?.certificate.end ?? 0
   }
 
-  /** Returns the verified seals of all sealed segments, for a file of seals. @internal */
+  /** Returns the verified seals of all sealed segments, so that they can be exported to a file. @internal */
   async seals (signal: AbortSignal): Promise<readonly CertifiedSeal[]> {
     const seals = this.#seals
     for (let number = 0; number < seals.length; number++) {
@@ -217,7 +220,7 @@ export class ArchivedStream {
   }
 
   /**
-   * Returns the height of the first block that isn't older than `time`; the end if there is none.
+   * Returns the height of the first block that isn't older than `time`; the stream's `end` if there is no such block.
    *
    * @param time - a Date, microseconds since 1970, or text: a date, a time or an age
    */
@@ -325,8 +328,9 @@ export class ArchivedStream {
   }
 
   /**
-   * Yields the blocks of a generation: the records that one compaction has kept, in the companion stream. @throws
-   * {BrokenChainError} unless they end with the generation's manifest
+   * Yields the blocks of a generation: the records that one compaction has kept, in the companion stream.
+   *
+   * @throws {BrokenChainError} unless the last of these blocks is the generation's manifest
    */
   async *#generation (
     { companion, planHeight, manifestHeight, manifestHash }: Compacted,
@@ -382,8 +386,8 @@ export class ArchivedStream {
   /**
    * Yields the stored blocks with the heights `[from, until)`.
    *
-   * @param checkedTo - below this height, a block without data throws unless its erasure is signed or accepted @default
-   *   `until`
+   * @param checkedTo - below this height, a block without data causes an error, unless its shards have signed its
+   *   erasure or `acceptErased` is set @default `until`
    */
   async *#batches (
     from: Height,
@@ -422,7 +426,10 @@ export class ArchivedStream {
     ranges.forEach(range => this.#parts.onErased(range))
   }
 
-  /** Returns the first of these ranges without data whose erasure isn't signed; undefined if `acceptErased` is set. */
+  /**
+   * Takes ranges of blocks that lack their data, and returns the first range whose erasure the shards haven't signed.
+   * Returns undefined if there is none, or if `acceptErased` is set.
+   */
   async #firstRefused (ranges: readonly HeightRange[]): Promise<HeightRange | undefined> {
     if (this.#parts.acceptErased) {
       return undefined
@@ -436,7 +443,10 @@ export class ArchivedStream {
     return undefined
   }
 
-  /** Returns true if a majority of the shards of the blocks' segment, or of a later one, has signed their erasure. */
+  /**
+   * Returns true if a majority of some segment's shards has signed the erasure of these blocks. That segment may be the
+   * one with the blocks, or a later one.
+   */
   async #isErasureSigned ({ from, to }: HeightRange): Promise<boolean> {
     this.#signedErasures ??= await readSignedErasures(this.#parts, this.id)
     const signed = this.#signedErasures
@@ -494,8 +504,8 @@ export class ArchivedStream {
   }
 
   /**
-   * Returns the number of the segment with a height. For a height in a recovery's gap, it is the segment before the
-   * gap.
+   * Returns the number of the segment that contains a height. For a height in a recovery's gap, it is the segment
+   * before the gap.
    *
    * @throws {TrimmedError}
    */
@@ -559,7 +569,7 @@ export class ArchivedStream {
     })
   }
 
-  /** Returns a segment as the seals prove it. */
+  /** Returns the id and the descriptor of the segment with this number, after verifying the seals that lead to it. */
   async #described (number: number): Promise<DescribedSegment> {
     let segment = this.#proven.descriptor.number <= number ? this.#proven : this.#first
     await this.#verifying(async () => {
@@ -622,7 +632,7 @@ function addTo (tally: Tally, frames: readonly Frame[], { segment }: DescribedSe
   tally.last = data == null ? tally.last : `${segment}.${hashToId(data.lastHash)}`
 }
 
-/** Returns the heights of a batch's blocks that lack their data, below a height. */
+/** Returns the heights of those blocks in a batch that lack their data, and are below the height `below`. */
 function erasedIn ({ frames, from, to }: VerifiedBatch, below = to): HeightRange[] {
   return joined(frames.flatMap(frame => erasedRanges(frame)))
     .map(range => ({ from: Math.max(range.from, from), to: Math.min(range.to, to, below) }))

@@ -51,7 +51,10 @@ export interface OpenArchiveOptions {
 
 export interface ArchivedStreamSummary {
   readonly stream: StreamId
-  /** the name in its genesis, such as `orders`, or `orders/3` for a partition. Removed streams may share it */
+  /**
+   * the name in its genesis, such as `orders`, or `orders/3` for a partition. Several streams may have the same name,
+   * if the name was used again after a stream was removed
+   */
   readonly name: string
   /** for a partition after the first: the id of its stream, as its genesis claims */
   readonly partitionOf?: StreamId
@@ -175,9 +178,10 @@ export class Archive implements AsyncDisposable {
   }
 
   /**
-   * Opens all stored partitions of a stream, in order. A name such as `orders/3` opens only that partition. `missing`
-   * has the numbers of the partitions without objects. Only `partitionOf` in the result of `verify` proves that a
-   * partition after the first belongs to the stream.
+   * Opens all stored partitions of a stream, in order. A name such as `orders/3` opens only that partition. In the
+   * result, `missing` has the numbers of the partitions that have no objects. This call doesn't prove that the
+   * partitions after partition 0 belong to the stream. To prove that, call `verify` on each of them, and check
+   * `partitionOf` in its result.
    *
    * @throws as `openStream`
    */
@@ -283,8 +287,9 @@ function checkOnlyOne (name: string, ids: readonly StreamId[]): void {
 }
 
 /**
- * Explains a missing object if the stream has only later objects. The stream was then probably trimmed: nodes delete
- * trimmed objects even before they have uploaded the seal that proves the trim.
+ * Returns an explanation for a segment's missing object, if the archive only has objects of the stream's later
+ * segments. The stream was then probably trimmed: nodes delete trimmed objects even before they have uploaded the seal
+ * that proves the trim.
  */
 async function explainTrimmed (
   store: ObjectStore,

@@ -17,12 +17,15 @@ export interface StoredSegment {
   readonly receipt: Certificate
   /** undefined if the segment is open */
   readonly seal: CertifiedSeal | undefined
-  /** Returns some verified frames, starting with the one that contains a height below the receipt's end. */
+  /**
+   * Returns some verified frames, starting with the frame that contains `height`. That height must be below the end of
+   * `receipt`.
+   */
   framesAt(height: Height): Promise<readonly Frame[]>
   heightOf(hash: Uint8Array): Promise<Height | undefined>
   /** Returns the height of the first block at or after a time. */
   heightAt(time: Timestamp): Promise<Height | undefined>
-  /** Returns the path in the segment's hash tree that proves the block below `end`. */
+  /** Returns the path in the segment's hash tree that proves the block at the height `end - 1`. */
   pathOf(end: Height, receipt: Certificate): Promise<Uint8Array[]>
   /**
    * Verifies every stored byte.

@@ -38,7 +38,7 @@ type RestoringWithArchive = Restoring & { readonly archive: NonNullable<Restorin
 export interface Additions {
   /** the partitions that the restore adds to the catalog, for each stream in their order */
   readonly added: readonly Unnamed[]
-  /** the other streams that only the archive has */
+  /** the streams that only the archive has, other than those in `added` */
   readonly unknown: readonly Unnamed[]
 }
 
@@ -77,8 +77,8 @@ export async function findAdditions (restoring: Restoring, state: CatalogState):
 }
 
 /**
- * Returns the partitions that the catalog lacks of a stream. Their number follows from the highest count of partitions
- * in any certified seal.
+ * Returns a stream's partitions that the catalog lacks. The highest number of partitions that any certified seal states
+ * determines how many partitions the stream has.
  */
 async function addedTo (
   whole: NamedStream,
@@ -115,8 +115,8 @@ async function addedTo (
     const settings = { ...first.settings, name, partition, partitions, writers: [], readers: [], admins: [] }
     const { recoveryKeys } = first
     const descriptor = { ...whole.genesis.descriptor, settings, capacity: firstCapacity(settings), recoveryKeys }
-    // A partition that the archive lacks gets a new genesis. It has nothing random, so that concurrent restores create
-    // the same stream.
+    // A partition that the archive lacks gets a new genesis. That genesis contains no random values, so that concurrent
+    // restores create the same stream.
     return trusted.get(name) ?? unnamedBy(encodeGenesis({ ...whole.genesis, partitionOf: whole.stream, descriptor }))
   })
 }

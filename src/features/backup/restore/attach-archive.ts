@@ -11,23 +11,24 @@ import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
 import type { ArchiveSource } from '../archive-source.js'
 
-/** What a restore leaves in the archive of one stream. */
+/** The segments of one stream that a restore leaves in the archive, instead of copying them to the nodes. */
 export interface ArchivedPart {
   /** The segments from the first kept segment up to, but not including, this number stay in the archive. */
   readonly below: number
   /** the number of these segments */
   readonly segments: number
-  /** the heights of the segments in this range that neither the archive nor the backup has */
+  /** the heights of those segments before the number `below` that neither the archive nor the backup has */
   readonly missing: readonly HeightRange[]
 }
 
 /**
  * Keeps a drill (a test of the restore) from taking the archive away from the original cluster, which is still running.
  *
- * A restore with a recovery key has checked that the former nodes don't answer. A restore with a new key, as in a
- * drill, hasn't checked that. Such a cluster is recognized by the client's `trustKeys`, without which the client
- * couldn't verify the catalog. The original cluster renews its claim on the archive every hour, but the claim's age
- * wouldn't help here, because the claim is also recent right after a real disaster.
+ * A restore with one of the cluster's existing recovery keys has checked that the former nodes don't answer. A restore
+ * with a new key, as in a drill, hasn't checked that. A cluster that was restored with a new key is recognized by the
+ * client's `trustKeys`, without which the client couldn't verify the catalog. The original cluster renews its claim on
+ * the archive every hour, but the claim's age wouldn't help here, because the claim is also recent right after a real
+ * disaster.
  *
  * @throws {InvalidArgumentError} if the cluster was restored with a new key, and doesn't use an archive yet
  */
@@ -121,8 +122,8 @@ export async function erasedSince (
 ): Promise<HeightRange[]> {
   const { number: newest, firstKept } = cut.segment.descriptor
   const recovery = listed == null ? undefined : recoveryOf(listed)
-  // The archive may continue a history that a recovery has cut off. Its segments from that recovery on are then
-  // ignored.
+  // The archive may continue a history that a recovery has cut off. The archive's segments are then ignored from the
+  // number of the recovered segment on.
   const isCutOff = recovery != null && source.numberOf(recovery.next) == null &&
     source.numberOf(cut.segment.segment) == null
   const last = isCutOff ? recovery.number - 1 : newest

@@ -37,11 +37,12 @@ const STREAMS_AT_ONCE = 4
 const IN_FLIGHT_BYTES = 8 * 1024 * 1024
 
 /**
- * Copies the chosen streams. An interrupted copy of the same run continues where it stopped.
+ * Restores the chosen streams as copies. If an earlier call for the same run of the backup was interrupted, this call
+ * continues where that one stopped.
  *
  * @param cluster - the client's cluster
- * @throws {InvalidArgumentError} if a stream with the same name exists, before anything is written: that includes a
- *   copy from another run, and a copy to which others have written since
+ * @throws {InvalidArgumentError} before anything is written, if a stream with the name of a copy exists. That includes
+ *   a copy from another run, and a copy to which other clients have written since
  */
 export async function copyStreams (
   restoring: Restoring,
@@ -79,8 +80,8 @@ export async function copyStreams (
       exists: targets.has(partitions[0]!.backedUp.id)
     }, signal)
     for (const count of counts.filter(count => count >= whole.parts.count)) {
-      // `grow` is called even if the copy already has this count, because an interrupted restore may have added the
-      // partitions without sealing the older ones.
+      // `grow` is called even if the copy already has `count` partitions, because an interrupted restore may have added
+      // the partitions without sealing the open segments of the older partitions.
       if (counts.length > 1 && count > counts[0]!) {
         await grow(whole, count, partitions, signal)
       }
@@ -115,8 +116,8 @@ export async function copyStreams (
 }
 
 /**
- * Returns the erased blocks, which a copy leaves out. They include the blocks of erasures that aren't due yet, because
- * these erasures would never reach the copy.
+ * Returns the heights of a stream's erased blocks, which a copy leaves out. They include the blocks of erasures that
+ * aren't due yet, because these erasures would never reach the copy.
  */
 function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState): HeightRange[] {
   const requested = erasuresOf(partOf(state, erasures), id).flatMap(({ runs }) => runs)
@@ -136,8 +137,8 @@ async function partitionsOf (runs: Runs, first: Found): Promise<Found[]> {
   }
   const isOwn = ({ genesis }: BackedUpStream): boolean =>
     decodeGenesis(fromBase64(genesis)).partitionOf === first.backedUp.id
-  // The run's streams are counted too. If partitions were being added during the run, partition 0 may not show the new
-  // count yet.
+  // The partitions that the run contains are counted too. If partitions were being added during the run, the settings
+  // of partition 0 may not show the new number of partitions yet.
   const count = Math.max(
     partitionCountOf(settings),
     1 + first.manifest.streams.filter(({ settings }) => settings.partition != null).filter(isOwn).length
@@ -162,7 +163,7 @@ function firstCountOf ({ genesis }: BackedUpStream): number {
 
 /**
  * Adds partitions to a copy. The copy is written like a pipeline's target, and the pipeline's checkpoints would prevent
- * adding partitions. So they are deleted, and `copyBlocks` writes them again.
+ * adding partitions. So the checkpoints are deleted, and `copyBlocks` writes them again.
  */
 async function grow (
   whole: CoreStream,
@@ -339,7 +340,8 @@ async function stateOf (
   signal: AbortSignal
 ): Promise<'restored' | 'used' | 'foreign'> {
   const isCopyAt = async (from: Height): Promise<boolean | undefined> => {
-    // This reads frames instead of blocks, because blocks whose data was erased count too.
+    // This reads frames instead of blocks, because a read of blocks would skip those whose data was erased, and their
+    // producer matters too.
     for await (const { frames } of target.frames({ from, fresh: true, signal })) {
       const frame = frames.find(({ kind, end }) => kind === BlockKind.data && end > from)
       if (frame != null) {
@@ -366,8 +368,8 @@ async function stateOf (
 }
 
 /**
- * Finishes a copy. It gets the original's compaction, and the original's permissions unless it has some already. It is
- * locked if the original was.
+ * Finishes a copy. The copy gets the original's compaction setting. It gets the original's permissions too, unless the
+ * copy already has permissions. If the original was locked, the copy is locked.
  */
 async function finish (
   client: CoreClient,
@@ -390,8 +392,8 @@ async function finish (
   if (isLocked) {
     await target.lock({ signal })
   }
-  // The copy's pipeline checkpoint names the original as its source. It is kept if the original is in the same cluster,
-  // so that the original's erasures also reach the copy.
+  // The copy's pipeline checkpoint names the original as its source. The checkpoint is kept if the original is in the
+  // same cluster, so that the original's erasures also reach the copy.
   if (!await exists(client, id, signal)) {
     await deleteCheckpoint(target, copier, signal)
   }

@@ -45,7 +45,9 @@ export interface Step {
   readonly planned: PlannedStream
   readonly plan: RecoveryPlan
   readonly found: Found | undefined
-  /** the stream's sources in the backup and the archive, as far as it has them */
+  /**
+   * the sources that serve the stream's segments: one for the backup and one for the archive, if they have the stream
+   */
   readonly backups: readonly RecoverySource[]
   /** undefined unless the restore continues an archive */
   readonly archive: ArchiveStep | undefined
@@ -219,7 +221,8 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
   const isOfFamily = (other: { readonly name: string }): boolean =>
     other.name === name || partitions.has(parentOf(other.name) ?? other.name)
   const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
-  // Groups and pipelines only return together with their stream. A group that was deleted on its own stays deleted.
+  // Deleted groups and pipelines are only restored if their stream was purged and is restored too. A group that was
+  // deleted without its stream stays deleted.
   const returning = named == null || named.hasReturned === true
     ? [...inRun.values()].filter(({ backedUp }) => purged.has(backedUp.id) && !byName.has(backedUp.name))
     : []
@@ -250,10 +253,10 @@ async function stepOf (
     listed,
     allAdded.findLast(({ genesis }) => genesis.partitionOf === whole)
   )
-  // A stream is rolled back if its groups also return to the time of the backup. Later transactions must then be left
-  // out of it. In a cluster that kept running, the groups are current, so nothing is rolled back. The last condition is
-  // true if the catalog was restored from this run or a later one. It lets a repeated restore end the stream where the
-  // interrupted restore did.
+  // A stream counts as rolled back if the restore sets both the stream and its consumer groups back to the time of the
+  // backup. The records of later transactions must then be left out of the stream. In a cluster that kept running, the
+  // groups are current, so nothing is rolled back. The last condition is true if the catalog was restored from this run
+  // or a later one. It lets a repeated restore end the stream where the interrupted restore did.
   const isRolledBack = listed == null ? !isPurged : awaitsRestore(state, listed) ||
     ((found != null || listed.hasReturned === true) &&
       (found?.manifest ?? chosen).catalog.end <= (partOf(state, members).restoredAt ?? 0))
@@ -271,8 +274,8 @@ async function stepOf (
   )
   const { recoveryKeys: named = [], settings: { retention, ...own } } = plan.cut.segment.descriptor
   // If the stream continues with more partitions, the recovery's seal marks the point at which they were added (their
-  // fence). The settings for keys are then dropped. They must have been turned off meanwhile, because a stream with a
-  // key index can't get more partitions.
+  // fence). The settings `keyIndex`, `placedKeys` and `compact` are then dropped. An admin must have turned them off
+  // before adding the partitions, because a stream with a key index can't get more partitions.
   const { keyIndex: _, placedKeys: __, compact: ___, ...plain } = own
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')

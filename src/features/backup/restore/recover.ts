@@ -1,4 +1,6 @@
-/** Carries out the plan of a restore: first makes every stream writable, and then serves the older segments. */
+/**
+ * Carries out the plan of a restore: first makes every stream writable, and then gives the nodes the older segments.
+ */
 import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js'
 import { kindOf } from '../../../chain/index.js'
 import { inParallel } from '../../../base/in-parallel.js'
@@ -18,7 +20,7 @@ export async function recoverStreams (
   const { recoverer } = client
   const skipped: SkippedStream[] = []
   const damage = new Set<string>()
-  /** Returns the results of the streams that didn't fail. */
+  /** Runs `work` for each stream's step, and returns the results for those streams for which it didn't fail. */
   const forEach = async <T extends Step, R>(all: readonly T[], atOnce: number, work: (step: T) => Promise<R>) =>
     (await inParallel(all, atOnce, async step =>
       await work(step).then(result => [result], (err: unknown) => {
@@ -86,8 +88,8 @@ async function completeStream (
   await opened.heightOf('end', { signal })
   const { from = 0 } = found?.backedUp ?? {}
   if (recovery != null && !plan.cut.isLocked && from > (firstKept?.height ?? 0)) {
-    // The stream was trimmed while the backup copied it. The seal of that trim came after the backup's end of the
-    // stream, so the trim is repeated here.
+    // The stream was trimmed while the backup copied it. The seal that records this trim is above the height at which
+    // the stream ends in the backup. The restored stream therefore lacks that seal, and is trimmed again here.
     await opened.trim({ before: from, signal })
   }
   await eraseAgain(opened, erased, signal)
@@ -102,8 +104,8 @@ async function completeStream (
 }
 
 /**
- * Records the segments that stay in the archive, before any node begins to copy them. Returns the heights of the
- * segments that neither the archive nor the backup has.
+ * Records in the catalog which segments stay in the archive. That has to happen before any node begins to copy these
+ * segments. Returns the heights of the segments that neither the archive nor the backup has.
  */
 async function leaveInArchive (
   { client, signal }: Restoring,
@@ -112,7 +114,8 @@ async function leaveInArchive (
   if (archive == null) {
     return []
   }
-  // The objects are listed again, because the former nodes may have deleted some before the archive was taken over.
+  // The archive's objects are listed again, because the original cluster's nodes may have deleted some of them before
+  // the archive was taken over.
   await archive.source.list()
   const { below, segments, missing } = await archivedPartOf(plan, archive.source, archive.backupHas)
   if (segments > 0 && below > plan.archivedBelow) {
@@ -123,8 +126,8 @@ async function leaveInArchive (
 }
 
 /**
- * Returns the archive as a source, without the segments that lack data whose erasure isn't due yet. The nodes would
- * reject them.
+ * Returns the archive as a source of segments. It leaves out each segment in which a block lacks its data although no
+ * erasure of that block is due yet, because the nodes would reject such a segment.
  */
 function withoutErased (source: ArchiveSource, damage: Set<string>): StreamSource {
   return {

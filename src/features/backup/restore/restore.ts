@@ -51,9 +51,9 @@ const RESTORE_OPTIONS = new Options(
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
  * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
- *   it lacks a named stream, a stream names none of the keys, a copy's name is taken, the archive lacks erased data
- *   without `acceptErased`, or a drill would take the archive without `takeOver`
- * @throws {InvalidBackupError} if the manifest is damaged, or a file that is to be copied
+ *   it lacks a named stream, a stream accepts none of the given recovery keys, a copy's name is taken, the archive
+ *   lacks erased data without `acceptErased`, or a drill would take the archive without `takeOver`
+ * @throws {InvalidBackupError} if the manifest, or a file that is to be copied, is damaged
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
 export async function restore (

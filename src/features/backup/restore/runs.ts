@@ -4,7 +4,7 @@ import type { StreamId } from '../../../chain/index.js'
 import type { BackupFolder } from '../backup-folder.js'
 import type { BackedUpStream, Manifest } from '../manifest.js'
 
-/** A stream as one run has it. */
+/** A stream as one run of the backup has it, together with that run's manifest. */
 export interface Found {
   readonly manifest: Manifest
   readonly backedUp: BackedUpStream
@@ -60,7 +60,7 @@ export class Runs {
     return undefined
   }
 
-  /** Returns undefined for a damaged manifest. */
+  /** Returns the manifest of a run; undefined if that manifest is damaged. */
   async #manifest (run: number): Promise<Manifest | undefined> {
     if (!this.#earlier.has(run)) {
       this.#earlier.set(

@@ -7,15 +7,16 @@ export interface RestoreOptions {
   /** The number of the run. A stream that this run lacks is taken from an earlier run. @default the newest run */
   readonly run?: number | undefined
   /**
-   * names or ids of the streams to restore, with their groups and pipelines. A purged stream returns only if it is
+   * names or ids of the streams to restore, with their groups and pipelines. A purged stream is only restored if it is
    * named here
    *
-   * @default all streams of the cluster that lack a majority or segments
+   * @default all streams of the cluster that have lost a majority of their shards, or some of their segments
    */
   readonly streams?: readonly string[] | undefined
   /**
-   * Creates copies with this text before their names instead, also in another cluster. A copy has a new id, new times
-   * and tokens, and no groups. The text may be empty.
+   * Restores copies of the streams instead of the streams themselves, and puts this text before each copy's name. That
+   * works even in another cluster. A copy has a new id, new timestamps and tokens, and no groups. The text may be
+   * empty.
    *
    * @default none
    */
@@ -36,8 +37,9 @@ export interface RestoreOptions {
    */
   readonly takeOver?: boolean | undefined
   /**
-   * Accepts an archive that lacks data of which the restored catalog has no erasure, as after an erasure that followed
-   * the backup. The restore requests the erasure of these blocks again. @default false
+   * Accepts an archive in which blocks lack their data although the restored catalog has no erasure of them. That
+   * happens if they were erased after the backup was made. The restore requests the erasure of these blocks again.
+   * @default false
    */
   readonly acceptErased?: boolean | undefined
   /**
@@ -49,8 +51,8 @@ export interface RestoreOptions {
    */
   readonly acceptTorn?: readonly string[] | undefined
   /**
-   * The keys that sign the recoveries. For each stream, the first key that the stream names is used. @default the
-   * client's key
+   * The keys that sign the recoveries. For each stream, the restore uses the first of these keys that is one of the
+   * stream's recovery keys. @default the client's key
    */
   readonly recoveryKeys?: readonly Signer[] | undefined
   /**
@@ -59,8 +61,8 @@ export interface RestoreOptions {
    */
   readonly keepAll?: boolean | undefined
   /**
-   * A recovery leaves a gap in the heights, so that no lost block's height is used again. This widens the gap by so
-   * many heights. @default 0
+   * A recovery leaves a gap in the heights, so that no lost block's height is used again. This option adds the given
+   * number of heights to that gap. @default 0
    */
   readonly skip?: number | undefined
   /** most bytes to read from the backup per second @default unlimited */
@@ -87,16 +89,19 @@ export interface StreamPart {
 export interface PlannedStream extends StreamPart {
   /**
    * What the restore does with the stream:
-   * - `recover`: its last segment has lost its majority, and gets a recovery's seal;
+   * - `recover`: its last segment has lost a majority of its shards, so a recovery key seals that segment;
    * - `return`: it was purged, so it is added to the catalog again, and then recovered;
    * - `add`: it is a partition that was added after the backup, so it is added to the catalog, and then recovered. It
    *   is empty if `cut` is 0;
    * - `complete`: it only gets the segments that no node has.
    */
   readonly action: 'recover' | 'return' | 'add' | 'complete'
-  /** the run that the stream comes from; undefined if no run has it, so that only what the nodes have remains */
+  /**
+   * The number of the run from which the stream is restored. It is undefined if no run has the stream, which then only
+   * keeps the blocks that the nodes still have.
+   */
   readonly run: number | undefined
-  /** the height after its last remaining block */
+  /** the height after the last block that the restored stream keeps */
   readonly cut: Height
   /** size of the backed-up segments that its retention will trim immediately, in bytes */
   readonly trimmedBytes: number
@@ -108,8 +113,8 @@ export interface PlannedStream extends StreamPart {
    */
   readonly cutOff: number
   /**
-   * true if the stream may disagree with other streams about a transaction, because they are restored to different
-   * moments
+   * True if this stream may have the records of a transaction while other streams lack theirs, or the reverse, because
+   * the streams are restored to different moments.
    */
   readonly mayTear: boolean
   /** the blocks whose erasure is requested again, because the archive lacks their data */
@@ -129,8 +134,8 @@ export interface RestorePlan {
   readonly streams: readonly PlannedStream[]
   readonly skipped: readonly SkippedStream[]
   /**
-   * Is set if the run may have only some records of a transaction: why, and the newest run that is complete and
-   * consistent.
+   * Is set if the run may have only some records of a transaction: the reason for that, and the number of the newest
+   * run that has all streams and no partial transaction.
    */
   readonly torn?: { readonly reason: string, readonly consistentRun: number | undefined } | undefined
   /** the archived streams that the catalog lacks, and that aren't restored */
@@ -138,7 +143,7 @@ export interface RestorePlan {
 }
 
 export interface RestoreProgress {
-  /** the number of partitions and internal streams that are completely restored, and the number of all of them */
+  /** how many partitions and internal streams are completely restored (`streams`), out of how many in total (`of`) */
   readonly streams: number
   readonly of: number
   /** bytes that were read from the backup */

@@ -123,7 +123,7 @@ export async function settleBatch (
       }
     }
     // If a block has failed, the group has also taken back the later blocks of its key, so these are left out. The time
-    // limit of the remaining blocks starts again.
+    // limit `maxHandleMs` restarts for the remaining blocks.
     const rest = parts.splice(0).map(other => other.filter(isOpen)).filter(({ length }) => length > 0)
     if (member.isSuspended || member.hasEnded) {
       for (const [holder, own] of byHolder(rest.reverse().flat())) {

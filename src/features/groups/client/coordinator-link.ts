@@ -17,8 +17,8 @@ import type { Part } from './leased-blocks.js'
 /** The coordinator's decision about settled blocks. */
 export interface Decision {
   /**
-   * True if the decision arrived over the subscription. Its messages are in order, so the member then also knows of all
-   * other blocks that it has lost.
+   * True if the decision arrived over the subscription. A subscription delivers its messages in order, so the member
+   * then also knows of all other blocks that it has lost.
    */
   readonly hasHeard: boolean
   /** the settled blocks that the group had already given to other members */
@@ -52,7 +52,7 @@ export interface Subscriber {
    * Lets the next block with the same key be delivered, once the coordinator has answered this delivery's settlement.
    */
   readonly passOn: (delivery: Delivery) => void
-  /** Notifies callers that wait for any change. */
+  /** Wakes the callers that wait for blocks, or for any other change of the member. */
   readonly notify: () => void
 }
 
@@ -99,7 +99,7 @@ export class CoordinatorLink {
   }
 
   /**
-   * Receives the coordinator's messages, whichever node that is, until the member has left.
+   * Receives messages from whichever node is currently the group's coordinator, until the member has left.
    *
    * @param settling - returns the blocks whose settlement isn't decided yet
    * @throws errors that can't be retried
@@ -285,7 +285,10 @@ class Before {
     return without(runs, joined(known))
   }
 
-  /** Returns the blocks that the member had, but that the coordinator hasn't repeated. The member has lost them. */
+  /**
+   * Returns the blocks that the member had when it subscribed, but that aren't in the leases that the coordinator has
+   * sent again since. The member has lost these blocks.
+   */
   unnamed (): Run[] {
     const named = this.#named?.sort((a, b) => a.from - b.from) ?? []
     this.#named = undefined

@@ -126,8 +126,8 @@ export class DeadLetters {
       source,
       targets: [this.#target],
       name: this.#name,
-      // The group keeps a dead letter until its copy is written, so the group's dead letters cover all unwritten
-      // copies.
+      // The group keeps a dead letter until its copy is written, so the blocks whose copies may still be unwritten are
+      // all among the group's dead letters.
       unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
       clock
     })
@@ -165,8 +165,8 @@ export class DeadLetters {
   }
 
   /**
-   * Resolves once the target has all dead letters that the group has now. Uncertain letters, which the group may
-   * deliver once more, are left out for `UNCERTAIN_MS`.
+   * Resolves once the target has all dead letters that the group has now. The exception is an uncertain letter, which
+   * the group may deliver once more. Such a letter is only copied after it has been uncertain for `UNCERTAIN_MS`.
    */
   async copyAll (signal: AbortSignal): Promise<void> {
     const failures: unknown[] = []
@@ -175,7 +175,8 @@ export class DeadLetters {
     for (let row = 0; left.length > 0; row++) {
       const producerName = producerNameInSeries(pipelineProducerName(this.#name, this.#options.source.id), row)
       // An earlier member may have written a copy and crashed before it told the group. The target's master may have
-      // forgotten that producer since, so `isSearched` makes it search for the producer.
+      // forgotten this producer since, so `isSearched` makes the master search the target for the producer's last
+      // block.
       const producer = {
         producerName,
         producer: pipelineProducerId(producerName),
@@ -206,7 +207,10 @@ export class DeadLetters {
     return letters.filter(({ height }) => nowMs - (since.get(height) ?? -Infinity) >= UNCERTAIN_MS)
   }
 
-  /** Yields the copies of dead letters in batches. A letter that can't be read is left out, and adds a failure. */
+  /**
+   * Yields the copies of dead letters in batches. A letter that can't be read is left out, and the error is added to
+   * `failures`.
+   */
   async *#batchesOf (
     letters: readonly DeadLetter[],
     failures: unknown[],
@@ -234,8 +238,9 @@ export class DeadLetters {
   }
 
   /**
-   * Writes a batch as one producer, and removes its dead letters from the group. Returns the dead letters whose
-   * sequences this producer has already passed without writing them. The next producer has to write these.
+   * Writes a batch as one producer, and removes its dead letters from the group. Returns the dead letters that this
+   * producer can't write, because it has already written a higher sequence. The next producer in the series has to
+   * write these.
    */
   async #copyBatch (
     producer: Producer,
@@ -271,8 +276,8 @@ export class DeadLetters {
   }
 
   /**
-   * Writes a single copy. Returns false if this producer has passed the copy's sequence without writing it, so that the
-   * next producer has to write the copy.
+   * Writes a single copy. Returns false if this producer has skipped the copy's sequence, and has already written a
+   * higher one. The next producer in the series then has to write the copy.
    */
   async #writeOne (producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
     let { isSearched } = producer
@@ -287,8 +292,8 @@ export class DeadLetters {
         if (err instanceof SequenceGapError) {
           follows = err.expected - 1
         } else if (err instanceof ProducerForgottenError) {
-          // The master can't find the producer, because its earlier copies are trimmed or too far back. So the producer
-          // starts again as a new one.
+          // The target's master can't find the producer's last block, because that block is trimmed, or too far from
+          // the end of the target. So the copy is written as if the producer were new.
           isSearched = false
           follows = 0
         } else {
@@ -299,8 +304,8 @@ export class DeadLetters {
   }
 
   /**
-   * Appends copies after the producer's sequence `follows`. If the producer has already passed a copy's sequence, the
-   * master compares the copy with the stored block instead of writing it.
+   * Appends copies after the producer's sequence `follows`. If the producer's last sequence is already at or above a
+   * copy's sequence, the master compares the copy with the stored block instead of writing it.
    */
   async #write (
     producer: Producer,
@@ -320,7 +325,8 @@ export class DeadLetters {
   }
 
   /**
-   * Encodes the copy of a dead letter. All members get the same bytes, so that the target recognizes a repeated write.
+   * Encodes the copy of a dead letter. Every member computes the same bytes for it, so that the target recognizes a
+   * repeated write.
    */
   async #dataOf (letter: DeadLetter, block: StreamBlock | undefined, signal: AbortSignal): Promise<Uint8Array> {
     const { source, group } = this.#options
@@ -335,7 +341,8 @@ export class DeadLetters {
       height,
       group,
       deliveries,
-      ...block == null ? {} : { reason }, // The reason may quote the block, which may have been erased since.
+      // If the block is gone, the reason is left out, because it may quote data that was erased.
+      ...block == null ? {} : { reason },
       time: new Date(Math.floor(timestamp / 1000)).toISOString()
     }
 
@@ -348,7 +355,8 @@ export class DeadLetters {
     const data = toBytes({ key: record?.key, headers, value: record == null ? block?.data : record.value })
 
     if (data.length > LARGE_BLOCK_BYTES_MAX) {
-      // No stream accepts so much data, so the copy only has the added headers. Their token leads to the original.
+      // No stream accepts so much data, so the copy only has the headers that describe its origin. One of them has the
+      // token with which the original block can be fetched.
       return toBytes({ headers: added })
     }
     const fits = (): boolean => data.length <= blockBytesMaxOf(this.#target.settings)
@@ -390,7 +398,7 @@ export class DeadLetters {
     }
   }
 
-  /** Reads the blocks of nearby dead letters with one request, and removes each letter that it yields from the list. */
+  /** Reads the blocks of nearby dead letters with one request, and removes each letter that it yields from `left`. */
   async *#takeWithBlocks (left: DeadLetter[], signal: AbortSignal): AsyncGenerator<LetterWithBlock, void, undefined> {
     for await (const batch of this.#options.source.decided(left[0]!.height, left.at(-1)!.height + 1, signal)) {
       for (const block of batch.blocks()) {

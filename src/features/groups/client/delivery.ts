@@ -6,14 +6,16 @@ import type { SubscriptionEvent, Settlement } from '../protocol/service.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 
 export interface NackOptions {
-  /** delay before redelivery, in ms @default 1000, doubled each time, at most 5 minutes */
+  /**
+   * the delay before redelivery, in ms @default 1000, doubled with each further failure of the block, up to 5 minutes
+   */
   readonly delayMs?: number | undefined
   /** reason of the failure; a dead letter keeps the first 200 characters */
   readonly reason?: string | undefined
 }
 
 const REASON_LENGTH_MAX = 1_000
-/** without a length limit, since it is usually an error's message */
+/** Validates the reason for a failure. It accepts any length, because the reason is usually an error's message. */
 const reasonKind = custom<string>('text', value => typeof value === 'string')
 const NACK_OPTIONS = new Options(
   'nack',
@@ -195,7 +197,7 @@ export class Delivery {
     this.#how = how
   }
 
-  /** Records that the settlement came too late. @internal */
+  /** Records that the group has refused the settlement, because it came too late. @internal */
   refuse (): void {
     this.#isRefused = true
   }
@@ -212,7 +214,7 @@ export class Delivery {
       )
     }
     if (this.#settled == null) {
-      // The error is thrown below, through `#settled`.
+      // An error is ignored here, because `await this.#settled` below throws the same error.
       this.holder.settle([this], how, { ...options, isAwaited: true }).catch(() => {})
     }
     await this.#settled

@@ -37,7 +37,7 @@ interface Fetching {
   readonly end: () => Promise<void>
 }
 
-/** The ways to receive the blocks of a consumer group, of a stream with or without partitions. */
+/** The methods for receiving the blocks of a consumer group. They work for streams with and without partitions. */
 export abstract class GroupConsumer {
   readonly name: string
   readonly #context: Pick<ClientContext, 'calls' | 'options'>
@@ -152,8 +152,8 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Returns up to `most` blocks: waits for the first, and adds those that are available. Settle each of them, and call
-   * `close` after the last fetch.
+   * Returns up to `most` blocks. It waits for the first block, and then adds any further blocks that are available.
+   * Settle each of them, for example with `ack()`, and call `close` after the last fetch.
    */
   async fetch (most: number, options?: FetchOptions): Promise<Delivery[]> {
     const count = whole(1, BLOCKS_MAX).needed.check(most, 'fetch: most')
@@ -188,8 +188,8 @@ export abstract class GroupConsumer {
   }
 
   /**
-   * Ends the membership that `next` and `fetch` have started, so that it gets no more blocks. Fetched blocks that
-   * aren't settled within `drainMs` are treated like those of a member that has crashed: a single block counts as
+   * Ends the membership that `next` and `fetch` have started, so that this consumer gets no more blocks. Fetched blocks
+   * that aren't settled within `drainMs` are treated like those of a member that has crashed: a single block counts as
    * failed, and several are delivered again in halves. To avoid that, call `release()` on them first.
    */
   async close (options?: CloseGroupOptions): Promise<void> {

@@ -35,7 +35,7 @@ export interface Membership {
   readonly name: string
   /** Joins the group. The new member accepts no more blocks once the signal aborts. */
   join(how: MemberPlan, signal: AbortSignal): Promise<Supply>
-  /** Ends the membership and copies the last dead letters. */
+  /** Makes the member leave the group, and then makes a last attempt to copy dead letters to their target stream. */
   leave(member: Supply): Promise<void>
 }
 
@@ -57,7 +57,12 @@ export class GroupMembership implements Membership {
     this.#options = options
   }
 
-  /** @param starts - where a new group begins in each partition, instead of the option `from` */
+  /**
+   * Creates the group unless it exists, and returns its settings.
+   *
+   * @param starts - the height at which a new group begins in each partition. If it is given, it replaces the option
+   *   `from`
+   */
   async create (limits: CallLimits, starts?: readonly Height[]): Promise<GroupReport> {
     const { stream, connector, router } = this.#source.context
     const { order, leaseMs = SESSION_TIMEOUT_MS, sessionTimeoutMs = leaseMs, maxDeliveries = 0, from } = this.#options

@@ -9,7 +9,7 @@ import type { Delivery } from './delivery.js'
 
 /**
  * The settings of a new group. An existing group keeps its settings: a member with other options logs a warning and
- * uses the group's settings. See {@link Group.update}.
+ * uses the group's settings. To change the settings, use {@link Group.alter}.
  */
 export interface GroupOptions {
   /**
@@ -88,8 +88,8 @@ export interface ConsumeOptions {
    */
   readonly ackWhen?: 'handled' | 'delivered' | undefined
   /**
-   * Called with the handler's error, or with a {@link LeaseLostError} if the handler took too long: the blocks are
-   * delivered again. Must not throw @default a process warning for the first error
+   * Called with the handler's error, or with a {@link LeaseLostError} if the handler took too long. In both cases, the
+   * blocks are delivered again. The callback must not throw. @default a process warning for the first error
    */
   readonly onError?: ((err: unknown, deliveries: readonly Delivery[]) => void) | undefined
   /**
@@ -129,7 +129,7 @@ export interface FetchOptions {
 }
 
 export interface CloseGroupOptions {
-  /** how long fetched blocks may still be settled, in ms @default 0 */
+  /** how long `close` waits for the blocks that were already fetched to be settled, in ms @default 0 */
   readonly drainMs?: number | undefined
 }
 

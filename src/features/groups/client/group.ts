@@ -32,7 +32,7 @@ export interface GroupInfo extends Omit<GroupReport, 'floor' | 'next' | 'end'> {
   readonly partitions: readonly GroupReport[]
 }
 
-/** Joins the groups of a stream's partitions. */
+/** Lets a consumer join a group on a stream that may have several partitions, each of which has a group of its own. */
 class PoolMembership implements Membership {
   readonly name: string
   readonly #partitions: Partitions
@@ -96,9 +96,9 @@ class PoolMembership implements Membership {
  * A consumer group of a stream. It delivers each block to one of its members, and repeats that until a member
  * acknowledges the block. The first call that uses the group creates it.
  *
- * The members share the partitions, and `concurrency` limits a member's handlers for all of them together. Each
- * partition has its own order, fences and dead letters. With order `key`, the records of a key are handled in order
- * also when partitions are added.
+ * The members share the partitions, and `concurrency` limits a member's handlers for all partitions together. Each
+ * partition has its own order, fencing tokens and dead letters. With order `key`, the records of a key are handled in
+ * order even if partitions are added to the stream.
  */
 export class Group extends GroupConsumer {
   readonly #partitions: Partitions
@@ -149,8 +149,9 @@ export class Group extends GroupConsumer {
   }
 
   /**
-   * Delivers dead letters again: those at the given heights, or all. Heights are only accepted if the stream has one
-   * partition. Otherwise, use the group of one partition, such as that of `partitions[3]`.
+   * Delivers dead letters again: those at the given heights, or all of them if no heights are given. Heights are only
+   * accepted if the stream has one partition. Otherwise, use the group of one partition, such as that of
+   * `partitions[3]`.
    *
    * @throws {InvalidArgumentError} naming a block that isn't a dead letter
    */

@@ -60,8 +60,8 @@ const KEPT_FRAMES = 64
 /** After this many leases without a gap between them, the member expects to get the following blocks too. */
 const IN_A_ROW = 3
 /**
- * Settled deliveries are removed from `#handedOut` once it has grown to twice its size after the last removal, plus
- * this many entries or `SLACK_BYTES` bytes.
+ * Settled deliveries are removed from `#handedOut` in batches. The next removal happens when the set is twice as large
+ * as it was after the previous removal, plus this many entries or `SLACK_BYTES` bytes.
  */
 const SLACK = 1_024
 const SLACK_BYTES = 2 * 1024 * 1024
@@ -71,7 +71,8 @@ export class LeasedBlocks {
   readonly waitsForKeys: boolean
   readonly #order: GroupOrder
   /**
-   * the key that every block gets unless its own key is used: `ONE_KEY` if blocks wait for each other, else `NO_KEY`
+   * The key that every block gets, unless the blocks' own keys are used. It is `ONE_KEY` if each block has to wait for
+   * the previous one, and otherwise `NO_KEY`.
    */
   readonly #sharedKey: number
   readonly #holder: Holder
@@ -83,7 +84,9 @@ export class LeasedBlocks {
   readonly #next = new Queue<Delivery>()
   /** for each key that has a block in delivery, the later blocks of that key that wait; undefined if none waits */
   readonly #keys = new Map<number, Queue<Delivery> | undefined>()
-  /** the lists of deliveries that callers have received, as long as a list may still have an unsettled delivery */
+  /**
+   * The lists of deliveries that callers have received. Each list is kept as long as it may have an unsettled delivery.
+   */
   #handedOut = new Set<readonly Delivery[]>()
   #handedOutMax = SLACK
   #handedOutBytesMax = SLACK_BYTES
@@ -104,7 +107,9 @@ export class LeasedBlocks {
   readyBytes = 0
   /** the size of the blocks that were read, and wait for earlier blocks of their keys */
   waitingBytes = 0
-  /** bytes of delivered blocks that are still in memory here, settled or not */
+  /**
+   * the size of the delivered blocks that `#handedOut` still keeps in memory, whether or not they are settled, in bytes
+   */
   handedOutBytes = 0
 
   /** @param isKeyTogether - blocks of one key needn't wait for one another */
@@ -151,8 +156,8 @@ export class LeasedBlocks {
     const { from } = lease.runs[0]!
     const { to } = lease.runs.at(-1)!
     // Consecutive leases suggest that no other member takes blocks. A lease for the rest of a frame doesn't count,
-    // because the coordinator gives that rest to the member that has the frame's first blocks in any case. A frame that
-    // was only read ahead, without any lease, is no such frame.
+    // because the coordinator gives that rest to the member that has the frame's first blocks in any case. This
+    // exception doesn't cover a frame that the member has only read ahead, and for which it has had no lease yet.
     if (!this.#kept.some(({ frame }) => frame.height < this.#end && frame.height <= from && to <= frame.end)) {
       this.#inARow = from === this.#end ? this.#inARow + 1 : 0
     }
@@ -173,14 +178,14 @@ export class LeasedBlocks {
   }
 
   /**
-   * Returns true if a read that has reached `at` should continue to `from`, because the gap is too small for a new
-   * read.
+   * Returns true if a read that has reached the height `at` should simply continue to the height `from`, because the
+   * gap between them is too small to be worth starting a new read.
    */
   isNear (at: Height, from: Height): boolean {
     return at === from || (at < from && (from - at) * this.#bytesPerBlock <= GAP_BYTES)
   }
 
-  /** Returns the next blocks to read, including small gaps between them. */
+  /** Returns the range of heights to read next. It covers the next leased blocks, and any small gaps between them. */
   toRead (): Run {
     const [first, ...others] = this.#parts
     const { from } = first!
@@ -223,7 +228,10 @@ export class LeasedBlocks {
     return gone
   }
 
-  /** Removes and returns the leased blocks in a batch's range that a compaction has removed. */
+  /**
+   * Forgets and returns the leased blocks that a compaction has dropped: those that are within the batch's range of
+   * heights, but aren't among its survivors.
+   */
   forgetMissing ({ from, to, survivors }: SurvivorBatch): Part[] {
     const present = runsOf(survivors.map(({ height }) => height))
     const gone = partsWithout(this.#parts, [{ from: 0, to: from }, ...present, { from: to, to: Infinity }])
@@ -427,8 +435,8 @@ export class LeasedBlocks {
 
   /**
    * Takes leased blocks from the frames in `#kept`, so that they needn't be read again. In an ordered group, a frame is
-   * only used once all earlier leased blocks have been read, because its blocks would otherwise be delivered before
-   * them.
+   * only used once all earlier leased blocks have been read, because the frame's blocks would otherwise be delivered
+   * before the earlier ones.
    */
   #fillByKept (): void {
     // The frames are filtered before they are sorted. There may be thousands, because each survivor of a compaction has

@@ -27,8 +27,8 @@ export const ASSIGN_EVERY_MS = 2_000
 /** A consumer that couldn't read the list of members for this long, in ms, serves all partitions. */
 const ALONE_AFTER_MS = 10_000
 /**
- * The session id of every `MemberPool` ends with this suffix. Pools share the partitions only among such sessions,
- * because other members of partition 0 read no other partition.
+ * The session id of every `MemberPool` ends with this suffix. The partitions are only divided among the sessions with
+ * this suffix, because any other member of partition 0's group reads only that partition.
  */
 const SESSION_SUFFIX = '706f6f6c'
 
@@ -47,7 +47,7 @@ export interface MemberPoolOptions {
   readonly group: string
   readonly how: MemberPlan
   readonly membershipOf: (partition: number) => GroupMembership
-  /** returns the members in partition 0 */
+  /** returns the members of the group in partition 0, which every consumer joins */
   readonly members: (signal: AbortSignal) => Promise<readonly GroupMember[]>
 }
 
@@ -79,8 +79,8 @@ export class MemberPool implements Supply {
   #waiting = 0
   #takenMs: number
   /**
-   * True if the last caller got no blocks. Blocks that arrive then wait for its next call for `maxHandleMs` instead of
-   * `idleMs`, before they go back to the group.
+   * True if the last call for blocks returned none. If blocks arrive after that, they are kept for the caller's next
+   * call for `maxHandleMs` instead of `idleMs`, before they go back to the group.
    */
   #isOwed = true
   /** true if the members have given their blocks back, because no caller took them */
@@ -255,7 +255,8 @@ export class MemberPool implements Supply {
     let listedMs = this.#clock.nowMs()
     for (let sessions: readonly string[] | undefined;; await pause(this.#clock, ASSIGN_EVERY_MS, signal)) {
       const [listed] = await Promise.all([
-        // A single partition needs no list, because every consumer serves partition 0.
+        // If the stream has a single partition, the list of members isn't needed, because every consumer serves
+        // partition 0.
         partitions.count === 1 ? [] : this.#tried(signal, this.#options.members),
         this.#tried(signal, async signal => partitions.refresh(signal))
       ])

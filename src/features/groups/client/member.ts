@@ -34,8 +34,8 @@ const LEAVE_MS = 5_000
 const SEPARATE_MS = 1_000
 /**
  * A member's credit is the number of unsettled blocks that it accepts, and shrinks when its handler gets slower. If the
- * member then holds more blocks than this multiple of its credit, it keeps only as many undelivered blocks as its
- * credit. It gives the rest back, because other members may be free to handle them.
+ * member then holds more than `SPARE` times its credit, it reduces its undelivered blocks to as many as the credit
+ * allows. It gives the rest back, because other members may be free to handle them.
  */
 const SPARE = 2
 
@@ -56,7 +56,7 @@ export interface Pool {
   readonly session: string | undefined
   /** returns true if no caller has taken blocks for too long */
   readonly isStuck: () => boolean
-  /** called when the member may have blocks, or has ended */
+  /** called when the member may have new blocks to deliver, or when it has ended */
   readonly onChange: (member: Member) => void
 }
 
@@ -65,7 +65,7 @@ export interface MemberOptions {
   readonly context: ReaderContext
   readonly group: GroupReport
   readonly concurrency: number
-  /** limit for handling a block without a call of `working()`, in ms */
+  /** the time limit for handling a block, in ms, which `working()` restarts */
   readonly maxHandleMs: number
   /**
    * If a caller has received blocks, and doesn't ask for more within this time, in ms, the member gives its prefetched
@@ -116,7 +116,10 @@ export class Member implements Holder {
   readonly #subscription: Promise<unknown>
   readonly #gone = Promise.withResolvers<void>()
   #left: Promise<void> | undefined
-  /** resolves when waiting callers should look again: for blocks, free memory or the end */
+  /**
+   * resolves when waiting callers should check again, because blocks may have arrived, memory may have become free, or
+   * the member or the source may have ended
+   */
   #news: PromiseWithResolvers<void> | undefined
   readonly #credit: Credit
   /** the number of waiting callers, the number of blocks that they wait for, and when the last call of `take` ended */
@@ -124,8 +127,8 @@ export class Member implements Holder {
   #awaited = 0
   #takenMs: number
   /**
-   * True if the last caller got no blocks. Blocks that arrive then wait for its next call for `maxHandleMs` instead of
-   * `idleMs`, before they go back to the group.
+   * True if the last call for blocks returned none. If blocks arrive after that, they are kept for the caller's next
+   * call for `maxHandleMs` instead of `idleMs`, before they go back to the group.
    */
   #isOwed = true
   /** true if no caller has taken blocks for too long, so that the member has given its prefetched blocks back */
@@ -161,7 +164,8 @@ export class Member implements Holder {
       clock,
       maxHandleMs: options.maxHandleMs,
       fail: (late, reason) => {
-        // The handler may still finish. Its result counts unless another member has the block by then.
+        // The blocks are reported as failed, but their handler may still finish. Its result then counts, unless another
+        // member has the block by then.
         this.#settlements.settle(partsOf(late), 'failed', { options: { reason }, deliveries: late }).catch(
           () => {/* another member has the block already */}
         )
@@ -224,8 +228,8 @@ export class Member implements Holder {
   }
 
   /**
-   * Returns up to `most` blocks: waits for the first, and adds those that are available. Returns no blocks if none
-   * arrives in time, or if the source has ended and all its blocks are done.
+   * Returns up to `most` blocks. It waits for the first block, and then adds any further blocks that are available.
+   * Returns no blocks if none arrives in time, or if the source has ended and all its blocks are done.
    *
    * @throws the error that ended the member; the signal's reason if it aborts before the first block
    */
@@ -278,7 +282,8 @@ export class Member implements Holder {
   }
 
   /**
-   * Returns up to `most` blocks that are available immediately. With `isDoneFirst`, pass them to `acknowledgeFirst`.
+   * Returns up to `most` blocks that are available immediately. If the option `isDoneFirst` is set, the caller must
+   * pass them to `acknowledgeFirst` before it delivers them.
    *
    * @throws the error that ended the member
    */
@@ -303,7 +308,7 @@ export class Member implements Holder {
           throw err
         }
         // The acknowledgement may or may not have been committed, so the blocks must not be delivered here. If it
-        // wasn't committed, they return to the group, and their next delivery counts as the first.
+        // wasn't committed, they return to the group, and no failure is counted for them.
         return []
       }
     )
@@ -329,8 +334,8 @@ export class Member implements Holder {
     { isAwaited = false, ...options }: SettleOptions = {}
   ): Promise<Decision> {
     const left = taken.every(({ isSettled }) => !isSettled) ? taken : taken.filter(({ isSettled }) => !isSettled)
-    // The deliveries are only kept until the coordinator answers if something waits for that answer: a caller, or later
-    // blocks of the same keys.
+    // The settlement only gets the list of deliveries if something waits for the coordinator's answer: a caller, or
+    // later blocks of the same keys. Otherwise the deliveries needn't stay in memory until that answer arrives.
     const settled = this.#settlements.settle(partsOf(left), how, {
       options,
       deliveries: isAwaited || this.#leased.waitsForKeys ? left : []
@@ -507,7 +512,9 @@ export class Member implements Holder {
       disarm()
       either.release()
       if (this.#news === news) {
-        this.#notify() // The timer may have resolved the promise, which other callers share, so it has to be replaced.
+        // The timer may have resolved the promise in `#news`. Other callers share that promise, so `#notify` has to
+        // replace it.
+        this.#notify()
       }
     }
   }
@@ -569,8 +576,8 @@ export class Member implements Holder {
 
   /**
    * Gives up all blocks after the session has timed out. The coordinator may not have noticed the timeout, and may
-   * still count the blocks as this member's. So the member also subscribes again, which makes the coordinator repeat
-   * these leases.
+   * still count the blocks as this member's. So the member also subscribes again, which makes the coordinator send the
+   * leases of these blocks again.
    */
   #loseAll (): void {
     const parts = this.#leased.parts()
@@ -593,7 +600,9 @@ export class Member implements Holder {
       const done = this.#leased.giveBack(parts)
       void this.#settlements.giveBack(parts).then(hasHeard => {
         if (!hasHeard && this.#options.group.order !== 'any') {
-          this.#handBack() // The coordinator may have revoked later blocks too, and this member hasn't heard which.
+          // The coordinator may have revoked later blocks too, and this member doesn't know which. So it gives all its
+          // undelivered blocks back.
+          this.#handBack()
         }
         done()
         this.#notify()

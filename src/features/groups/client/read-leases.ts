@@ -21,8 +21,8 @@ export interface LeaseReadingOptions {
   readonly settlements: Pick<Settlements, 'settle'>
   readonly clock: Clock
   /**
-   * Reads the source's frames from the height `from` up to `until`, or without end. `last` is the batch that was read
-   * before.
+   * Reads the source's frames from the height `from` up to `until`, or indefinitely if `until` is undefined. `last` is
+   * the last batch that the previous read has returned.
    */
   readonly read: (
     from: Height,
@@ -61,8 +61,8 @@ export async function readLeases (options: LeaseReadingOptions, signal: AbortSig
     if (reader == null || !leased.isNear(reader.at, from)) {
       isNew = true
       await reader?.end()
-      // In a compacted stream, nodes send the remaining records in large batches, which the next leases will need as
-      // well. So the read continues to the end of the compacted part.
+      // In a compacted stream, nodes send the records that the compaction has kept in large batches, and the next
+      // leases will need the same batches. So the read continues to the end of the compacted part.
       const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
       reader = new SourceReader(options.read(from, until === Infinity ? undefined : until, signal, last), from, until)
     }

@@ -40,7 +40,7 @@ export interface SettlementsOptions {
   readonly link: CoordinatorLink
   readonly member: Subscriber
   readonly clock: Clock
-  /** limit for a report, in ms */
+  /** the time limit for sending one report of settlements to the coordinator and getting its answer, in ms */
   readonly deadlineMs: number
   /** aborts when the member has left */
   readonly left: AbortSignal
@@ -54,9 +54,9 @@ export class Settlements {
   /** settlements in the current report */
   #sending: readonly Settling[] = []
   #reporting: AnySignal | undefined
-  /** the member is leaving, and reports everything that remains */
+  /** true once the member is leaving the group. `leave` then reports all remaining settlements */
   #isLeaving = false
-  /** time of the last report, and the function that ends the wait for more settlements */
+  /** when the last report was sent to the coordinator, and the function that ends the wait for more settlements */
   #reportedMs = -Infinity
   #gathering: (() => void) | undefined
 
@@ -64,7 +64,7 @@ export class Settlements {
     this.#options = options
   }
 
-  /** the blocks whose settlement isn't decided yet */
+  /** the blocks whose settlement is still waiting to be sent, or waiting for the coordinator's answer */
   get parts (): Part[] {
     return [...this.#settling, ...this.#sending].flatMap(({ parts }) => parts)
   }
@@ -115,8 +115,8 @@ export class Settlements {
   }
 
   /**
-   * Reports the remaining settlements and leaves the group. Repeats settlements in progress, because their answers may
-   * come too late.
+   * Reports the remaining settlements and leaves the group. Settlements that were already sent but not answered are
+   * sent again, because the answer to the first request may come too late.
    */
   async leave (signal: AbortSignal): Promise<void> {
     const reporting = this.#reporting
@@ -151,8 +151,8 @@ export class Settlements {
     const limit = new AnySignal(clock.timeout(deadlineMs), closed)
     this.#reporting = limit
     this.#report(settling, limit.signal).catch((err: unknown) => {
-      // The report has failed, so its blocks are given back, and other members can get them. A leaving member doesn't
-      // need that, because it reports everything again.
+      // The report has failed, so its blocks are given back, and other members can get them. A member that is leaving
+      // skips this, because `leave` sends all unanswered settlements again.
       if (!left.aborted && !this.#isLeaving && isRetryableForKnownStream(err)) {
         const behind = member.isKeyTogether ? this.#settling.splice(0) : []
         behind.forEach(({ answer }) => {
@@ -195,7 +195,8 @@ export class Settlements {
     let count = 0
     for (const { parts: { length }, options } of this.#settling) {
       parts += length
-      // In the worst case, each part has its own lease, and repeats the reason.
+      // In the worst case, each part (a range of blocks) is in a separate lease, so the request repeats the reason for
+      // each part.
       reasons += length * reasonBytesOf(options)
       if (count > 0 && (parts > ASKED_PARTS_MAX || reasons > ASKED_REASONS_MAX)) {
         break
@@ -235,7 +236,7 @@ export class Settlements {
   }
 }
 
-/** Returns the maximum size of a reason in UTF-8, in bytes. */
+/** Returns an upper limit for the size of a failure's reason in UTF-8, in bytes. */
 function reasonBytesOf ({ reason = '' }: NackOptions): number {
   return reason.length * 3
 }

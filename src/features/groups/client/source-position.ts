@@ -6,8 +6,8 @@ import type { SourcePosition } from '../rules/types.js'
 import type { Partition } from '../../../client/partition.js'
 
 /**
- * Stands for the hash of a position in the compacted part of a stream. The block below such a position may be gone, so
- * only the height is checked.
+ * A position normally includes the hash of the block below it. In the compacted part of a stream, that block may be
+ * gone, so the position has this placeholder instead, and only its height is checked.
  */
 export const UNKNOWN_HASH = toHex(ZERO_HASH)
 

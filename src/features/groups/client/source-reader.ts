@@ -2,7 +2,8 @@ import type { Height } from '../../../chain/index.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 
 /**
- * One read of the group's source. A member keeps using it as long as its next leased blocks are shortly ahead of it.
+ * One read of the group's source. A member keeps using the same read as long as the member's next leased blocks are
+ * only a little beyond the height that the read has reached.
  */
 export class SourceReader {
   readonly #batches: AsyncIterator<ReadBatch>

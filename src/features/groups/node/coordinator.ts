@@ -70,11 +70,11 @@ export class GroupCoordinator {
   readonly #settling = new Map<number, PromiseWithResolvers<readonly Run[]>>()
   #asked = 0
   #disarm: () => void = () => {}
-  /** members' messages that wait for their turn */
+  /** the members' messages that wait to be processed in a later turn of the event loop */
   readonly #queue: Array<() => void> = []
   /** the value of `state.spans.visited` when the current turn began */
   #turnBegan = 0
-  /** runs that may still be settled in this turn */
+  /** the number of runs (ranges of heights) that may still be settled in the current turn */
   #runsLeft = TURN_RUNS
   readonly #undone: RateLimiter
 
@@ -102,8 +102,8 @@ export class GroupCoordinator {
     takeOver(this.state, clock.nowMs())
     const { recoveredAt = 0 } = options
     if (this.state.settings.fenceBase < recoveredAt) {
-      // A recovery of the group's stream may have lost leases, whose numbers will be used again. The fences must still
-      // grow, or a database that has seen the lost fences would reject the new ones.
+      // A recovery of the group's stream may have lost leases, whose numbers will be used again. The fencing tokens
+      // must still grow, or a database that has seen the tokens of the lost leases would reject the new tokens.
       this.happen({ type: 'change', change: { fenceBase: Math.max(recoveredAt, clock.nowMicros()) } })
     }
     this.#feed.follow()
@@ -115,7 +115,7 @@ export class GroupCoordinator {
     return new GroupCoordinator(options, await readHistory(options.log, options.stream, signal))
   }
 
-  /** aborts with the reason when the coordinator ends */
+  /** aborts when the coordinator ends, with the error that has ended it */
   get signal (): AbortSignal {
     return this.#ending.signal
   }
@@ -274,7 +274,8 @@ export class GroupCoordinator {
   async #submit (event: Parameters<GroupCoordinator['submit']>[0]): Promise<void> {
     this.#checkOpen()
     if (event.type === 'credit' && !this.#sessions.isConnected(event.session)) {
-      // Otherwise a late heartbeat would let a member that has left join again.
+      // The heartbeat of a session that isn't connected is rejected. Otherwise a late heartbeat would let a member that
+      // has left join again.
       throw new BusyError(`session ${event.session} is not connected to this coordinator`)
     }
     if (event.type === 'gone') {
@@ -290,8 +291,9 @@ export class GroupCoordinator {
   }
 
   /**
-   * Settles blocks, and resolves once the settlement is committed. The result lists the blocks that other members have
-   * now. A large message is split into parts, between which the node does other work.
+   * Settles blocks, and resolves once the settlement is committed. The result lists those reported blocks that the
+   * member has lost to other members. A large report is processed in several parts, and the node does other work
+   * between them.
    */
   async settle ({ session, credit, leases }: Pick<SettleRequest, 'session' | 'credit' | 'leases'>): Promise<Run[]> {
     const parts = partsOf(leases)

@@ -130,7 +130,10 @@ export class DeadLetterBlocks {
   }
 }
 
-/** Reads what dead letters need of their blocks. Leaves out the blocks that were erased, compacted or trimmed. */
+/**
+ * Reads the blocks of dead letters, and returns each block's token and the key that encrypts its failure's reason.
+ * Leaves out the blocks that were erased, compacted or trimmed.
+ */
 export async function failedBlocksOf (
   source: StreamOfFrames,
   heights: readonly Height[],

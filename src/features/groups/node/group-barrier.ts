@@ -64,8 +64,8 @@ export class GroupBarrier {
   }
 
   /**
-   * Resolves once the group may pass the fence, or the signal aborts. Calls `onWait` with the name of each partition
-   * that it has to wait for.
+   * Resolves once the group may read beyond its partition's fence (the point at which the stream got more partitions),
+   * or the signal aborts. Calls `onWait` with the name of each partition that it has to wait for.
    */
   async pass (group: WaitingGroup, onWait: (partition: string) => void, signal: AbortSignal): Promise<void> {
     const { catalog, catalogStream, clock } = this.#options
@@ -86,7 +86,7 @@ export class GroupBarrier {
 
   /**
    * Forgets which partitions' groups are done with the blocks before their fences. Call this when a group is moved or
-   * resumed, because it may be before a fence again.
+   * resumed, because that group's position may then be before a fence again.
    */
   forget (): void {
     this.#checks.clear()

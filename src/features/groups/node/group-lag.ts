@@ -11,7 +11,10 @@ import type { GroupLag } from '../protocol/service.js'
 const COUNTED_BYTES = 1024 * 1024
 
 export interface LagOptions {
-  /** bytes of the stream to read for an exact count @default 1 MiB */
+  /**
+   * The maximum number of bytes of the source that are read to count the lag exactly. The rest of a larger lag is
+   * estimated. @default 1 MiB
+   */
   readonly countedBytes?: number
   readonly signal?: AbortSignal
 }
@@ -60,7 +63,8 @@ export async function lagOf (
     if (!(err instanceof TrimmedError)) {
       throw err
     }
-    // The lag is estimated from what was read so far. The group itself will continue after the trimmed blocks.
+    // The source was trimmed during the read, so the lag is estimated from what was read so far. The group itself will
+    // continue after the trimmed blocks.
   }
 
   const more = await source.countBetween(at, end, { signal })

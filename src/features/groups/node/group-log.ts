@@ -20,7 +20,8 @@ const SNAPSHOT_BLOCK_BYTES_MAX = 900 * 1024
 /** the maximum number of commands in a block, which is below the limit of the decoder */
 const COMMANDS_MAX = 8_192
 /**
- * the maximum size of an encoded run (a range of heights), and of the runs, keys and reasons of all commands in a block
+ * `RUN_BYTES_MAX` is the maximum size of one encoded run (a range of heights). `COMMANDS_BYTES_MAX` limits the total
+ * size of the runs, keys and reasons in the commands of one block.
  */
 const RUN_BYTES_MAX = 18
 const COMMANDS_BYTES_MAX = 512 * 1024
@@ -83,8 +84,8 @@ export function logOf (stream: GroupLogStream): GroupLog {
 export interface GroupHistory {
   readonly start: Extract<GroupCommand, { type: 'created' | 'snapshot' }>
   /**
-   * The commands that were committed after `start`, by block, with the blocks' times. The first entry is the rest of
-   * the block that has `start`.
+   * The commands that were committed after `start`, with one entry for each block of the group's stream, and that
+   * block's timestamp. The first entry has the commands that follow `start` in the same block.
    */
   readonly decided: ReadonlyArray<{ readonly timestamp: Timestamp, readonly commands: readonly GroupCommand[] }>
   /** token of the last block */
@@ -124,7 +125,8 @@ export async function readHistory (log: GroupLog, stream: StreamId, signal: Abor
 export function stateOf ({ start, decided }: GroupHistory, clock: Pick<Clock, 'nowMs' | 'nowMicros'>): GroupState {
   const nowMs = clock.nowMs()
   const nowMicros = clock.nowMicros()
-  // A delay counts from the commit of its command, so each command is applied at the time of its block.
+  // A delay in a command, such as the delay before a redelivery, begins when that command is committed. So while each
+  // command is replayed, the state's clock is set to the time of the command's block.
   const then = (timestamp: Timestamp): number => nowMs - Math.max(0, nowMicros - timestamp) / 1000
   const state = new GroupState(start, then(decided[0]!.timestamp))
   for (const { timestamp, commands } of decided) {
@@ -152,9 +154,9 @@ interface CommitListener {
 export interface GroupLogWriterOptions {
   readonly log: GroupLog
   readonly state: GroupState
-  /** ends all writes, with the reason */
+  /** when this signal aborts, all writes fail with its reason */
   readonly signal: AbortSignal
-  /** completes commands before they are written */
+  /** fills in what commands still lack before they are written, such as the tokens of dead letters */
   readonly prepare: (commands: readonly GroupCommand[]) => Promise<readonly GroupCommand[]>
   /** called when everything is written */
   readonly onIdle: () => void
@@ -169,7 +171,7 @@ export class GroupLogWriter {
   #end: Height
   #snapshotAt: Height
   #bytes = 0
-  /** number of bytes after which the next snapshot is due */
+  /** the value of `#bytes`, the size of the commands since the last snapshot, at which the next snapshot is due */
   #snapshotAfter = SNAPSHOT_EVERY_BYTES
   #commands: GroupCommand[] = []
   #waiting: CommitListener[] = []
@@ -185,7 +187,10 @@ export class GroupLogWriter {
     this.#snapshotAt = history.snapshotAt
   }
 
-  /** Returns true if the stream, whose data ends at this height, has blocks that another writer has appended. */
+  /**
+   * Returns true if another writer has appended to the group's stream, given the height `end` at which the stream's
+   * data ends now.
+   */
   isBehind (end: Height | undefined): boolean {
     return !this.#writing && end != null && end > this.#end
   }
@@ -205,17 +210,17 @@ export class GroupLogWriter {
     this.#commands.push(...commands)
   }
 
-  /** Calls back once everything that was added is committed. */
+  /** Calls `then` once all commands that were queued with `add` are committed. */
   afterCommit (then: () => void, answers: readonly GroupAnswer[] = []): void {
     this.#waiting.push({ answers, then })
   }
 
   /**
-   * Resolves once everything that was added is committed.
+   * Resolves once all commands that were queued with `add` are committed.
    *
-   * @param isProven - if true, a block is written even without commands, which proves that no other coordinator has
-   *   written before
-   * @throws the reason if the writer ends before that
+   * @param isProven - if true, a block is written even if there are no commands. The append is conditional, so its
+   *   success proves that no other coordinator has written since this one's last block
+   * @throws the reason of the writer's signal, if that aborts before the commit
    */
   async committed (isProven = false): Promise<void> {
     const { signal } = this.#options
@@ -257,15 +262,20 @@ export class GroupLogWriter {
         then()
       })
     }
-    // The flag is cleared in the same turn as the last check of the queue, so that the next event starts a new write.
+    // `#writing` is cleared without any `await` after the last check of the queue, so that the next event starts a new
+    // write.
     this.#writing = false
   }
 
-  /** @param isAll - true if these are all commands that were taken from the queue */
+  /**
+   * Writes one block with these commands, and adds a snapshot if one is due.
+   *
+   * @param isAll - true if all commands that were taken from the queue fit into this one block
+   */
   async #append (commands: readonly GroupCommand[], isAll: boolean): Promise<void> {
     const block = { commands, snapshotAt: this.#snapshotAt }
-    // A snapshot is only valid if the state contains exactly the commands up to these. More commands may have been
-    // applied while the tokens of dead letters were looked up.
+    // A snapshot is only valid if no commands have been applied to the state after those in this block. More commands
+    // may have been applied while the tokens of dead letters were looked up.
     const whole = isAll && this.#commands.length === 0 && this.#bytes >= this.#snapshotAfter
       ? encodeGroupBlock({
         ...block,
@@ -275,7 +285,8 @@ export class GroupLogWriter {
     // A snapshot that is too large is postponed. The next coordinator then merely has more commands to read.
     const hasSnapshot = whole != null && whole.length <= SNAPSHOT_BLOCK_BYTES_MAX
     if (whole != null) {
-      // A large snapshot takes long to create, so more commands have to follow before the next attempt.
+      // A large snapshot takes long to create, so the larger this one is, the more commands have to follow before the
+      // next snapshot is attempted.
       this.#snapshotAfter = (hasSnapshot ? 0 : this.#bytes) + Math.max(SNAPSHOT_EVERY_BYTES, whole.length)
     }
     const data = hasSnapshot ? whole : encodeGroupBlock(block)

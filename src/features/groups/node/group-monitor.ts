@@ -31,7 +31,7 @@ const STATES_KEPT_MAX = 64
 /** the number of bytes of a source that are read to count a lag exactly. The rest of a larger lag is estimated */
 const COUNTED_BYTES = 64 * 1024
 
-/** The newest segment of a stream that this node is master of. */
+/** A stream whose newest segment this node is master of. */
 interface MasteredStream {
   readonly stream: StreamId
   readonly name: string
@@ -64,7 +64,7 @@ interface MeasuredSource {
 interface Measured {
   readonly labels: { readonly stream: string, readonly group: string }
   readonly lagBlocks: number
-  /** when the first unfinished block was written, by the monotonic clock; undefined if there is none */
+  /** when the group's oldest unfinished block was written, by the monotonic clock; undefined if there is none */
   readonly behindSinceMs: number | undefined
   readonly isPaused: boolean
   readonly deadLetters: number

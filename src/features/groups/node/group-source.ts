@@ -35,7 +35,7 @@ import type { Partition } from '../../../client/partition.js'
 const GATHERED_BYTES = 2 * 1024 * 1024
 /**
  * A search for deferred blocks, which the group has to read again, stops once it has found this many blocks, or has
- * read `SEARCHED_BYTES`. The group can then commit the result so far.
+ * read `SEARCHED_BYTES`. The group can then commit the blocks that were found so far.
  */
 const FOUND_BLOCKS = 4_096
 const SEARCHED_BYTES = 64 * 1024 * 1024
@@ -122,8 +122,8 @@ async function* followSource (
   let blocks: SourceBlocks[] = []
   let bytes = 0
   /**
-   * The group needn't report tombstones that compactions have dropped below this height, because they don't concern it,
-   * or it has already reported them as missed.
+   * A compaction may drop tombstones before the group has read them, which the group has to report. Below this height
+   * it needn't, because those tombstones don't concern the group, or it has already reported them as missed.
    */
   let accountedTo: Height | undefined
   try {
@@ -144,7 +144,8 @@ async function* followSource (
       for (const frame of frames.filter(({ end }) => end > at.height)) {
         if (at.height < frame.height) {
           await checkNotCut(stream, at.height, signal)
-          // A gap can only be the end of a trimmed segment, which has a seal and no data.
+          // The read has skipped some heights. They can only be the end of a trimmed segment, which has a seal and no
+          // data.
           blocks.push({ from: at.height, to: frame.height, isData: false, hash: toHex(frame.prevHash) })
           at = { height: frame.height, hash: toHex(frame.prevHash) }
         } else if (at.hash !== UNKNOWN_HASH && hashBelow(frame, at.height) !== at.hash) {
@@ -176,8 +177,9 @@ async function* followSource (
       await checkNotCut(stream, at.height, signal)
     }
     if (err instanceof TrimmedError) {
-      // The heights in the gap of a recovery never had blocks, so they must not count as lost. The trim is therefore
-      // reported only up to the recovery's cut.
+      // The heights in the gap of a recovery never had blocks, so they must not count as lost. If the trimmed range
+      // includes such a gap, the trim is therefore reported only up to the height at which the gap begins (the
+      // recovery's cut).
       const gap = (await stream.recoveries({ signal })).find(({ cut, resumeAt }) =>
         at.height < cut && resumeAt <= err.height
       )
@@ -190,7 +192,7 @@ async function* followSource (
   }
 }
 
-/** @throws {SourceCutError} if a height is at the cut of a recovery, or between the cut and the end of its gap */
+/** @throws {SourceCutError} if a height is in the range that a recovery has cut off or skipped */
 async function checkNotCut (stream: Partition, height: Height, signal: AbortSignal): Promise<void> {
   const recovery = recoveryThatLost(await stream.recoveries({ signal }), height)
   if (recovery != null) {

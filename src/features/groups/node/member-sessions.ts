@@ -145,7 +145,10 @@ export class MemberSessions {
     }
   }
 
-  /** Returns the function that handles a member's messages. It throws if too many of them are still unanswered. */
+  /**
+   * Returns the function that handles a member's messages. That function throws if too many of the member's messages
+   * are still unanswered.
+   */
   #listenerFor (session: string, send: (message: MemberMessage) => void): (message: SubscriberMessage) => void {
     let unheard = 0
     return ({ id, ...said }) => {

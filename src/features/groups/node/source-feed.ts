@@ -22,7 +22,7 @@ export interface SourcePart {
   readonly fence?: number
 }
 
-/** Blocks with certain keys in a part of the source. */
+/** The result of searching a range of the source for the blocks with certain keys. */
 export interface FoundBlocks {
   readonly runs: readonly Run[]
   /** key hash of each block */
@@ -31,7 +31,7 @@ export interface FoundBlocks {
   readonly to: Height
 }
 
-/** What a dead letter needs of its block. */
+/** The values that a dead letter gets from its block in the source. */
 export interface FailedSourceBlock {
   readonly token: string
   /** the key that encrypts the dead letter's reason, from `reasonKeyOf` */
@@ -50,11 +50,14 @@ export interface GroupSource {
   /**
    * Yields the source's blocks from a position on, until the source has ended.
    *
-   * @throws {InvalidArgumentError} if the block below the position has another hash than the position
+   * @throws {InvalidArgumentError} if the block below the position doesn't have the hash that the position states
    * @throws {SourceCutError} if the position is beyond the cut of a recovery
    */
   follow(from: SourcePosition, order: 'any' | 'key' | 'strict', signal: AbortSignal): AsyncIterable<SourcePart>
-  /** Searches a range for blocks with these keys, from its beginning; may stop early after finding many. */
+  /**
+   * Searches a range of the source for blocks with these keys, in ascending order. It may stop before the end of the
+   * range if it has found many blocks.
+   */
   search(range: Run, keys: ReadonlySet<number>, signal: AbortSignal): Promise<FoundBlocks>
   /** Reads data blocks that are close together, given their ascending heights. Leaves out erased and trimmed blocks. */
   failedBlocks(heights: readonly Height[], signal: AbortSignal): Promise<ReadonlyMap<Height, FailedSourceBlock>>
@@ -147,8 +150,8 @@ export class SourceFeed {
         this.#owner.happen({ type: 'cut', cut, to: { height, hash: toHex(idToHash(next)) } })
         this.follow()
       } else if (err instanceof TrimmedError) {
-        // A segment's id is the hash of the block before it, so the id gives the position of the first block that is
-        // kept.
+        // A segment's id is the hash of the block before it, so the id of the first kept segment provides the hash for
+        // the group's new position.
         this.#owner.happen({ type: 'trim', to: { height: err.height, hash: toHex(idToHash(err.segment)) } })
         this.follow()
       } else if (err instanceof CatenaryError && (err.retryable || err instanceof StreamNotFoundError)) {
@@ -194,7 +197,10 @@ export class SourceFeed {
     }
   }
 
-  /** Waits where the stream got more partitions, because a key's earlier blocks may be in another partition. */
+  /**
+   * Waits at a fence, the point at which the stream got more partitions, until the groups of the other partitions have
+   * reached theirs. That is necessary because a key's earlier blocks may be in another partition.
+   */
   async #pass (partitions: number, signal: AbortSignal): Promise<void> {
     await this.#options.barrier?.(this.#owner.state.settings.source, partitions, partition => {
       if (!signal.aborted) {

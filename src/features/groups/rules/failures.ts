@@ -55,8 +55,9 @@ export function giveBackAsTheyAre (work: Work, spans: readonly Span[], delayMs: 
 
 /**
  * Counts a failure of each block, and turns those that have failed `maxDeliveries` times into dead letters. A suspended
- * group assumes an outage, which makes every block fail, so failures don't count then. The exception is a probe (the
- * single block that a suspended group tries) that may keep the later blocks of its key waiting.
+ * group assumes an outage, which makes every block fail, so failures don't count then. There is one exception. The
+ * failure of a probe (the single block that a suspended group tries) counts if the probe may be keeping the later
+ * blocks of its key waiting: see `mayHoldUpKey`.
  */
 export function fail (
   work: Work,
@@ -78,7 +79,8 @@ export function fail (
       moveToDeadLetters(work, from, failures, reason, true)
       return
     }
-    // The blocks are delayed until the next probe is due. That probe is then another block, which has waited longer.
+    // The blocks are delayed until the next probe is due. Another block, which has waited longer, is then chosen as
+    // that probe.
     giveBack(work, spans, {
       failed: isSingle && state.suspension.setAside == null && mayHoldUpKey(state, spans[0]!),
       delayMs: delayMs ?? (isSingle ? nextDelayMs(state) : state.suspension.delayMs),
@@ -117,8 +119,8 @@ export function mayHoldUpKey ({ settings: { order, maxDeliveries } }: GroupState
 
 /**
  * Returns true if one of these blocks follows a dead letter of its key, and nothing has succeeded since that letter
- * failed. Two failures in a row of the same key suggest an outage. The group has to react now, because a dead letter
- * can't come back in order once the next block of its key is done.
+ * failed. Two failures in a row of the same key suggest an outage. The group has to react now, because once the next
+ * block of the key is done, delivering the dead letter again would break the key's order.
  */
 function followsDeadLetter (state: GroupState, spans: readonly Span[]): boolean {
   if (state.settings.order === 'any' || state.failedInRow.size === 0) {
@@ -150,8 +152,8 @@ export function isProbe ({ suspension }: GroupState, spans: readonly Span[]): bo
 }
 
 /**
- * Continues the suspension after the probe has failed. The probe before it may have been set aside as a dead letter.
- * The failures continue without that block, so it wasn't their cause, and it is delivered again.
+ * Continues the suspension after the probe has failed. The previous probe may have been set aside as a dead letter.
+ * Blocks still fail without that dead letter, so it wasn't the cause of the failures, and it is delivered again.
  */
 export function suspendLonger (work: Work, reason: string): void {
   const { suspension, deadLetters } = work.state
@@ -165,8 +167,9 @@ function shortened (reason: string): string {
 }
 
 /**
- * Returns the pause before the next probe, which usually doubles. In order `key`, it stays the same after a block that
- * was tried for the first time, because each key may have a bad block of its own.
+ * Returns the pause before the next probe, which is usually twice the previous pause. In order `key`, the pause stays
+ * the same if the last probe was a block that was tried for the first time, because each key may have a bad block of
+ * its own.
  */
 function nextDelayMs ({ suspension, settings, isProbeNew }: GroupState): number {
   const { delayMs } = suspension!
@@ -176,8 +179,8 @@ function nextDelayMs ({ suspension, settings, isProbeNew }: GroupState): number 
 
 /**
  * Turns blocks that have failed too often into dead letters, and returns the blocks that remain. It stops when the
- * group has no room for more dead letters. It also stops at the block with which `FAILED_IN_ROW_MAX` different blocks
- * have failed in a row, because the group is then about to assume an outage.
+ * group has no room for more dead letters. It also stops at a block whose failure brings the number of different blocks
+ * that have failed in a row to `FAILED_IN_ROW_MAX`, because the group is then about to assume an outage.
  */
 function giveUp (work: Work, spans: readonly Span[], reason: string): Span[] {
   const { state: { failedInRow, settings: { maxDeliveries } } } = work

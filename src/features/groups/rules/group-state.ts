@@ -32,9 +32,9 @@ import type {
 } from './types.js'
 
 /**
- * The window: the group reads no more blocks while this many aren't done, give or take a frame. That limits the size of
- * a snapshot, and the coordinator's memory. An ordered group has the smaller window `KEYED_WINDOW_BLOCKS`, because it
- * tracks the key of each block.
+ * The window: the group reads no more blocks while it has this many unfinished blocks. It reads whole frames, so it may
+ * exceed this number by one frame. That limits the size of a snapshot, and the coordinator's memory. An ordered group
+ * has the smaller window `KEYED_WINDOW_BLOCKS`, because it tracks the key of each block.
  */
 const WINDOW_BLOCKS = 1_048_576
 const KEYED_WINDOW_BLOCKS = 65_536
@@ -70,8 +70,8 @@ export class GroupState {
   leases = 0
   /**
    * The number of the last lease before the group was moved to another position, or before the snapshot from which this
-   * state was restored. An acknowledgement for a lease up to this number only counts if it is still the block's latest
-   * lease.
+   * state was restored. An acknowledgement for a lease up to this number only counts if that lease is still the block's
+   * latest.
    */
   leasesBeforeMove = 0
   /**
@@ -140,7 +140,7 @@ export class GroupState {
   readonly recalls = new Set<number>()
   /** the number of deferred blocks of all keys */
   deferredBlocks = 0
-  /** when to look for more keys to defer, at the earliest */
+  /** the earliest time at which the group looks again for keys whose blocks it can defer */
   deferAgainMs = 0
   /** caches the blocks that a search in an ordered group can skip; undefined after a change that may affect them */
   stuck: StuckBlocks | undefined
@@ -299,14 +299,14 @@ export class GroupState {
         this.probeAtMs = this.nowMs + command.delayMs
         break
       case 'snapshot':
-        // A snapshot only repeats the state that the earlier commands have produced.
+        // There is nothing to apply, because a snapshot only repeats the state that the earlier commands have produced.
         break
     }
   }
 
   /**
-   * Returns the parts of the runs that are in the state, as pieces of spans. Other blocks are done, or weren't read
-   * yet.
+   * Returns the blocks in these runs (ranges of heights) that are in `spans`, as spans that are cut to fit the runs.
+   * The runs' other blocks are left out, for example because they are done, or weren't read yet.
    */
   within (runs: readonly Run[]): Span[] {
     return this.spans.within(runs)
@@ -322,7 +322,7 @@ export class GroupState {
     return this.#keys.holderOf(key)
   }
 
-  /** Returns the number of held blocks of this key. */
+  /** Returns how many blocks of this key are leased to a session. */
   heldOf (key: number): number {
     return this.#keys.get(key)?.held ?? 0
   }
@@ -343,7 +343,8 @@ export class GroupState {
 
   /**
    * Returns the keys that have too many blocks in the state, each with the height from which its blocks can be
-   * deferred. A key has too many if it has more than half of `windowBlocks`, divided by the number of keys.
+   * deferred. A key has too many if it has more than `windowBlocks / 2 / keys` blocks, where `keys` is the number of
+   * keys in the state.
    */
   deferrable (): KeyFrom[] {
     const most = Math.max(1, Math.floor(this.windowBlocks / 2 / Math.max(1, this.#keys.size)))
@@ -353,7 +354,8 @@ export class GroupState {
         const seen = found.get(key) ?? { blocks: 0, from: undefined }
         found.set(key, seen)
         if (span.isLeased || span.failures > 0 || span.most > 0) {
-          // Only later blocks can be deferred, because deferring would forget this span's lease or failures.
+          // Only the key's blocks after this span can be deferred, because deferring would forget this span's lease or
+          // failures.
           seen.from = undefined
         } else {
           const first = Math.max(from + Math.max(0, most - seen.blocks), this.#keys.get(key)!.doneTo)
@@ -457,7 +459,8 @@ export class GroupState {
     for (const [key, deferred] of searched) {
       deferred.from = end
       if (end === this.next.height) {
-        // The search has reached the end, so the deferred blocks that weren't found are no longer in the source.
+        // The search has reached the height up to which the group has read, so the deferred blocks that weren't found
+        // are no longer in the source.
         this.lost += deferred.blocks
         this.deferredBlocks -= deferred.blocks
         this.deferred.delete(key)
@@ -525,8 +528,9 @@ export class GroupState {
       this.#count(span)
       this.spans.add(entry.isLeased ? this.#lease(span, entry.session, entry.lease) : span)
       if (entry.lease > 0) {
-        // A snapshot doesn't say which blocks are done. These blocks have been leased, so some blocks of their keys
-        // below their end may be done. Deferring would read those again, so it may only begin after this span.
+        // A snapshot doesn't say which blocks are done. The blocks of this span have been leased, so other blocks of
+        // the same keys below the span's end may be done. Deferred blocks are read and delivered again, so these keys
+        // may only be deferred from the end of this span on.
         this.#keys.each(span, (key, _, to) => {
           this.#keys.get(key)!.doneTo = to
         })
@@ -565,7 +569,8 @@ export class GroupState {
     this.#add({ from: height, to: height + 1 }, Int32Array.of(key), 1, failures)
     const ofKey = this.#keys.get(key)
     if (ofKey != null) {
-      ofKey.doneTo = this.next.height // Later blocks of the key may be done, so deferring must not read them again.
+      // Later blocks of the key may be done. Deferring them would deliver them again, so `doneTo` rules that out.
+      ofKey.doneTo = this.next.height
     }
   }
 

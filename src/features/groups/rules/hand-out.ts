@@ -32,8 +32,8 @@ import type { Work } from './work.js'
 const FAST_CREDIT = 1_024
 const LEASE_PART = 1 / 4
 /**
- * When a member gets some blocks of a frame, the rest of the frame is reserved for it for this long, in ms. Other
- * members only get these blocks earlier if there are no others.
+ * When a member gets some blocks of a frame, the rest of the frame is reserved for it for this long, in ms. During that
+ * time, other members only get the reserved blocks if no other blocks are available.
  */
 const CLAIM_MS = 5_000
 
@@ -65,8 +65,8 @@ export function handOut (work: Work): void {
   const isAny = state.settings.order === 'any'
   // No member gets more than its share of the window, so that a few members can't fill it while others get nothing.
   const share = Math.ceil(state.windowBlocks / Math.max(1, state.sessions.size))
-  // `isDry` becomes true once a member still accepts more blocks, although it could take every free block, even those
-  // that were reserved for others.
+  // `isDry` becomes true once a member has been offered every free block, even those that were reserved for other
+  // members, and still accepts more.
   let isDry = false
   // A claim reserves blocks for one member, and others may take half of an old claim. No claim becomes old during this
   // loop. So once one member finds no old claim, the others needn't look for one.
@@ -149,9 +149,9 @@ function probe (work: Work, { lease: before }: Suspension): void {
 
 /**
  * Chooses the probe: the single block that a suspended group tries. The first choice is a block that wasn't tried yet.
- * The second is the next block with the key of the probe that was set aside as a dead letter or, if none was, the block
- * that is closest to becoming a dead letter. The last choice is the block that has waited longest, so that a different
- * block is tried each time.
+ * The second choice depends on whether an earlier probe was set aside as a dead letter. If so, it is the next block
+ * with that letter's key. If not, it is the block that is closest to becoming a dead letter. The last choice is the
+ * block that has waited longest, so that a different block is tried each time.
  */
 function bestProbe (state: GroupState, spans: readonly Span[]): Span {
   const oldest = spans.find(isUntried) ??
@@ -210,7 +210,7 @@ export function isFull ({ blocks, windowBlocks, spans }: GroupState): boolean {
   return blocks >= windowBlocks || spans.length >= SPANS_MAX / 2
 }
 
-/** Returns why no new blocks are read; empty if they are. */
+/** Returns the reason why the group can't read new blocks because it is full; an empty string if it isn't full. */
 export function whyFull (state: GroupState): string {
   const { blocks, windowBlocks, spans } = state
   if (!isFull(state)) {
@@ -245,8 +245,9 @@ function defer (work: Work): boolean {
 
 function lease (work: Work, session: string, picked: readonly Span[]): void {
   const { state, answers } = work
-  // A lease states the number of attempts, so blocks with different numbers need separate leases. In an ordered group,
-  // only neighbours are combined, so that the leases and their fences follow the order of the blocks.
+  // A lease states how many times its blocks have been tried, so blocks with different numbers of failures need
+  // separate leases. In an ordered group, only adjacent blocks share a lease, so that the leases and their fencing
+  // tokens follow the order of the blocks.
   const triedAlike = state.settings.order === 'any'
     ? [...groupedBy(picked, ({ failures }) => failures).values()]
     : inARow(picked, ({ failures }) => failures)
@@ -290,9 +291,10 @@ function pick (
   }
 
   const hasSuspects = state.cameBack > 0 && state.spans.hasSuspects()
-  // Suspects are blocks that a member held when it crashed, and only a session without other blocks gets them. Usually
-  // only one session at a time gets no new blocks for that purpose. A session that holds nothing needn't wait, so it
-  // can test suspects in any case.
+  // Suspects are blocks that a member held when it crashed, and only a session without other blocks gets them. A
+  // session that is going to test suspects therefore gets no new blocks until it has settled those that it holds.
+  // Usually only one session at a time waits like this. A session that holds nothing needn't wait, so it can always
+  // test suspects.
   if (hasSuspects && (held === 0 || state.testers.size === 0 || state.testers.has(id))) {
     const suspects = available(work, id, true, credit, true)
     if (suspects.length > 0) {
@@ -355,7 +357,8 @@ function available (
 
 /**
  * Does the work of `available` for a group with an order. It walks through the free blocks from the cursor on. Once a
- * block can't go to this session, its key is added to `cursor.waiting`, so that no later block of the key passes it.
+ * block can't go to this session, its key is added to `cursor.waiting`, so that the session gets no later block of that
+ * key either.
  *
  * @param isOpen - returns true if nothing but the order could keep these blocks from being leased now
  */
@@ -403,8 +406,8 @@ function availableInOrder (
 }
 
 /**
- * Returns the oldest free blocks that have to wait for a delay. The result is cached in the state, so that they aren't
- * examined again for each later block.
+ * Returns the oldest free blocks that can't be delivered yet, because they or earlier blocks of their keys are delayed.
+ * The result is cached in the state, so that these blocks aren't examined again each time that a later block is leased.
  */
 function stuckBlocks (state: GroupState): StuckBlocks {
   if (state.stuck == null || state.stuck.untilMs <= state.nowMs) {
@@ -489,8 +492,9 @@ function firstOf (spans: readonly Span[], count: number): Span[] {
 }
 
 /**
- * Moves frames from the backlog into the state, and reserves them for a session. It takes as many whole frames as the
- * session has credit for, and usually at least one. Returns false if it has taken no data block.
+ * Moves frames from the backlog (blocks that were read from the source, but aren't tracked yet) into the state's spans,
+ * and reserves them for a session. It takes as many whole frames as the session has credit for, and usually at least
+ * one. Returns false if it has taken no data block.
  */
 function take (work: Work, session: Session, credit: number): boolean {
   const { state } = work

@@ -9,15 +9,15 @@ export const ONE_KEY = 1
 /** the key of a block that has none */
 export const NO_KEY = 0
 
-/** The blocks of a key that are in the state. */
+/** The counts for one key's unfinished blocks in the group's state. */
 interface KeyBlocks {
   blocks: number
   /** the number of the key's blocks that are leased. They are all leased to the same session */
   held: number
   session: string
   /**
-   * Blocks of the key below this height may be done. They must not be deferred, because deferred blocks are read from
-   * the source and delivered later.
+   * Blocks of the key below this height may be done. They must not be deferred, because deferred blocks are later read
+   * from the source and delivered, which would repeat those that are done.
    */
   doneTo: Height
 }
@@ -63,9 +63,9 @@ export class KeyIndex {
   }
 
   /**
-   * Removes free blocks, and returns the keys that have no blocks left.
+   * Removes the span's blocks, which must be free, from the index, and returns the keys that have no blocks left.
    *
-   * @param isDone - false if the blocks will be read again
+   * @param isDone - false if the blocks aren't finished, and will be read from the source again
    */
   remove (span: Span, isDone: boolean): readonly number[] {
     const emptied: number[] = []

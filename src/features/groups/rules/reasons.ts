@@ -1,4 +1,7 @@
-/** The reasons that have a meaning for both a coordinator and its members. They are stored and sent as they are. */
+/**
+ * The reasons for pauses and failures that both a coordinator and its members recognize by their exact text. They are
+ * stored and sent verbatim.
+ */
 import { DEAD_LETTERS_MAX } from '../../../chain/pb/options.pb.js'
 
 /** The reason of a pause that ends automatically when the group has room for another dead letter. */

@@ -23,12 +23,12 @@ interface Spoken {
 
 /**
  * Divides reported blocks into those that the session may still settle, and those that it has lost. It may settle a
- * block that no other session has held since. A block that is no longer in the state is in neither list, because the
- * report is then a repetition.
+ * block that no other session has held since the reported lease. A block that is no longer in the state is in neither
+ * list, because the report is then a repetition.
  *
- * @param isDone - true for an acknowledgement. Its work has been done, so it also counts if the session holds the block
- *   under a newer lease than the reported one. In an ordered group, a block that the session no longer holds can only
- *   be acknowledged if it is the next block of its key
+ * @param isDone - true for an acknowledgement. The handler has then finished the block, so the acknowledgement counts
+ *   even if the session holds the block under a newer lease than the reported one. In an ordered group, a block that
+ *   the session no longer holds can only be acknowledged if it is the next block of its key
  */
 function sort (
   state: GroupState,
@@ -80,8 +80,8 @@ function nextOfTheirKeys (state: GroupState, spans: readonly Span[]): Span[] {
  * Applies one report of a member, and answers with the blocks that the member has lost. All leases of the report are
  * settled together, so that the searches through the member's blocks are done only once.
  *
- * Blocks that come back are handled before acknowledgements. In an ordered group, a block that comes back takes the
- * member's later blocks of the same key with it, and an acknowledgement of such a later block must then be refused.
+ * Blocks that have failed or are given back are handled before acknowledgements. In an ordered group, the member then
+ * also loses its later blocks of the same key, and an acknowledgement of such a later block must then be refused.
  */
 export function settle (work: Work, { id, session, leases }: Extract<GroupEvent, { type: 'settle' }>): void {
   const { state, answers, broken } = work
@@ -101,7 +101,8 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
   }
 
   const released = leases.filter(({ how }) => how !== 'done')
-  // A rejected block also comes back if the group has no room for its dead letter.
+  // A block that the handler has rejected normally becomes a dead letter. If the group has no room for that, the block
+  // is delivered again, like a block that has failed.
   const mayOverflow = state.deadLetters.size + countOf(released.flatMap(({ runs }) => runs)) > DEAD_LETTERS_MAX
   const failing = released.filter(({ how }) => how === 'deadLettered' ? mayOverflow : how !== 'trimmed')
   const later = laterOfTheirKeys(work, session, heldOfLeases(state, session, failing))
@@ -135,16 +136,17 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
 
 export function acknowledge (work: Work, done: readonly Span[]): void {
   const { failedInRow, doubtfulDeadLetters, settings } = work.state
-  // This success suggests that an outage has ended, so the dead letters that only failed since the previous success get
-  // one more delivery. A letter that had also failed before the previous success is really bad. With `maxDeliveries` 1,
-  // no letter gets another delivery, because that setting allows only one.
+  // This success suggests that an outage has ended, so the dead letters whose failures all came after the previous
+  // success get one more delivery. If a block had also failed before the previous success, the outage isn't the cause,
+  // and the block stays a dead letter. With `maxDeliveries` 1, no letter gets another delivery, because that setting
+  // allows only one.
   const isDoubtful = ({ height }: KeyedDeadLetter): boolean =>
     settings.maxDeliveries > 1 && failedInRow.get(height) === 0
   restore(work, failedInRow.size === 0 ? [] : doubtfulDeadLetters.filter(isDoubtful))
   put(work, { type: 'acked', runs: joined(done) })
 }
 
-/** Returns the blocks of the leases that a session still holds, in order. */
+/** Returns those reported blocks that the session still holds under the reported leases, in order. */
 function heldOfLeases (state: GroupState, session: string, leases: readonly SettledLease[]): Span[] {
   const held = leases.flatMap(({ lease, runs }) =>
     state.within(runs).filter(span => span.isLeased && span.session === session && span.lease === lease)

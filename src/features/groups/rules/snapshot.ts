@@ -2,7 +2,8 @@ import type { GroupState } from './group-state.js'
 import type { EntryRun, GroupSnapshot } from './types.js'
 
 /**
- * With more spans than this, a snapshot omits the last holder of free blocks, and rounds their delays, to stay small.
+ * If the state has more spans than this, its snapshot is made smaller: it omits which member last held each free block,
+ * and rounds the blocks' delays.
  */
 const EXACT_SPANS_MAX = 8_192
 

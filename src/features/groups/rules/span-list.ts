@@ -15,8 +15,8 @@ export interface Span extends AlikeRun {
 }
 
 /**
- * Spans are stored in chunks of about this size: a change copies one chunk, and a search skips chunks by their
- * summaries.
+ * Spans are stored in chunks, each with about this many spans. A change then only copies one chunk, and a search can
+ * skip a whole chunk after looking at its `Summary`.
  */
 const CHUNK_SPANS = 256
 
@@ -27,8 +27,8 @@ interface Summary {
   /** true if the chunk has free blocks that a member held when it crashed */
   readonly hasSuspects: boolean
   /**
-   * The earliest and the latest end of a delay among the chunk's free blocks that a member has held before. Without
-   * such blocks, they are Infinity and -Infinity.
+   * The earliest and the latest time at which a block may be delivered again, among the chunk's free blocks that a
+   * member has held before. Without such blocks, the two values are Infinity and -Infinity.
    */
   readonly firstDueMs: number
   readonly lastDueMs: number
@@ -125,7 +125,9 @@ export class SpanList {
     }
   }
 
-  /** Returns the parts of the runs that are in the list, as pieces of spans. */
+  /**
+   * Returns the blocks in these runs (ranges of heights) that are in the list, as spans that are cut to fit the runs.
+   */
   within (runs: readonly Run[]): Span[] {
     const found: Span[] = []
     for (const { from, to } of runs) {
@@ -192,7 +194,9 @@ export class SpanList {
     return held.reverse()
   }
 
-  /** Returns an upper limit for the number of spans that a change of these runs would add. */
+  /**
+   * Returns an upper limit for the number of spans that calling `change` with these runs would add by splitting spans.
+   */
   splitsBy (runs: readonly Run[]): number {
     let splits = 0
     for (const { from, to } of runs) {
@@ -203,8 +207,8 @@ export class SpanList {
   }
 
   /**
-   * Returns the first wanted spans, until they have at least `blocks` blocks in total. Skips the chunks for whose
-   * summary `mayHave` returns false.
+   * Collects the spans for which `isWanted` returns true, in order, until they have at least `blocks` blocks in total.
+   * Skips the chunks for whose summary `mayHave` returns false.
    */
   find (blocks: number, mayHave: (chunk: Summary) => boolean, isWanted: (span: Span) => boolean): Span[] {
     const found: Span[] = []
@@ -278,7 +282,10 @@ export class SpanList {
     return chunk.summary
   }
 
-  /** Replaces spans of a chunk, merges equal neighbours, and keeps chunks at a useful size. */
+  /**
+   * Replaces `count` spans of a chunk with `changed`, merges adjacent spans with the same properties, and keeps the
+   * chunks from getting too large or too small.
+   */
   #splice (number: number, first: number, count: number, changed: readonly Span[]): void {
     const before = this.#chunks[number]?.spans ?? []
     const all = before.slice(0, first)

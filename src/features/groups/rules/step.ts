@@ -261,8 +261,8 @@ function setCredit (
     session.toldPause = state.pause // The coordinator sends the current pause at the start of each subscription.
   }
   if (session.credit === 0) {
-    // The member accepts no blocks. So other members may get the blocks that were reserved for it, and the suspects of
-    // a crash that it was going to test.
+    // The member accepts no blocks. So other members may get the blocks that were reserved for it, and the suspects
+    // (blocks that a crashed member held) that this member was going to test.
     session.claim = undefined
     state.hasStrays = true
     state.testers.delete(id)
@@ -299,7 +299,11 @@ function end (work: Work, id: string, how: 'left' | 'crashed'): void {
   }
 }
 
-/** @throws {InvariantError} for blocks that aren't in the state. The caller has to rule these out */
+/**
+ * Skips blocks for an admin.
+ *
+ * @throws {InvariantError} for blocks that aren't in the state. The caller has to rule these out
+ */
 function skip (work: Work, heights: readonly Height[]): void {
   const runs = runsOf(heights)
   notifyLost(work, work.state.within(runs))
@@ -345,8 +349,8 @@ function move (work: Work, { to }: Extract<GroupEvent, { type: 'move' }>): void 
 }
 
 /**
- * Call this when a group may get new work after its source has ended. Members are notified of the end again once that
- * work is done.
+ * Call this when a group may get new work after its source has ended. Once that work is done, the members are notified
+ * again that the source has ended.
  */
 function goOn ({ sessions }: GroupState): void {
   for (const session of sessions.values()) {

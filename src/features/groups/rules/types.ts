@@ -18,7 +18,7 @@ export interface GroupSettings {
   readonly order: GroupOrder
   /** session timeout: how long a member may be silent before its blocks are given to others */
   readonly sessionTimeoutMs: number
-  /** after so many failures a block becomes a dead letter; 0: never */
+  /** the number of failures after which a block becomes a dead letter; 0 means never */
   readonly maxDeliveries: number
   /**
    * This number is added to a lease's number to get the lease's fencing token. It is a timestamp, so tokens still grow
@@ -36,13 +36,14 @@ export interface SourcePosition {
   /** 64 hex digits */
   readonly hash: string
   /**
-   * Is only set in the compacted part of a source. The group needn't report tombstones that compactions have dropped
-   * below this height, because they don't concern it, or it has already reported them as missed.
+   * Is only set in the compacted part of a source. A compaction may drop tombstones before the group has read them,
+   * which the group has to report. Below this height it needn't, because those tombstones don't concern the group, or
+   * it has already reported them as missed.
    */
   readonly horizon?: Height | undefined
 }
 
-/** A committed command. The group's state follows from these alone. */
+/** A command in the group's stream. The group's state can be computed from the committed commands alone. */
 export type GroupCommand =
   | { readonly type: 'created', readonly settings: GroupSettings, readonly start: SourcePosition }
   /**
@@ -84,7 +85,8 @@ export type GroupCommand =
   /** An admin has skipped these blocks, which may be dead letters. */
   | { readonly type: 'skipped', readonly runs: readonly Run[] }
   /**
-   * The source has trimmed blocks before they were handled: those in `runs`, and all from the group's position to `to`.
+   * Blocks were trimmed from the source before they were handled: those in `runs`, and all blocks from the position
+   * that the group has read up to `to`.
    */
   | { readonly type: 'trimmed', readonly runs: readonly Run[], readonly to: SourcePosition }
   | { readonly type: 'moved', readonly to: SourcePosition }
@@ -94,8 +96,8 @@ export type GroupCommand =
    */
   | { readonly type: 'deferred', readonly keys: readonly KeyFrom[] }
   /**
-   * The source was searched up to `to` for deferred blocks of the `wanted` keys. `runs` were found, with the keys
-   * `keys`.
+   * The source was searched up to `to` for deferred blocks of the `wanted` keys. `runs` has the blocks that were found,
+   * and `keys` has the key hash of each of these blocks.
    */
   | {
     readonly type: 'recalled',
@@ -132,7 +134,7 @@ export interface DeferredKey extends KeyFrom {
 
 /** Blocks with the same properties except for their heights and keys. */
 export interface AlikeRun extends Run {
-  /** key of each block, 0 for none, if the group's order is `key` */
+  /** the hash of each block's key, or 0 for a block without a key. It is only set if the group's order is `key` */
   readonly keys?: Int32Array
   /** number of the last lease, 0 if there was none */
   readonly lease: number
@@ -163,15 +165,16 @@ export interface KeyedDeadLetter {
   readonly timestamp: Timestamp
   readonly deliveries: number
   /**
-   * why the block failed, as `encryptReason` encrypts it; undefined if the block, which yields the key, was unreadable
+   * Why the block failed, encrypted by `encryptReason`. The encryption key is derived from the block, so this is
+   * undefined if the block couldn't be read.
    */
   readonly encryptedReason?: Uint8Array
 }
 
-/** A block that failed since the last acknowledgement. */
+/** A block that failed since the group's last acknowledgement of any block. */
 export interface FailedBlock {
   readonly height: Height
-  /** how often the block had failed before the last acknowledgement */
+  /** how many times the block had failed before the group's last acknowledgement of any block */
   readonly failuresBefore: number
 }
 
@@ -182,7 +185,9 @@ export interface FailedBlock {
 export interface Suspension {
   /** the pause before the next probe */
   readonly delayMs: number
-  /** the number of the last lease before this pause. A lease with a higher number is that of the probe */
+  /**
+   * the number of the last lease before the current wait for a probe began. A lease with a higher number is the probe's
+   */
   readonly lease: number
   /**
    * The height of a probe that became a dead letter, because it had failed `maxDeliveries` times. The next probe is
@@ -199,7 +204,7 @@ export interface GroupSnapshot {
   /** number of the last lease before the group was last moved; undefined if there was none */
   readonly leasesAtMove?: number | undefined
   readonly targets?: readonly StreamId[] | undefined
-  /** different blocks that failed since the last acknowledgement */
+  /** the distinct blocks that have failed since the group's last acknowledgement of any block */
   readonly failedInRow: readonly FailedBlock[]
   readonly suspension?: Suspension
   /** why an admin, or a full list of dead letters, has paused the group; empty if it isn't paused */
@@ -214,16 +219,17 @@ export interface GroupSnapshot {
 export type Settlement = 'done' | 'returned' | 'failed' | 'deadLettered' | 'trimmed'
 
 /**
- * A member's result for some blocks of a lease. `returned` gives them back without a failure, `failed` counts a
- * failure, `deadLettered` means that the handler has rejected them, and `trimmed` that the source no longer has them.
+ * A member's result for some blocks of a lease. In the field `how`, `returned` gives the blocks back without a failure,
+ * `failed` counts a failure, `deadLettered` means that the handler has rejected them, and `trimmed` that the source no
+ * longer has them.
  */
 export interface SettledLease {
   readonly lease: number
   readonly runs: readonly Run[]
   readonly how: Settlement
   /**
-   * how long the blocks wait before they are delivered again @default increases with each failure; 0 if they didn't
-   * fail
+   * how long the blocks wait before they are delivered again, in ms @default a delay that increases with each failure;
+   * 0 if the blocks didn't fail
    */
   readonly delayMs?: number
   readonly reason: string
@@ -242,14 +248,17 @@ export interface SourceBlocks extends Run, Pick<SourcePosition, 'horizon'> {
 export interface HandledBlock {
   readonly height: Height
   readonly fence: number
-  /** the hash of its key, as an unsigned number */
+  /** the hash of the block's key, as an unsigned number */
   readonly key: number
 }
 
 export type GroupEvent =
   /** The clock has reached this time. A tick precedes every other event. */
   | { readonly type: 'tick', readonly nowMs: number }
-  /** more of the source, directly after the previous blocks; `hasMore`: the next blocks already exist */
+  /**
+   * The source's next blocks were read, which directly follow the previous ones. `hasMore` is true if the source
+   * already has further blocks.
+   */
   | { readonly type: 'source', readonly blocks: readonly SourceBlocks[], readonly hasMore: boolean }
   /** the source has ended: no blocks follow */
   | { readonly type: 'end' }
@@ -276,7 +285,7 @@ export type GroupEvent =
   /** A transaction that acknowledges blocks of this group, and writes to these streams, is about to be decided. */
   | { readonly type: 'writing', readonly targets: readonly StreamId[] }
   | { readonly type: 'move', readonly to: SourcePosition }
-  /** dead letters are redelivered, or any block is skipped */
+  /** `retry` delivers these dead letters again. `skip` skips these blocks, whether or not they are dead letters. */
   | { readonly type: 'retry' | 'skip', readonly heights: readonly Height[] }
   | { readonly type: 'change', readonly change: GroupChange & Partial<Pick<GroupSettings, 'fenceBase'>> }
   | { readonly type: 'pause', readonly reason: string }
@@ -294,7 +303,7 @@ export type GroupAnswer =
   }
   /** The session has lost these blocks. */
   | { readonly type: 'lost', readonly session: string, readonly runs: readonly Run[] }
-  /** the source has ended, and all of it is done */
+  /** The source has ended, and all its blocks are done. */
   | { readonly type: 'ended', readonly session: string }
   /** The group's pause has begun or changed. If `pause` is undefined, it has ended. */
   | { readonly type: 'paused', readonly session: string, readonly pause: GroupPause | undefined }
@@ -319,10 +328,10 @@ export interface GroupReady {
   readonly answers: readonly GroupAnswer[]
 }
 
-/** How far a group of Kafka clients is in one stream. */
+/** The position that a consumer group of Kafka clients has committed in one stream. */
 export interface CommittedPosition {
   readonly group: string
   readonly stream: StreamId
-  /** the group has done all blocks below this height */
+  /** the group has processed all blocks below this height */
   readonly height: Height
 }

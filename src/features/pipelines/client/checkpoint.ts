@@ -60,8 +60,8 @@ export async function signPipelineCheckpoint (
 }
 
 /**
- * Returns true if `peer` has signed the checkpoint for this stream. The check is needed because any client that may
- * append to the pipeline's stream can write a checkpoint.
+ * Returns true if `peer` has signed the checkpoint for `stream`, the pipeline's own stream. The check is needed because
+ * any client that may append to the pipeline's stream can write a checkpoint.
  */
 export async function isCheckpointOf (
   peer: string,

@@ -30,8 +30,9 @@ export function routeInto (source: Described, target: Described, count: number, 
     if (count === 1) {
       return 0
     }
-    // A plain copy keeps its partition if both streams have equally many. The source's count is the one from when the
-    // block was written, so that adding partitions to the source later doesn't change where the result belongs.
+    // If the pipeline has no map, and both streams have the same number of partitions, a block is copied into the
+    // partition with the same number. For the source, the number of partitions at the time when the block was written
+    // counts, so that adding partitions to the source later doesn't change where the result belongs.
     if (map == null && block.partitions === count) {
       return (placedKeys ? partitionOfRecord(data, count) : undefined) ?? block.partition
     }
@@ -63,9 +64,9 @@ function isThenable<T> (value: T | PromiseLike<T>): value is PromiseLike<T> {
 type Described = { readonly settings: Pick<Settings, 'name' | 'content' | 'placedKeys'> }
 
 /**
- * Returns the map of a pipeline that only copies. Between streams of the same kind, the data stays as it is. Bytes
- * become the value of a record, and a record's value is written into a stream of bytes. A tombstone has no value, so
- * copying it into a stream of bytes stops the pipeline.
+ * Returns the map of a pipeline that only copies. Between streams of the same kind, the data stays as it is. From a
+ * stream of bytes to a stream of records, a block's data becomes a record's value. In the other direction, only the
+ * record's value is copied. A tombstone has no value, so copying it into a stream of bytes stops the pipeline.
  */
 function copyBetween ({ settings: source }: Described, { settings: target }: Described): MapBlock {
   if (source.content === target.content || (source.content !== 'records' && target.content !== 'records')) {

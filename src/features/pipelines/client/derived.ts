@@ -12,17 +12,22 @@ import type { Partition } from '../../../client/partition.js'
  */
 const PRODUCERS_AHEAD = 64
 
-/** Blocks of a source, and the pipelines that may have made something of them. */
+/**
+ * Describes which blocks to search for: those that the given pipelines have written for the given blocks of a source.
+ */
 interface Origin {
   readonly source: StreamId
   /** heights in the source, ascending */
   readonly ranges: readonly HeightRange[]
   readonly pipelines: readonly string[]
-  /** also returns blocks that are already erased, because they may have copies in further streams @default false */
+  /**
+   * If true, the result includes blocks that are already erased, because they may have copies in further streams.
+   * @default false
+   */
   readonly withErased?: boolean
   /**
-   * Selects further blocks of the pipelines, whichever source blocks they were made of. It isn't called for erased
-   * blocks.
+   * Returns true for additional blocks of these pipelines that should be in the result, even if their source blocks
+   * aren't in `ranges`. It isn't called for erased blocks.
    */
   readonly isAlsoWanted?: (data: Uint8Array, sourceHeight: Height) => boolean
 }
@@ -49,7 +54,10 @@ export async function derivedFrom (
   target: Pick<Partition, 'batches'>,
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
-  /** for each producer id: the name of the first producer in its series, and its own number in that series */
+  /**
+   * For each producer id: the name of the first producer in its series, and its own number in that series. Only a
+   * dead-letter stream is written by a series of several producers.
+   */
   const producers = new Map<string, { readonly first: string, readonly row: number }>()
   const ends = new Map<string, number>()
   const lookAhead = (first: string, from: number): void => {

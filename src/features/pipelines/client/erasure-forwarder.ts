@@ -19,7 +19,7 @@ import type { Erasure } from '../../../protocols/admin/service.js'
 import type { DerivedBlock } from './derived.js'
 import type { Partition } from '../../../client/partition.js'
 
-/** interval between two lists of the source's erasures, in ms */
+/** the interval at which the source's erasures are listed, in ms */
 export const LOOK_EVERY_MS = 10_000
 /**
  * The pause after a failure that an operator has to fix, in ms. It is long, because each attempt reads the whole
@@ -69,7 +69,7 @@ export class ErasureForwarder {
     return { erasedTo: this.#erasedTo, openErasures: this.#openErasures }
   }
 
-  /** Forwards erasures now, and again and again until the signal aborts. */
+  /** Forwards erasures now, and then at regular intervals until the signal aborts. */
   async run (signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       const isRefused = !await this.forwardOrWarn(signal)
@@ -96,7 +96,8 @@ export class ErasureForwarder {
   }
 
   /**
-   * Forwards the due erasures whose copies are all written. If one is refused, the others are still forwarded.
+   * Forwards the due erasures for which all copies have already been written to the target. If the target refuses one
+   * erasure, the others are still forwarded.
    *
    * @throws {NotAllowedError} without the permissions `read` and `erase` on the target
    * @throws {NotErasableError} if the target wasn't erasable when a copy was written
@@ -109,8 +110,9 @@ export class ErasureForwarder {
       return
     }
 
-    // The unwritten copies are looked up after the erasures were listed. That covers all copies with erased data,
-    // because an erased block that the pipeline reads later has no data, and so gets no copy.
+    // An erasure has to wait for copies that are still on their way to the target. These copies are looked up after the
+    // erasures were listed, so none with erased data is missed: if the pipeline reads an erased block later, the block
+    // has no data, and so gets no copy.
     const coming = await unwritten(signal)
     const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
     const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
@@ -150,7 +152,10 @@ export class ErasureForwarder {
     }
   }
 
-  /** Returns the copies whose erasure isn't requested yet, and the references of requests that were canceled. */
+  /**
+   * Returns the copies in one partition of the target whose erasure isn't requested yet, and the references of the
+   * erasure requests that were canceled there.
+   */
   async #copiesIn (
     target: Target,
     erasures: readonly Erasure[],
@@ -173,8 +178,8 @@ export class ErasureForwarder {
   }
 
   /**
-   * Returns the due erasures that aren't forwarded yet. It first asks a single node, which is cheap. Only if that node
-   * reports a change does it ask a majority.
+   * Returns the due erasures that aren't forwarded yet. It first asks a single node, which is cheap. It only asks a
+   * majority if the last due erasure that this node reports isn't the last one that was forwarded.
    */
   async #open (signal: AbortSignal): Promise<Erasure[]> {
     const { source } = this.#options
@@ -183,8 +188,8 @@ export class ErasureForwarder {
     }
     const due = await source.erasures.confirmedDue(signal)
     if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
-      // The last forwarded erasure is gone, so the source's nodes were restored from older disks. Their catalog then
-      // uses the same heights again, so all erasures are forwarded again.
+      // The source no longer lists the last erasure that was forwarded, which means that the source's nodes were
+      // restored from older disks. Their catalog then uses the same heights again, so all erasures are forwarded again.
       this.#erasedTo = 0
     }
 

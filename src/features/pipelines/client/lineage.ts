@@ -16,13 +16,13 @@ export interface LineageOptions {
   readonly target: Partition
   readonly name: string
   /**
-   * Returns what this partition of the target should have for a source block. If it is given, the data and the omitted
-   * blocks are verified too.
+   * Returns what this partition of the target should have for a source block. If this function is given, the check also
+   * compares the target's data with its results, and verifies that no result is missing in the target.
    */
   readonly made?: ((block: StreamBlock) => Promise<Uint8Array | undefined>) | undefined
   /** height in the source where the pipeline began */
   readonly begun: Height
-  /** height in the source below which all blocks are done, by the last checkpoint */
+  /** height in the source below which all blocks are done, according to the last checkpoint */
   readonly upTo: Height
   readonly signal?: AbortSignal
 }
@@ -60,14 +60,17 @@ export async function checkLineage (
   let ofLostBlocks = 0
   let erased = 0
   /**
-   * False until the first verified block if the target was trimmed or compacted. The source's blocks before that can't
-   * be checked for omissions, because their results may have been removed from the target.
+   * If the target was trimmed or compacted, this is false until the first of the target's blocks has been verified.
+   * Earlier blocks of the source can't be checked for omissions, because their results may have been removed from the
+   * target.
    */
   let isWhole = await firstUncompacted(target, signal) === 0
   let last: Sequence = 0
   let at: Height = 0
 
-  /** Counts the source's blocks between two blocks of the target as left out. */
+  /**
+   * Skips the source's blocks below `height`, and counts them as left out, because the target has no results for them.
+   */
   const passUpTo = async (height: Height): Promise<void> => {
     for (let block = await originals.peek(); block != null && block.height < height; block = await originals.peek()) {
       if (isWhole && made != null && !block.isErased && await made(block) != null) {

@@ -58,8 +58,8 @@ export async function openOrCreate (
 }
 
 /**
- * Records from which stream a target's copies come, unless that is recorded already. The record has the form of a
- * pipeline's checkpoint, so that `pipeline verify` and erasures find the copies.
+ * Records in the stream `own` that `target` has copies of the blocks of `source`, unless that is recorded already. This
+ * is written in the form of a pipeline's checkpoint, so that `pipeline verify` and erasures find the copies.
  */
 export async function recordOrigin (
   own: Partition,

@@ -59,14 +59,14 @@ export interface PartitionPipelineOptions {
 
 /** maximum bytes in flight to the target */
 const IN_FLIGHT_BYTES = 8 * 1024 * 1024
-/** most partitions of the target that are asked concurrently */
+/** the maximum number of the target's partitions that are asked concurrently for the pipeline's last block */
 const ASKED_AT_ONCE = 8
 /** minimum time between two checkpoints, in ms */
 const CHECKPOINT_PAUSE_MS = 1_000
 /**
- * After this many times `CHECKPOINT_PAUSE_MS`, the pipeline checks that the target's blocks after its own last known
- * block are all from other writers. A later search for its last block can then skip them. The check has to be regular,
- * because it is no longer possible once these blocks are trimmed.
+ * At intervals of `LOOK_PAUSES * CHECKPOINT_PAUSE_MS`, the pipeline checks that the target's blocks after the
+ * pipeline's last known block are all from other writers. A later search for its last block can then skip them. The
+ * check has to be regular, because it is no longer possible once these blocks are trimmed.
  */
 const LOOK_PAUSES = 60
 /** how long a pipeline that is stopped waits for its blocks in flight, in ms */
@@ -84,7 +84,11 @@ function isPassing (err: unknown): boolean {
     (err instanceof Error && 'retryable' in err && isRetryable(err))
 }
 
-/** Returns where a stream continues after a lost block. @throws any other error */
+/**
+ * Returns the height at which a stream continues after a recovery, if `err` reports blocks that the recovery has lost.
+ *
+ * @throws `err` if it is any other error
+ */
 function afterGap (err: unknown): Height {
   if (err instanceof LostBlocksError) {
     return err.resumeAt
@@ -108,8 +112,8 @@ export class PartitionPipeline {
     // The start is looked up only once, so that it stays the same if the pipeline is deleted meanwhile and starts
     // again.
     let begun: Height | undefined = isAdded ? 0 : undefined
-    // `start` means the first block that is kept, because blocks that were trimmed before the pipeline began don't
-    // matter.
+    // `from: 'start'` means the source's first block that isn't trimmed, because blocks that were trimmed before the
+    // pipeline began don't matter.
     const begin = async (): Promise<Height> => {
       if (from === 'start' && !isAdded) {
         return await firstKept(source, signal)
@@ -204,7 +208,8 @@ class Run {
   }
 
   /**
-   * the height below which every source block is acknowledged or left out, and the last result in each target partition
+   * The pipeline's position: the height below which every source block is left out or has its result acknowledged by
+   * the target, and the pipeline's last result in each partition of the target.
    */
   get #place (): PipelinePlace {
     const lacking = [...this.#lanes.values()].map(({ writer }) => (writer.firstUnacked ?? Infinity) - 1)
@@ -216,10 +221,10 @@ class Run {
   }
 
   /**
-   * Returns the height from which the run continues. Usually that is the height in the checkpoint. A checkpoint of
-   * another peer is doubted, because any block that it wrongly reports as done would be missing in the target. In that
-   * case the run continues after the pipeline's last block in each target partition. It then maps the later blocks
-   * again, even those that were left out before.
+   * Returns the height from which the run continues. Usually that is the height in the checkpoint. A checkpoint that
+   * another peer has written isn't trusted (it is `doubted`), because the result of any block that it wrongly reports
+   * as done would be missing in the target. In that case the run continues after the pipeline's last block in each
+   * target partition. It then maps the later blocks again, even those that were left out before.
    */
   async #findPlace (begin: () => Promise<Height>): Promise<Height> {
     const { source, targets } = this.#options
@@ -237,8 +242,8 @@ class Run {
     }
     const needs = lanes.map(({ index, lane }) => {
       const { last } = lane.place
-      // If the target has lost results that the checkpoint counts, the run continues directly after the last result
-      // that is left.
+      // If the target has lost results that the checkpoint reports as written, the run continues directly after the
+      // last result that is left.
       return Math.max(heightBehind(last), doubted || last < (noted[index]?.last ?? 0) ? floor : upTo)
     })
 
@@ -304,7 +309,7 @@ class Run {
     } catch (err) {
       ended = this.#stopping.aborted ? undefined : { by: this.#failure ?? err }
       this.#ending.abort(err as Error)
-      // The blocks that were already mapped get some time to be written, whatever has ended the run.
+      // Whatever has ended the run, the results of the blocks that were already mapped get `DRAIN_MS` to be written.
       await withDeadline(
         clock,
         DRAIN_MS,
@@ -334,7 +339,10 @@ class Run {
     })
   }
 
-  /** Waits for all lanes, also if one fails. */
+  /**
+   * Waits until the target has acknowledged the results of all lanes. If one lane fails, it still waits for the others
+   * before it throws.
+   */
   async #drained (signal: AbortSignal): Promise<void> {
     const results = await Promise.allSettled(
       [...this.#lanes.values()].map(async ({ writer }) => await writer.drained(0, signal))
@@ -360,7 +368,9 @@ class Run {
     }
   }
 
-  /** Retries a block that can't be mapped. No block is skipped: repeated failures stop the pipeline. */
+  /**
+   * Maps and writes a block, and retries if the map fails. No block is skipped: repeated failures stop the pipeline.
+   */
   async #writeSlowly (block: StreamBlock, first: RouteBlock, windowBytes: number): Promise<void> {
     const { name, route } = this.#options
     const { signal } = this.#ending
@@ -400,8 +410,8 @@ class Run {
       await pause(clock, CHECKPOINT_PAUSE_MS, signal)
       this.#flush() // Buffered results are sent now, because the source's next batch may take long.
       if (pauses % LOOK_PAUSES === 0) {
-        // The check runs in the background, because it may have much to read. Waiting for it would delay the
-        // checkpoints, and an instance that writes no checkpoints loses its lock.
+        // The lanes' check of the target (`look`) runs in the background, because it may have much to read. Waiting for
+        // it would delay the checkpoints, and an instance that writes no checkpoints loses its lock.
         looking ??= inParallel([...this.#lanes.values()], 1, async lane => {
           await lane.look(signal).catch((err: unknown) => {
             // Other errors are ignored, because the check is repeated soon.

@@ -27,7 +27,7 @@ export interface PipelineReport {
   readonly source: StreamId
   /** height in the source below which all blocks are done */
   readonly upTo: Height
-  /** end of the source; undefined if that isn't a stream of this cluster */
+  /** the height at which the source ends; undefined if the source isn't a stream of this cluster */
   readonly end?: Height
   /** number of the source's blocks from `upTo` to `end` */
   readonly lag?: number
@@ -52,7 +52,8 @@ export interface PipelineReport {
 }
 
 /**
- * A pipeline's state at its last checkpoints. Counts are sums; `source`, `peer` and `runs` are those of partition 0.
+ * A pipeline's state at the last checkpoints of all partitions of its source. The numbers of blocks and erasures are
+ * sums over these partitions. `source`, `peer` and `runs` are those of partition 0.
  */
 export interface PipelineInfo extends Omit<PipelineReport, 'upTo' | 'end'> {
   /** position in the source below which all blocks are done */
@@ -149,7 +150,8 @@ export class PipelineHandle {
       .map(part => ({ ...part, partition: Number(part.name.slice(this.name.length + 1)) }))
     const results: T[] = []
     if (parts.length === 0) {
-      // The pipeline isn't listed. Trying it anyway produces the error that says why it can't be found.
+      // The pipeline isn't among the target's pipelines. Calling `work` for it anyway produces the error that says why
+      // it can't be found.
       parts.push({ name: this.name, target, partition: 0 })
     }
     for (const { name, target: written, partition } of parts.sort((a, b) => a.partition - b.partition)) {
@@ -197,7 +199,7 @@ function sumOf (reports: readonly LineageReport[]): LineageReport {
   }))
 }
 
-/** The part of a pipeline that reads one partition. @internal */
+/** The part of a pipeline that reads one partition of the source. @internal */
 export class PartHandle {
   readonly name: string
   readonly #target: Partitions
@@ -261,7 +263,8 @@ export class PartHandle {
     }
     const sum = sumOf(reports)
 
-    // The check of partition 0 counts the blocks that went to other partitions as left out, so they are subtracted.
+    // The check of the target's partition 0 counts a source block as left out if its result went to another partition
+    // of the target. So these blocks are subtracted.
     return { ...sum, leftOut: Math.max(0, reports[0]!.leftOut - (sum.blocks - reports[0]!.blocks)) }
   }
 

@@ -41,7 +41,7 @@ export class PipelineLock {
   readonly #signer: Signer
   #checkpoint: PipelineCheckpoint
   #token: string
-  /** settles when the last checkpoint is written or has failed */
+  /** settles when the most recent write of a checkpoint has succeeded or failed */
   #writing: Promise<void> = Promise.resolve()
 
   private constructor (log: Partition, signer: Signer, checkpoint: PipelineCheckpoint, token: string) {
@@ -57,7 +57,7 @@ export class PipelineLock {
    *
    * @param isStart - false if this instance has lost the lock before. The instance that took it is then known to be
    *   working
-   * @throws {InvalidArgumentError} if the pipeline reads another stream
+   * @throws {InvalidArgumentError} if the existing pipeline with this name has a different source
    */
   static async take (
     log: Partition,
@@ -93,8 +93,9 @@ export class PipelineLock {
           runs: place.runs + 1,
           released: false,
           doubted,
-          // A doubted checkpoint, such as one of another peer, may wrongly claim that erasures were forwarded. That
-          // would keep erased data in the target, so they are all forwarded again.
+          // A checkpoint that isn't trusted (`doubted`), such as one that another peer has written, may wrongly claim
+          // that erasures were forwarded. That would keep erased data in the target, so all erasures are forwarded
+          // again.
           erasedTo: place === last && !doubted ? last.erasedTo : 0,
           openErasures: place === last ? last.openErasures : 0
         }
@@ -128,7 +129,10 @@ export class PipelineLock {
     this.#checkpoint = { ...this.#checkpoint, horizon: horizon === 0 ? undefined : horizon }
   }
 
-  /** Corrects where the pipeline began. The next checkpoint is then marked as compared with the target. */
+  /**
+   * Call this once a checkpoint that wasn't trusted has been compared with the target. It corrects the height at which
+   * the pipeline began, and clears `doubted` for the following checkpoints.
+   */
   endDoubt (begun: Height): void {
     this.#checkpoint = { ...this.#checkpoint, begun, doubted: false }
   }
@@ -144,7 +148,8 @@ export class PipelineLock {
     { released = false, signal }: { readonly released?: boolean, readonly signal: AbortSignal }
   ): Promise<void> {
     // Writes are queued, because each append is conditional on the token of the previous checkpoint. If the instance is
-    // stopped during a write, that write may still succeed, so the last checkpoint has to wait for its token.
+    // stopped during a write, that write may still succeed, so the instance's final checkpoint has to wait for the
+    // token of that write.
     const writing = this.#writing.then(async () => {
       const checkpoint = { ...this.#checkpoint, ...place, released }
       this.#token = (await this.#log.append(await signPipelineCheckpoint(checkpoint, this.#log.id, this.#signer), {

@@ -22,20 +22,21 @@ import type { From } from '../../../client/validators.js'
 /** how often a pipeline looks for added partitions, in ms */
 const LOOK_EVERY_MS = 2_000
 /**
- * A fence marks where the source got more partitions, and a partition waits there until the others have reached theirs.
- * It reads their checkpoints this often, in ms.
+ * A fence marks the point in each partition at which the source got more partitions. The pipeline of a partition waits
+ * at its fence until the pipelines of the other partitions have reached theirs. Meanwhile, it reads their checkpoints
+ * at this interval, in ms.
  */
 const FENCE_LOOK_MS = 500
 
 export interface PipeOptions {
-  /** the pipeline's name: an existing pipeline continues at its last position */
+  /** The pipeline's name. If a pipeline with this name exists, it continues from its last position. */
   readonly name: string
   /**
    * Returns the data to write for a block, or nothing to leave the block out.
    *
    * Without a map, the pipeline copies each block, into the same partition if both streams have the same number of
-   * partitions. Between a stream of records and a stream of bytes, it copies the record's value. It then stops at a
-   * tombstone, which has no value.
+   * partitions. If only one of the streams has records, a record's value corresponds to a block's data in the other
+   * stream. A tombstone has no value, so copying one into a stream of bytes stops the pipeline.
    *
    * @default a copy
    */
@@ -59,7 +60,7 @@ export class Pipeline {
   readonly #source: Partitions
   readonly #target: Partitions
   readonly #options: ReturnType<typeof PIPE_OPTIONS.of>
-  /** the position of each partition that was started */
+  /** for each partition of the source whose pipeline was started, the height below which all blocks are done */
   readonly #places: Array<Height | undefined> = []
   /**
    * The waits at the source's fences (the points at which it got more partitions), by the new number of partitions. All
@@ -169,7 +170,7 @@ export class Pipeline {
         index === 0 || begunAt == null || genesis == null || decodeGenesis(genesis).createdAt < begunAt
       ).length
     if (this.#source.count === 1 && typeof from === 'string' && from !== 'end') {
-      return from // A token is looked up later, and only if the pipeline is new.
+      return from // If `from` is a token, its height is looked up later, and only if the pipeline is new.
     }
     if (begunAt != null && (from === 'end' || from instanceof Date)) {
       return new Date(Math.min(from === 'end' ? Infinity : +from, begunAt / 1000))

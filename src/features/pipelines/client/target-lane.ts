@@ -1,4 +1,4 @@
-/** What a pipeline writes from one partition of its source to one partition of its target. */
+/** A lane writes a pipeline's results from one partition of its source to one partition of its target. */
 import { LostBlocksError, PipelineStoppedError, TrimmedError } from '../../../base/errors.js'
 import { bytesEqual } from '../../../chain/index.js'
 import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
@@ -40,8 +40,8 @@ export class TargetLane {
     const { target, producer } = options
     const end = doubted ? (await target.tail({ fresh: true, signal })).end : noted.end
     const follows = await lastSequenceOf(target, producer, signal)
-    // A new pipeline has written nothing, so it needs no search. Any other pipeline may have written after its last
-    // checkpoint.
+    // If the master doesn't know the producer, the target is searched for the pipeline's last block, because the
+    // pipeline may have written after its last checkpoint. A new pipeline has written nothing, so it needs no search.
     const found = follows === 0 && (doubted || runs > 1)
       ? await search(options, doubted ? UNWRITTEN : noted, signal)
       : { last: follows, end }
@@ -83,7 +83,8 @@ export class TargetLane {
       throw new LostBlocksError(target.id, recovery.id, recovery.cut, recovery.resumeAt)
     }
     const last = await lastSequenceOf(target, producer, signal)
-    // The search stops at the current end, because other producers may write faster than it reads.
+    // The search stops at the target's current end. Otherwise it might never finish, because other producers may write
+    // faster than it reads.
     const seen = last === 0 ? await search(this.#options, place, signal, end) : { last, end }
     if (seen.last === this.place.last) {
       this.#place = { last: seen.last, end: Math.max(seen.end, this.place.end) }
@@ -91,7 +92,10 @@ export class TargetLane {
   }
 }
 
-/** Finds the pipeline's last block, after so many other producers have written that the master has forgotten it. */
+/**
+ * Searches the target partition for the pipeline's last block. That is necessary if so many other producers have
+ * written since that the master has forgotten the pipeline's producer.
+ */
 async function search (
   options: LaneOptions,
   known: TargetPlace,

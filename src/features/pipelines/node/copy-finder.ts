@@ -9,7 +9,8 @@ import type { CatalogActor, NamedStream } from '../../../cluster/catalog.js'
 import type { StreamCopies, CopyingPipeline } from '../protocol/copies.pb.js'
 
 /**
- * the time limit for reading the checkpoints of all pipelines, in ms. It is shorter than a client waits for the answer
+ * The time limit for reading the checkpoints of all pipelines, in ms. It is shorter than the time for which a client
+ * waits for the answer.
  */
 const READ_TIMEOUT_MS = 4_000
 

@@ -52,8 +52,9 @@ export class StreamErasures {
   }
 
   /**
-   * Returns the statements of a report together with what a third party needs to verify them: see `encodeErasureFile`.
-   * The evidence belongs to one partition, so call this on a stream or handle with a single partition.
+   * Returns the nodes' signed statements from `report`, together with what a third party needs to verify them: see
+   * `encodeErasureFile`. The evidence belongs to one partition, so call this on a stream or handle with a single
+   * partition.
    *
    * @throws {BusyError} if the report has no statement, or another erasure became due while the report was made
    */

@@ -259,7 +259,7 @@ export class VerifiedBatch {
     this.withErased = fields.withErased
   }
 
-  /** Returns the part of the batch from a height on, which must not be above `to`. */
+  /** Returns the part of the batch from `height` on. `height` must not be above the batch's `to`. */
   after (height: Height): VerifiedBatch {
     return height <= this.from
       ? this

@@ -1,7 +1,7 @@
 /**
  * Checks that blocks which arrive without data were really erased. Otherwise a single malicious node could hide a
- * record by claiming that it was erased. Readers may not read the catalog, which records erasures, so they ask several
- * nodes.
+ * record by claiming that it was erased. The catalog records erasures, but readers have no permission to read it, so
+ * they ask several nodes.
  */
 import { erasedRanges, headersOf, majority } from '../../chain/index.js'
 import { BrokenChainError, CatenaryError, UnconfirmedError } from '../../base/errors.js'

@@ -34,8 +34,8 @@ export interface GenerationPart extends Pick<VerifiedBatch, 'node' | 'confirmedB
 }
 
 /**
- * Reads one generation. Once a later generation has replaced it, the methods throw a `TrimmedError` that names the
- * companion.
+ * Reads one generation: the records that have survived one compaction. Once a later compaction has replaced them, the
+ * methods throw a `TrimmedError` that names the companion, the stream in which they were stored.
  */
 export class GenerationReader {
   readonly compacted: Compacted
@@ -45,7 +45,7 @@ export class GenerationReader {
   #reads: StreamReads | undefined
   #manifest: GenerationManifest | undefined
 
-  /** @param described - a proven segment whose descriptor names the generation */
+  /** @param described - a proven segment whose descriptor names the compaction whose survivors are read */
   constructor (context: ReaderContext, { segment, descriptor, descriptorBytes }: DescribedSegment) {
     this.compacted = descriptor.compacted!
     this.horizon = firstKeptBy(descriptor, segment)!
@@ -74,7 +74,7 @@ export class GenerationReader {
     }
   }
 
-  /** Yields the parts that may have survivors in `[from, to)`. @throws {BrokenChainError} */
+  /** Yields the stored parts of the generation that may have survivors in `[from, to)`. @throws {BrokenChainError} */
   async *parts (from: Height, to: Height, signal: AbortSignal): AsyncGenerator<GenerationPart, void, undefined> {
     const { planHash, parts } = await this.manifest(signal)
     const { producer } = survivorProducerOf(planHash)
@@ -188,7 +188,10 @@ export class GenerationReader {
   }
 }
 
-/** Decodes the survivors in a companion's frames with a height in `[from, to)`, except for erased ones. */
+/**
+ * Decodes the survivors in a companion's frames. Returns those whose height in the original stream is in `[from, to)`,
+ * except for erased ones.
+ */
 export function survivorsIn (frames: readonly Frame[], from: Height, to: Height): Survivor[] {
   const survivors: Survivor[] = []
   for (const frame of frames) {

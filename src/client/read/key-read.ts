@@ -22,7 +22,8 @@ export interface KeyedSource {
  * records come from an ordinary read that is filtered by the key.
  *
  * @throws {TrimmedError} if the read begins below the stream's start, or a trim removes its position meanwhile
- * @throws {MissedDeletesError} if it resumes, and a compaction has dropped tombstones after its position
+ * @throws {MissedDeletesError} if the read continues an earlier one, from a token or a height above 0, and a compaction
+ * has dropped tombstones after that position
  */
 export async function* readByKey (
   context: ReaderContext,

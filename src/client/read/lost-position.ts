@@ -57,9 +57,9 @@ export async function recoveryToSkip (
       : undefined
   }
 
-  // The read may have passed a recovery's cut, but it has then seen only control blocks there. If the recovery itself
-  // has written those blocks, the read is on the valid chain and needn't skip. Otherwise the recovery has cut them off,
-  // and the read skips to the end of the gap.
+  // The read may have passed a recovery's cut. It has then seen only control blocks after the cut, because a lost data
+  // block would have caused the error above. If the recovery itself has written those blocks, the read is on the valid
+  // chain and needn't skip. Otherwise the recovery has cut them off, and the read skips to the end of the gap.
   const recovery = recoveries.find(({ cut, resumeAt }) => cut < end && end < resumeAt)
   const mayBeOwn = verifier.segment === recovery?.segment && end <= (recovery?.end ?? 0) && !has(BrokenChainError)
 

@@ -177,8 +177,8 @@ export class Prover {
   }
 
   /**
-   * Returns the stream's genesis, and the seals that lead from there to its newest segment. For a later partition,
-   * `link` is the evidence that the partition belongs to its stream.
+   * Returns the stream's genesis, and the seals that lead from there to its newest segment. For any partition other
+   * than partition 0, `link` is the evidence that the partition belongs to its stream.
    */
   async chainToNewest (signal: AbortSignal): Promise<Pick<Proof, 'genesisBytes' | 'seals' | 'link'>> {
     const { proven, router } = this.#context
@@ -218,7 +218,7 @@ export class Prover {
   }
 
   /**
-   * Returns the segment that contains a block.
+   * Returns the segment that contains the block at the height `block`, which by default is `height`.
    *
    * @throws {TrimmedError} if `height` was trimmed
    * @throws {BlockNotFoundError} if a recovery has skipped the block's height

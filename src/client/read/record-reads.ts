@@ -261,9 +261,10 @@ export class RecordReads extends StreamReads {
   }
 
   /**
-   * Handles an error about missing blocks, in the stream or in the companion stream that holds its survivors, by
-   * proving the stream's newest descriptor. Returns the reader of the latest compaction's survivors as `generation`.
-   * `start` is the error to throw for positions before the start of the stream.
+   * Call this after a read has reported missing blocks, in the stream or in the companion stream that holds its
+   * survivors. It proves the stream's newest descriptor, which shows how far the stream is trimmed or compacted. In the
+   * result, `generation` reads the latest compaction's survivors, and `start` is the error to throw for positions
+   * before the start of the stream.
    */
   async #after (
     err: Error,

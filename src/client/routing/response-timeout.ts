@@ -12,8 +12,8 @@ export interface SilenceHandlers {
   /** returns true if other nodes know a new master */
   isReplaced(): Promise<boolean>
   /**
-   * returns when the session last answered any request. Such an answer extends the wait, because blocks of other
-   * writers may be ahead in the queue
+   * returns the time of the session's last answer to any request. Such an answer extends the wait, because blocks of
+   * other writers may be ahead in the queue
    */
   heardMs(): number
   /** called when the session counts as silent, at most once for each call of `start` */

@@ -39,7 +39,7 @@ export async function listSegments (
   return list.length === 0 && last !== Infinity ? [answer.tail] : list
 }
 
-/** Returns the consecutive segments that one node knows from this number on; an empty list if it doesn't answer. */
+/** Returns the consecutive segments that one node knows from `fromNumber` on; an empty list if it doesn't answer. */
 async function listedBy (
   metadata: MetadataCache,
   peer: PeerAddresses,

@@ -1,4 +1,7 @@
-/** Verifies the sender and the receipt of an acknowledgement against the segments that seals prove. */
+/**
+ * Verifies the sender and the receipt of an acknowledgement. Both are checked against the segment's list of shards,
+ * which the client has proven by following the stream's seals.
+ */
 import { bytesEqual, encodeCertificate, erasedRangesIn, verifyAnchor, verifyCertificate } from '../../chain/index.js'
 import { InvalidCertificateError, InvalidProofError } from '../../base/errors.js'
 import { ErasureCheck } from '../read/erasure-check.js'

@@ -758,11 +758,14 @@ export class AppendQueue {
     })
   }
 
-  /** Returns when the session has last answered, or a slow transfer that may delay its answers has made progress. */
+  /**
+   * Returns the time of the session's last answer. If a slow transfer that may delay its answers has made progress
+   * since then, it returns the time of that progress.
+   */
   #progressMs ({ master: { peer: { peerId } }, session }: Link): number {
     const { connector, sessions } = this.#context
     const transfers = SlowTransfers.of(this.#options.clock)
-    // A master in this process waits for its followers, so a slow transfer with any node counts.
+    // A master in this process waits for the other shards, so a slow transfer with any node counts.
     const movedMs = connector.isLocal(peerId) ? transfers.movedMs() : transfers.movedMs(peerId)
 
     return Math.max(sessions.heardMs(session), movedMs)

@@ -221,7 +221,7 @@ export class Appender<W extends Appending, O extends CheckedAppend, R> {
   /**
    * Returns the writer, and replaces it first if it has failed.
    *
-   * @throws {ClosedError} if a `close` has given up the appends of this generation
+   * @throws {ClosedError} if a `close` has given up the append, which has noted `generation` when it began
    */
   #current (generation: number): W {
     if (generation <= this.#givenUp) {

@@ -80,7 +80,7 @@ export class SequenceWriter {
 
   /**
    * @param follows - the producer's last sequence as the master knows it; 0 if it knows none
-   * @param last - the last sequence that the target has @default `follows`
+   * @param last - `write` skips blocks up to this sequence, because the target partition has them @default `follows`
    * @param onFailure - called with the error that ended the writer
    */
   constructor (
@@ -177,7 +177,8 @@ export class SequenceWriter {
   }
 
   /**
-   * Resolves when at most this many bytes are in flight; without a limit, when everything is sent and acknowledged.
+   * Resolves when at most `bytes` bytes are in flight. If `bytes` is 0 or omitted, it sends the remaining blocks, and
+   * resolves when all blocks are acknowledged.
    *
    * @throws the error that ended the writer
    */

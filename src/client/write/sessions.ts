@@ -72,7 +72,7 @@ export class Sessions {
     await session.close()
   }
 
-  /** Closes all open sessions gracefully until the signal aborts; doesn't wait for those that are being opened. */
+  /** Closes all open sessions gracefully until the signal aborts; aborts the sessions that are still being opened. */
   async close (signal: AbortSignal): Promise<void> {
     this.#closing.abort(new ClosedError('the client is closed', { retryable: false }))
     const sessions = await Promise.allSettled(this.#sessions.values())

@@ -1,5 +1,6 @@
 /**
- * The cluster's level. Only an operator raises it, and only once all members support the new level. It never decreases.
+ * The cluster's level, which decides which features its nodes may use. Only an operator raises it, and only once all
+ * members support the new level. It never decreases.
  */
 import { InvalidArgumentError } from '../../base/errors.js'
 import { checkSupported, LEVEL_MAX, whyNotRaised } from '../../base/level.js'

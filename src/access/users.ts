@@ -48,7 +48,9 @@ export function isUserName (name: string): boolean {
   return name !== '' && name.isWellFormed() && fromText(name).length <= USER_NAME_BYTES_MAX
 }
 
-/** Returns the name in `User:billing`; undefined for any other subject. */
+/**
+ * Returns the user's name in a subject, such as `billing` for `User:billing`; undefined if the subject isn't a user.
+ */
 export function userNameIn (subject: string): string | undefined {
   const name = subject.slice(USER_PREFIX.length)
 

@@ -31,7 +31,7 @@ import type { SettingsChange, StreamRequest } from '../../protocols/admin/servic
 import type { Boundary } from '../sealed/retention.js'
 import type { ListedSegment } from '../sealed/segment-list.js'
 
-/** What a feature lets the nodes change in a stream without an admin's request. */
+/** What a feature, such as compaction, lets the nodes change in a stream without an admin's request. */
 export interface Allowance {
   readonly trimBefore?: Height
   readonly change?: SettingsChange
@@ -58,7 +58,7 @@ export interface VoterView {
    * none of the existing segments
    */
   readonly kept?: Pick<ListedSegment, 'segment' | 'baseHeight' | keyof Boundary> | undefined
-  /** the time of the last block below the seal's `dataEnd`, if the voter knows that it is committed */
+  /** the time of the last block below the seal's `dataEnd`, if the voter knows that this block is committed */
   readonly lastTimestamp?: Timestamp | undefined
   readonly allowed: Allowance
 }

@@ -107,8 +107,8 @@ export class StreamAccounts {
     }
     const isAwaited = (): boolean => owner.sealing.parked.some(({ request }) => isExempt(owner, request, account))
     if (settings == null && isAwaited()) {
-      // The stream gets a limit, so that the waiting appends which aren't exempt are refused. Tombstones are only
-      // exempt within that limit, so the waiting appends are checked again.
+      // The stream gets a limit, so that the waiting appends which aren't exempt from the quota are refused. Tombstones
+      // are exempt only up to the new limit's `tombstonesEnd`, so the waiting appends are checked again.
       await this.#limit(owner, account, over)
       if (isAwaited()) {
         return true

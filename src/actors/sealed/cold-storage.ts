@@ -1,4 +1,4 @@
-/** The port through which a node reads archived segments. */
+/** The interface through which a node reads archived segments. */
 import type { Anchor, CertifiedSeal, DescribedSegment, Height, Timestamp } from '../../chain/index.js'
 import type { ReadableStore } from '../../storage/segment-store.js'
 

@@ -24,7 +24,9 @@ export interface PartSource<State> {
 export class PartReader<State> {
   readonly #source: PartSource<State>
   readonly #until: Height
-  /** set if no pack begins at the next height: the height at which a pack may begin again */
+  /**
+   * set if the read continues at a height where no pack begins. The next read then gets plain frames, up to this height
+   */
   #framesUntil: Height | undefined
 
   /** @param until - the height at which the read ends */

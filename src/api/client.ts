@@ -56,7 +56,7 @@ export class Client extends CoreClient<Stream> {
 
   /**
    * Counts the copies of streams that exist on the nodes that are up, and reports if one zone has a majority of a
-   * stream's copies. Each partition has its own count. Streams that the client may not find are left out.
+   * stream's copies. Each partition has its own count. Streams that the client has no permission to see are left out.
    *
    * @throws {NotAllowedError} without any permission; {@link ClusterUnavailableError} if no node answers
    */

@@ -24,7 +24,7 @@ import type { StreamErasure } from '../client/partitions/stream-erasures.js'
 import type { TableData } from '../features/tables/client/table.js'
 
 /**
- * A stream with all its partitions, or one of them. Returned by `Client`. Records with the same key go to the same
+ * A whole stream, or a single partition of a stream. Returned by `Client`. Records with the same key go to the same
  * partition, and keep their order. Writers, readers, groups and pipelines continue when partitions are added.
  *
  * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` only work on a stream with a
@@ -138,7 +138,7 @@ export class Stream extends CoreStream {
    * @throws {PipelineStoppedError} with the token of a block for which `map` fails repeatedly
    * @throws {TrimmedError} if the next block was trimmed
    * @throws {MissedDeletesError} if a compaction has dropped tombstones that the pipeline hasn't copied
-   * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target has ended
+   * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target is locked
    */
   async pipe (target: Stream, options: PipeOptions): Promise<void> {
     await new Pipeline(this.parts, partsOf(target, 'pipe: target'), options).run()

@@ -10,7 +10,7 @@ const native = addon.checksums as { crc32c(bytes: Uint8Array, before: number): n
 /**
  * Returns the CRC-32C of the bytes (RFC 3720, section 12.1), as an unsigned number.
  *
- * @param before - the checksum of the bytes that precede them, to continue that checksum
+ * @param before - the checksum of earlier data. The result then covers that data followed by `bytes`
  */
 export function crc32c (bytes: Uint8Array, before = 0): number {
   return native?.crc32c(bytes, before) ?? portable.buf(bytes, before) >>> 0

@@ -47,8 +47,8 @@ export function needsLevel (name: string, level: number): void {
  * Runs a synchronous function that decodes messages. Returns its result, and the highest cluster level that any of the
  * decoded messages needs. That includes nested messages which the function decodes from fields of bytes.
  *
- * @throws {UpgradeNeededError} if a message is invalid only because this build doesn't know one of its fields, as in
- * the request for a newer call
+ * @throws {UpgradeNeededError} if a message is invalid only because this build doesn't know one of its fields. An
+ * example is a request of a type that a later version has added
  */
 export function withNeed<T> (decode: () => T): [T, LevelNeed | undefined] {
   const outer = highest
@@ -69,7 +69,7 @@ export function withNeed<T> (decode: () => T): [T, LevelNeed | undefined] {
 /**
  * Returns what `decode` returns.
  *
- * @throws {UpgradeNeededError} if the decoded data needs a higher level, or has unknown fields
+ * @throws {UpgradeNeededError} if the decoded data needs a cluster level above `level`, or has unknown fields
  */
 export function strictly<T> (decode: () => T, level = LEVEL_MAX): T {
   const [value, need] = withNeed(decode)

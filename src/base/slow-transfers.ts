@@ -94,14 +94,14 @@ export class SlowTransfers {
     return this.#arrivedMs.peek(peerId) ?? -Infinity
   }
 
-  /** Returns when a slow transfer with a peer has last made progress. @param peerId - @default any node */
+  /** Returns when a slow transfer with the peer has last made progress. Without `peerId`, all nodes count. */
   movedMs (peerId = ANY_NODE): number {
     return this.#excused.peek(peerId)?.untilMs ?? -Infinity
   }
 
   /**
    * Returns the total time that timers don't count because of slow transfers, in ms.
-   * @param peerId - @default any node
+   * @param peerId - only the transfers with this peer count @default the transfers with any node count
    */
   excusedMs (peerId = ANY_NODE): number {
     return this.#excused.peek(peerId)?.totalMs ?? 0

@@ -70,7 +70,7 @@ export function compressLz4 (bytes: Uint8Array): Uint8Array | undefined {
   return nativeCodecs && compressNatively('lz4', bytes)
 }
 
-/** Returns the bytes as one zstd frame of level 1; undefined unless {@link canPack}. */
+/** Returns the bytes as one zstd frame with compression level 1; undefined unless {@link canPack}. */
 export function compressZstd (bytes: Uint8Array): Uint8Array | undefined {
   return nativeCodecs == null ? platformZstd?.compress(bytes) : compressNatively('zstd', bytes)
 }
@@ -194,7 +194,7 @@ interface ZstdFrame {
    * of megabytes for any batch, which a decoder would allocate.
    */
   readonly enough: number | undefined
-  /** the bytes that `fzstd` copies while it decodes the frame with the smaller window */
+  /** the bytes that `fzstd` copies while it decodes the frame, using the window `enough` if that is set */
   readonly moved: number
 }
 

@@ -6,11 +6,11 @@ import type { SegmentId } from './ids.js'
 import type { Height } from './numbers.js'
 import type { Proof } from './proof.js'
 
-/** A certificate of shards, with the hashes that are known to lead to it. */
+/** A certificate that shards have signed, with the known hashes of the chain of blocks that it covers. */
 export interface SignedHistory {
   readonly certificate: Certificate
   readonly isSeal: boolean
-  /** the hash of the block below each known height, in hex */
+  /** maps a height to the hash of the block at `height - 1`, in hex. It has only the hashes that are known */
   readonly hashes: ReadonlyMap<Height, string>
 }
 

@@ -21,7 +21,10 @@ const NO_VALUE = 1
 const HAS_TIME = 2
 const TIME_BYTES = 6
 const TIME_END = 2 ** 48
-/** the maximum number of bytes that a record's own fields can need in a batch, besides those of its data */
+/**
+ * the maximum number of bytes by which a block's data grows when it becomes a Kafka record, apart from the growth of
+ * long headers: see `LONG_FIELD_BYTES`
+ */
 const RECORD_EXTRA_BYTES = 48
 /**
  * A header's name or value can take one more byte in a batch than in a Catenary record, but only if it has at least

@@ -203,7 +203,7 @@ export function unpackFrames (pack: Pack, into?: Uint8Array, withAddon = true): 
   return frames
 }
 
-/** Parses the packs and frames in `bytes`, which they alias. @throws {InvalidFrameError} */
+/** Parses the packs and frames in `bytes`. The results share the memory of `bytes`. @throws {InvalidFrameError} */
 export function* partsOf (bytes: Uint8Array): Generator<Pack | Frame, void, undefined> {
   for (let at = 0; at < bytes.length;) {
     const part = isPack(bytes, at) ? parsePack(bytes.subarray(at)) : parseFrame(bytes.subarray(at))
@@ -247,7 +247,7 @@ export function unpackAll (bytes: Uint8Array, bytesMax: number, singleBytesMax =
   return frames
 }
 
-/** Returns the bytes of a frame, or of the frames in a pack. */
+/** Returns the size of a frame, or the unpacked size of a pack's frames, in bytes. */
 export function framesBytesOf (part: Pack | Frame): number {
   return part instanceof Pack ? part.framesBytes : part.length
 }

@@ -19,8 +19,8 @@ export interface PartitionLink {
   readonly genesisBytes: Uint8Array
   readonly seals: readonly CertifiedSeal[]
   /**
-   * the signatures of that segment's shards for the partition; empty if these shards have signed the partition's own
-   * certificates
+   * the signatures with which the shards of that segment of partition 0 confirm the partition. It is empty if the same
+   * nodes have signed the partition's own certificates
    */
   readonly signatures: readonly ShardSignature[]
 }

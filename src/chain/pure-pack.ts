@@ -46,7 +46,7 @@ export function fitsBatch (frame: Frame): boolean {
   return frame.kind === BlockKind.data && !frame.hasErased && !frame.sequences
 }
 
-/** Returns the fields of a frame's header that its entry stores. */
+/** Returns the fields of a frame's header that are stored in the frame's entry in the side. */
 export function fieldsOf ({ bytes }: Frame): Uint8Array {
   return concat([bytes.subarray(AT.timestamp, AT.reserved2), bytes.subarray(AT.prevHash, FRAME_HEADER_BYTES)])
 }

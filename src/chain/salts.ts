@@ -39,7 +39,10 @@ export function saltsOf (seed: Uint8Array, count: number): Uint8Array {
   return salts
 }
 
-/** Returns the XOR of the first 16 bytes of a frame's salts: their seed, if a `FrameBuilder` drew all of them. */
+/**
+ * Returns the seed of a frame's salts, which is the XOR of the first 16 bytes of each salt. The result is only a real
+ * seed if a `FrameBuilder` has generated all of these salts.
+ */
 export function seedOf (frame: Frame): Uint8Array {
   const seed = new Uint8Array(SEED_BYTES)
   for (const cursor = new BlockCursor(frame); cursor.next();) {

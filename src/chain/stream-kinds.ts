@@ -71,8 +71,8 @@ const GROUP: StreamKind = {
   backup: 'withParent'
 }
 /**
- * The companion of a compacted stream, which holds the records that have survived. The survivors of the latest
- * compaction count against the compacted stream's quota, and a quota never stops a compaction.
+ * The companion of a compacted stream, which holds the survivors: the records that a compaction has kept. The survivors
+ * of the latest compaction count against the compacted stream's quota, and a quota never stops a compaction.
  */
 const SURVIVORS: StreamKind = {
   ...GROUP,
@@ -145,7 +145,7 @@ export function targetOfPipelineStream (name: string): string | undefined {
   return at <= 0 ? undefined : name.slice(0, at)
 }
 
-/** Returns the name of a stream's companion, which has the survivors of its compactions. */
+/** Returns the name of a stream's companion, which has the records that the stream's compactions have kept. */
 export function companionName (stream: string): string {
   return `${stream}${COMPANION}`
 }

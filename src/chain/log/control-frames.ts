@@ -33,8 +33,8 @@ export function producersLimit (capacity: number, producersPerBlock: number): nu
 }
 
 /**
- * Returns the height at which the data ends before a boundary between two frames. Blocks of the producers' table
- * directly before that boundary don't count as data.
+ * Returns the height at which the data ends in the log's first `boundary` frames. Blocks of the producers' table at the
+ * end of these frames don't count as data.
  */
 export function dataEndAt (log: LogTable, boundary: number): Height {
   return log.boundary(boundary - partsAppended(log, boundary))

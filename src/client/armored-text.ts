@@ -11,7 +11,7 @@ export function toArmoredText (kind: string, bytes: Uint8Array): string {
   return `${prefixOf(kind)}${body}.${checkOf(body)}`
 }
 
-/** @throws {InvalidArgumentError} if the text has another type or is incomplete */
+/** @throws {InvalidArgumentError} if the text isn't of this `kind`, or is incomplete */
 export function fromArmoredText (kind: string, text: string): Uint8Array {
   const prefix = prefixOf(kind)
   const [body = '', check] = text.trim().startsWith(prefix) ? text.trim().slice(prefix.length).split('.') : []

@@ -87,7 +87,10 @@ const OPENED_MAX = 4096
 /** default time limit for pending writes when a client is closed, in ms */
 const CLOSE_TIMEOUT_MS = 5000
 
-/** A client of a cluster, without any feature. It reaches the network only through its connector. */
+/**
+ * A client of a cluster, without the features that `Client` adds, such as transactions and users. It reaches the
+ * network only through its connector.
+ */
 export class CoreClient<S extends CoreStream = CoreStream> {
   readonly #context: ClientContext
   readonly #sessions: Sessions
@@ -186,7 +189,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
       }
     }
     const existing = await this.#openAll(name, this.#context.options.trust, signal)
-    // The number of partitions is taken from the catalog, because the segments' settings get a new number only later.
+    // The number of partitions is taken from the catalog, because the segments' settings lag behind after partitions
+    // were added.
     const differences = differencesOf(settings, resolved, { ...existing[0]!.settings, partitions: existing.length })
     if (differences.length > 0 && !acceptDifferences) {
       throw new SettingsMismatchError(name, differences)
@@ -229,8 +233,9 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * heights. The stream keeps its id, tokens and times, and everything that refers to them. Only operators may recover
    * a stream. Repeat the call to finish an interrupted recovery.
    *
-   * @throws {InvalidArgumentError} if the stream has a majority, a member doesn't answer, `acceptLoss` isn't set, the
-   * key isn't a recovery key of the segment, archived segments would be cut off, or this machine's clock is wrong
+   * @throws {InvalidArgumentError} if the last segment still has a majority of its shards, a member doesn't answer,
+   * `acceptLoss` isn't set, the key isn't a recovery key of the segment, archived segments would be cut off, or this
+   * machine's clock is wrong
    * @throws {StreamNotFoundError} {@link NotAllowedError} {@link NoRoomError}
    */
   async recoverStream (nameOrId: string, options: RecoverOptions = {}): Promise<RecoveredStream<S>> {
@@ -448,8 +453,8 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Returns the ids of the partitions of the stream with a name. `found` is one node's answer, which a majority has to
-   * confirm unless `trust` is `node`.
+   * Returns the ids of the partitions of the stream called `name`. `found` is one node's answer, which a majority has
+   * to confirm unless `trust` is `node`.
    */
   async #idsOf (
     name: string,
@@ -475,7 +480,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   async recoveriesOf (nameOrId: string, options: OpenStreamOptions = {}): Promise<Recovery[]> {
     const { signal } = CALL_OPTIONS.openStream.of(options)
     const named = await this.openStream(nameOrId, options)
-    // The proofs of a later partition also depend on the recoveries of partition 0.
+    // The proofs of any other partition also depend on the recoveries of partition 0.
     const whole = named.parts.isFixed ? await this.openStream(wholeNameOf(named.settings), options) : named
     const lists = await whole.parts.eachCurrent(signal, async partition => {
       const companion = await this.openPartition(companionName(partition.name), options).catch((err: unknown) => {
@@ -499,7 +504,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     return this.#list('list the streams', signal, async (...asked) => this.#context.connector.listStreams(...asked))
   }
 
-  /** Lists the removed streams that this client may restore, with their deadlines. */
+  /** Lists the removed streams that this client may restore, each with the time until which that is possible. */
   async listRemoved (options: CallOptions = {}): Promise<RemovedStream[]> {
     const { signal } = CALL_OPTIONS.listRemoved.of(options)
 
@@ -641,10 +646,11 @@ export class CoreClient<S extends CoreStream = CoreStream> {
   }
 
   /**
-   * Ends reads, polls, followers and requests immediately with a `ClosedError`. Pending writes may still be
-   * acknowledged within the timeout. After it, the remaining writes are rejected with a `ClosedError` that says whether
-   * they may have been written. Then all connections are closed, and nothing of the client keeps the process alive. A
-   * second call with a shorter timeout shortens the wait; it resolves when everything is closed.
+   * Ends reads, polls and requests immediately with a `ClosedError`, including reads that follow a stream. Pending
+   * writes may still be acknowledged within the timeout. After the timeout, the remaining writes are rejected with a
+   * `ClosedError` that says whether they may have been written. Then all connections are closed, and nothing of the
+   * client keeps the process alive. A second call with a shorter timeout shortens the wait; it resolves when everything
+   * is closed.
    *
    * @throws {ClosedError} if blocks of a writer weren't acknowledged. It also throws a writer's earlier error, if no
    * call has reported that error yet

@@ -77,7 +77,7 @@ const TRIM_OPTIONS = new Options('trim', { before: position.needed, signal: abor
 const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
 
 /**
- * A stream with all its partitions, or one of them. Records with the same key go to the same partition, and keep their
+ * A whole stream, or a single partition of a stream. Records with the same key go to the same partition, and keep their
  * order. Writers and readers continue when partitions are added.
  *
  * Heights, tokens and proofs belong to one partition. So calls such as `poll` and `tail` only work on a stream with a
@@ -134,12 +134,18 @@ export class CoreStream {
     return this.parts.all.map(partition => this.#lookups.handleOf(partition) as this)
   }
 
-  /** the encoded genesis of its first partition, whose hash is the stream's id; undefined if no node has returned it */
+  /**
+   * the encoded genesis of the stream's first partition; undefined if no node has returned it. Its hash is the stream's
+   * id
+   */
   get genesis (): Uint8Array | undefined {
     return this.parts.first.genesis
   }
 
-  /** the settings of its first partition as this client last read them: on opening it, or in `info` or `alter` */
+  /**
+   * the settings of the stream's first partition, as this client last read them: when it opened the stream, or in a
+   * later `info` or `alter`
+   */
   get settings (): Settings {
     return this.parts.first.settings
   }
@@ -209,8 +215,9 @@ export class CoreStream {
    *
    * With the option `key`, it reads only the partition of that key, and heights in the options refer to that partition.
    *
-   * @throws {LostBlocksError} if a recovery has cut off the block of the token, or blocks that were already yielded
-   * @throws {CompactedError} if a compaction has removed the block of the token
+   * @throws {LostBlocksError} if a recovery has cut off the block whose token was passed in the options, or blocks that
+   * were already yielded
+   * @throws {CompactedError} if a compaction has removed the block of that token
    * @throws {MissedDeletesError} if a compaction has dropped tombstones that the reader hasn't seen
    * @throws {UnconfirmedError} after the last confirmed block, if too few shards are available to confirm more blocks
    * before the deadline
@@ -236,8 +243,8 @@ export class CoreStream {
 
   /**
    * Like `stream`, but yields the verified frames without decoding blocks, for maximum throughput. Includes frames of
-   * all kinds; `blocks()` returns data blocks only. The compacted part of a stream has no frames, and counts as trimmed
-   * here. Use `batches` to get its remaining records.
+   * all kinds; a batch's `blocks()` returns only its data blocks. The compacted part of a stream has no frames, and
+   * counts as trimmed here. Use `batches` to get its remaining records.
    */
   frames (options?: ReadOptions): Read<VerifiedBatch> {
     return new StreamReader(this.parts, 'frames', options).batches() as Read<VerifiedBatch>
@@ -335,14 +342,15 @@ export class CoreStream {
   /**
    * Returns the height of the first block that isn't older than `time`; the end if there is none.
    *
-   * @param time - a Date, microseconds since 1970, or text: a date, a time or an age, as for `from`
+   * @param time - a Date, microseconds since 1970, or text: a date, a time, or an age such as `24h`
    */
   async heightAt (time: Date | Timestamp | string, options?: CallOptions): Promise<Height> {
     return await this.parts.single('heightAt: a height').heightAt(time, options)
   }
 
   /**
-   * Returns the current height of a position. For a trimmed position it is the first height that is kept.
+   * Converts a position, such as a token, a time or `end`, to a height. A trimmed position becomes the first height
+   * that is kept.
    *
    * @throws {BlockNotFoundError} if no block has the token
    */
@@ -393,7 +401,7 @@ export class CoreStream {
   /**
    * Returns the bytes that one copy of the stream's segments takes on the disks of its nodes, with their indexes. If
    * segments are stored compressed, this is less than `size` reports. The nodes' answers aren't verified. Segments that
-   * no reachable node has, such as archived ones, don't count, nor do the survivors of compactions.
+   * no reachable node has, such as archived ones, don't count, nor do the records that compactions have kept.
    */
   async storedBytes (options?: CallOptions): Promise<number> {
     const { signal } = CALL_OPTIONS.storedBytes.of(options)
@@ -451,9 +459,9 @@ export class CoreStream {
    * before it is returned. In the compacted part of a stream, a proof can contain only one record. The proof names the
    * id of the blocks' partition.
    *
-   * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist, or no longer; also if the block at
-   * the height isn't the one that was appended
-   * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if it is invalid
+   * @throws {BlockNotFoundError} {@link TrimmedError} if the block doesn't exist or no longer exists, or if the block
+   * at the given height isn't the one that was appended
+   * @throws {InvalidCertificateError} {@link InvalidProofError} {@link BrokenChainError} if the proof is invalid
    * @throws {InvalidArgumentError} {@link TooLargeError} {@link StreamUnavailableError}
    */
   async prove (blocks: string | ProveOptions & RouteOptions): Promise<Proof> {
@@ -616,8 +624,8 @@ export class CoreStream {
    * Like `erase`, for all records that currently have this key, in all partitions. Without a key index, it reads the
    * whole stream to find them. If there is no such record, it returns no erasure.
    *
-   * It doesn't find trimmed records that backups still have. Copies in other streams are only erased by running
-   * pipelines. The command `catenary stream erase` covers both cases.
+   * It doesn't find trimmed records that backups still have. Copies in other streams are only erased if the pipelines
+   * that made them are running. The command `catenary stream erase` covers both cases.
    *
    * Later writes through the stream's table wait for this call, and aren't erased. Any other write that is in progress
    * may be erased too.
@@ -664,7 +672,8 @@ export class CoreStream {
    * {@link StreamNotFoundError} if the stream is already removed
    */
   async remove (options?: RemoveStreamOptions): Promise<void> {
-    // Partition 0 has the id of the whole stream, so the nodes would remove all partitions.
+    // The handle of a single partition is refused. Partition 0 has the id of the whole stream, so the nodes would
+    // remove all partitions.
     this.checkWhole('a removal')
     await this.parts.first.remove(options)
   }

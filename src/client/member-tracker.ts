@@ -26,7 +26,7 @@ export interface MemberTrackerOptions {
   readonly host: {
     /** Returns the peer ids of the connected nodes. */
     connected(): readonly string[],
-    /** Connects to an address, resolving its name again, and returns the peer id of the node that answers. */
+    /** Connects to an address, looking up its host name again, and returns the peer id of the node that answers. */
     identify(address: string, signal: AbortSignal): Promise<string>
   }
   /** the addresses that the user gave without a peer id. Any member of the cluster that answers there is accepted */
@@ -61,7 +61,7 @@ export class MemberTracker implements Network {
       void this.#refresh()
     })
     if (addresses.length > 0 && this.#cluster == null) {
-      void this.#refresh() // A later search needs the cluster's id, which this request learns.
+      void this.#refresh() // This learns the cluster's id, without which `#search` finds no members.
     }
   }
 
@@ -104,7 +104,10 @@ export class MemberTracker implements Network {
     }
   }
 
-  /** Looks for members at the given addresses. The client's calls retry meanwhile, and use the nodes that it finds. */
+  /**
+   * Looks for members at the addresses that the user gave. The client's calls retry meanwhile, and use the nodes that
+   * it finds.
+   */
   #search (): void {
     const { addresses, clock } = this.#options
     if (clock.nowMs() < this.#searchAtMs || this.#stop.signal.aborted) {

@@ -73,7 +73,7 @@ export interface CredentialOptions {
   readonly rights: readonly PassedOn[]
   /** a stream's name, or a prefix that ends in `*` */
   readonly streams: string
-  /** expiry, at most 30 days from now: a Date, microseconds since 1970, or text as for a grant */
+  /** expiry, at most 30 days from now: a Date, microseconds since 1970, or text such as `2030-01-31` or `7d` */
   readonly until: Date | Timestamp | string
   readonly signal?: AbortSignal | undefined
 }

@@ -22,8 +22,8 @@ export interface ShardClaims {
 export interface Branch<Shard> {
   readonly shard: Shard
   /**
-   * the names of the shards that wouldn't accept the shard that an election prefers as their master, because they have
-   * committed or signed blocks which that shard lacks
+   * the names of the shards that would refuse the best candidate of an election as their master, because they have
+   * committed or signed blocks which that candidate lacks
    */
   readonly dissenters: readonly string[]
   /**

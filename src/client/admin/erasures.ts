@@ -1,4 +1,4 @@
-/** Requests to destroy the data of blocks, and the nodes' signed statements that they have done so. */
+/** Submits requests to destroy the data of blocks, and collects the nodes' signed statements that the data is gone. */
 import { pause } from '../../base/deadline.js'
 import {
   BusyError,

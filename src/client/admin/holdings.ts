@@ -112,7 +112,10 @@ export class HoldingsCount {
     }
   }
 
-  /** Returns undefined if the segment has enough copies without the node. */
+  /**
+   * Describes a segment that still needs the node. Returns undefined if the segment is sealed, and removing the node
+   * wouldn't leave it short of copies.
+   */
   #asNeeded (held: HeldCopies, areSigned: boolean, statements: readonly SignedStatement[]): NeededSegment | undefined {
     const { segment, name, number, isOpen, shards, bytes, holders } = held
     const hasSigned = (holder: string): boolean =>

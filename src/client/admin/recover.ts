@@ -106,7 +106,7 @@ export type RecoveryPlan =
 export interface SigningOptions {
   /** a recovery key @default the client's key */
   readonly signer?: Signer | undefined
-  /** further heights to skip between the cut and the first block of the next segment @default 0 */
+  /** heights to skip after the cut, in addition to the gap that every recovery leaves @default 0 */
   readonly skip?: number | undefined
   /** the settings of the next segment @default those of the recovered segment */
   readonly settings?: Settings | undefined
@@ -418,7 +418,7 @@ export class Recoverer {
   /**
    * Records a signed recovery in the catalog.
    *
-   * @throws {InvalidArgumentError} if the stream has had another recovery since its survey
+   * @throws {InvalidArgumentError} if the stream has had another recovery since `survey` was called
    */
   async record ({ listed }: Pick<Survey, 'listed'>, { seal }: SignedRecovery, signal: AbortSignal): Promise<void> {
     const certificate = encodeCertificate(seal.certificate)
@@ -427,8 +427,8 @@ export class Recoverer {
   }
 
   /**
-   * Records that the archive has a stream's segments before a number, unless the catalog already has this number or a
-   * higher one.
+   * Records that the archive has all segments of a stream with a number below `archivedBelow`. It succeeds without a
+   * change if the catalog already has this number or a higher one.
    */
   async recordArchived ({ stream, listed }: Survey, archivedBelow: number, signal: AbortSignal): Promise<void> {
     const streams = [{ streamId: stream, archivedBelow, recovery: idOf(listed) }]

@@ -27,9 +27,12 @@ const RETRY_FOR_MS = 3_000
 
 type Context = Pick<ClientContext, 'connector' | 'router' | 'options'>
 
-/** What one source has of one stream. */
+/** What one source, such as a node or a backup, has of one stream. */
 export interface StreamSource<Segment extends SegmentCopy = SourceSegment> {
-  /** Returns the seals of consecutive segments from a number on, as far as the source has them. */
+  /**
+   * Returns the seals of up to `limit` consecutive segments, beginning with the segment number `from`, as far as the
+   * source has them.
+   */
   seals(from: number, limit: number, signal: AbortSignal): Promise<readonly CertifiedSeal[]>
   /** Returns the source's copy of a segment; undefined if it has nothing of the segment. */
   segment(segment: SegmentId, signal: AbortSignal): Promise<Segment | undefined>

@@ -20,7 +20,7 @@ export interface TicketText {
    * the cluster's id already identifies that one
    */
   readonly checkpoint?: Checkpoint
-  /** signs admissions with the ticket's key */
+  /** has the ticket's key, with which the admission of a joining node is signed */
   readonly signer: Signer
 }
 

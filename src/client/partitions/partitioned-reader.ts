@@ -107,7 +107,7 @@ export class StreamReader {
     this.#left = this.#options.limit === 0 ? Infinity : this.#options.limit
   }
 
-  /** Returns the read as batches. If the call is `frames`, all of them are `VerifiedBatch`es. */
+  /** Returns the read as batches. If this reader was created for `frames`, all batches are `VerifiedBatch`es. */
   batches (): Read<ReadBatch> {
     return this.#withPosition(
       this.#partitions.context.calls.iterate(this.#options.signal, signal => this.#merge(signal, batch => batch))
@@ -333,8 +333,8 @@ export class StreamReader {
   }
 
   /**
-   * Starts reading the waiting partitions, except those that must wait because other partitions still have records from
-   * before partitions were added: see `barrier`.
+   * Starts reading the waiting partitions. A partition at its fence keeps waiting while other partitions still have
+   * records that were routed by a lower count: see `barrier`.
    */
   #openPassable (signal: AbortSignal): void {
     const { follow, limit, fresh, node, trust } = this.#options

@@ -612,7 +612,7 @@ export class StreamWriter {
     this.#held.sort((a, b) => a.sequence - b.sequence)
   }
 
-  /** Ends the writer. Frames that were already sent to other partitions may still be acknowledged. */
+  /** Ends the writer. Frames that were already sent to the partitions may still be acknowledged. */
   #fail (err: Error): void {
     if (this.#failure != null || this.#ending.signal.aborted) {
       return

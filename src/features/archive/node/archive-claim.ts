@@ -92,7 +92,10 @@ export class ArchiveClaim {
     }
   }
 
-  /** Like `confirm`, before something is written or deleted: the archive must also be enabled. */
+  /**
+   * Checks the claim like `confirm`, and also throws if the archive is disabled. Call this before writing or deleting
+   * an object.
+   */
   async confirmWritable (signal: AbortSignal): Promise<void> {
     await this.confirm(signal)
     if (!this.#runtime.catalog.archive.enabled) {

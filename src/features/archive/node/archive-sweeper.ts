@@ -308,7 +308,7 @@ export class ArchiveSweeper extends KeyedJob<string> {
     }
   }
 
-  /** Deletes the temporary files that crashed uploads have left. Other names are never deleted. */
+  /** Deletes the temporary files that crashed uploads have left. It deletes no other files in `listed`. */
   async removeAbandoned (listed: readonly ListedObject[]): Promise<void> {
     const beforeMs = this.#runtime.clock.nowMicros() / 1000 - ABANDONED_MS
     for (const { key } of listed.filter(({ key, modifiedMs }) => isTemporary(key) && modifiedMs < beforeMs)) {

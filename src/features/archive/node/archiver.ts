@@ -166,8 +166,9 @@ export class Archiver extends KeyedJob<StreamId> {
       progress.waiting = undefined
       return []
     }
-    // The node waits before it takes work over from others. That wait only starts again if another node has made
-    // progress, so a node keeps its turn while the progress is its own.
+    // This node waits for some time before it takes archiving over from other nodes. The wait starts again whenever
+    // another node has made progress on the stream. This node's own progress doesn't restart the wait, so once it has
+    // taken over, it continues.
     const { waiting } = progress
     if (
       waiting == null ||

@@ -78,8 +78,8 @@ export class CutOffObjects {
       }
     }
     if (pages.length > 0) {
-      // The pages that are about to be deleted also have seals from before the cut, which the current history still
-      // needs. So these seals are written to new pages first.
+      // The pages that are about to be deleted also have seals from before the point at which the history was cut off.
+      // The current history still needs these seals, so they are written to new pages first.
       await this.#objects.writeSeals(stream, this.#runtime.segments.firstNeeded(stream))
     }
     await inParallel([...pages, ...keys], REMOVED_AT_ONCE, async key => await this.#objects.remove(key))

@@ -119,7 +119,8 @@ export class LocalCopyRemover extends Job {
     const copies: Copy[] = []
     for (const owner of shards.owners) {
       if (this.isArchived(owner.record)) {
-        // This shard has missed the end of its segment, and no other node may be left that could send it the rest.
+        // This shard has missed the end of its segment, and the nodes that could send it the rest may all have deleted
+        // their copies.
         const sinceMs = this.#behindMs.get(owner) ?? clock.nowMs()
         this.#behindMs.set(owner, sinceMs)
         if (clock.nowMs() - sinceMs >= COMPLETE_MS && owner.certificate?.end !== owner.store.end) {

@@ -251,7 +251,10 @@ export class SegmentObjects {
     await this.settle(segment)
   }
 
-  /** Makes sure that the archive's pages of seals have the seals of all of the stream's segments before a number. */
+  /**
+   * Makes sure that the archive's pages of seals have the seals of all of the stream's segments with numbers less than
+   * `before`.
+   */
   async writeSeals (stream: StreamId, before: number): Promise<void> {
     const { sealHistory, clock } = this.#runtime
     if (before > 0) {
@@ -284,8 +287,8 @@ export class SegmentObjects {
   }
 
   /**
-   * Uploads a segment without the data whose erasure is due. The frames come from this node's copy, or else from
-   * `valid`.
+   * Uploads a segment without the data whose erasure is due. The frames come from this node's copy, or, if this node
+   * has none, from `valid`, an existing object of the segment that was verified.
    */
   async #upload (segment: CertifiedSegment, valid: ArchivedSegment | undefined): Promise<SegmentObject> {
     const { catalog, sealedSegments, scrubber, clock } = this.#runtime

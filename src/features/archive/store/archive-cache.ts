@@ -33,7 +33,10 @@ const PEER_REQUESTS_MAX = 4
  * with many partitions.
  */
 const PEER_QUEUE_MAX = 256
-/** the number of a segment's objects that one load tries, including those that are replaced meanwhile */
+/**
+ * The maximum number of a segment's objects that one load tries. An object that is gone when it is read, because a
+ * newer one has replaced it, counts too.
+ */
 const ATTEMPTS_MAX = 8
 /** after a load has failed, readers get the same error for this long, in ms, without a new request to the store */
 const FAILURE_MS = 1_000

@@ -399,8 +399,9 @@ export class ArchivedSegment {
   }
 
   /**
-   * Returns the path in the segment's hash tree that proves the block below `end`. The path is computed from the leaves
-   * in that block's chunk, and from the anchors on both sides of the chunk, so no other chunks have to be read.
+   * Returns the path in the segment's hash tree that proves the block at the height `end - 1`. The path is computed
+   * from the leaves in that block's chunk, and from the anchors on both sides of the chunk, so no other chunks have to
+   * be read.
    *
    * @param receipt - the seal's certificate, or an earlier receipt of the segment
    * @param chunks - the chunks that `chunksForPath` names

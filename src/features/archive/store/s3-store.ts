@@ -145,7 +145,8 @@ export class S3Store implements ObjectStore {
     }
     const xml = toText(answer.body)
 
-    // A server that has no lifecycle rules may ignore the parameter, and answer with a listing of the bucket.
+    // A server that doesn't implement lifecycle rules may ignore the query parameter `lifecycle`, and answer with a
+    // listing of the bucket.
     return answer.isOk && /<(Bucket)?Lifecycle/.test(xml) ? harmfulRulesIn(xml, this.#reader.prefix) : undefined
   }
 

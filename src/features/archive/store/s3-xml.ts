@@ -20,7 +20,10 @@ export function textOf (xml: string, name: string): string | undefined {
   )
 }
 
-/** Describes the enabled rules of a lifecycle configuration that expire objects with this prefix, or hide them. */
+/**
+ * Describes the enabled rules of a lifecycle configuration that expire objects with this prefix, or move them to a
+ * storage class in which they can't be read.
+ */
 export function harmfulRulesIn (xml: string, prefix: string): string[] {
   return elementsOf(xml, 'Rule').flatMap(rule => {
     const covered = textOf(rule, 'Prefix') ?? ''

@@ -111,8 +111,8 @@ export class SignedSender implements HttpSender {
 
 async function write (request: http.ClientRequest, body: HttpRequest['body'], signal: AbortSignal): Promise<void> {
   for await (const chunk of body ?? []) {
-    // Each write is awaited, because the chunk's memory may be reused afterwards. Errors arrive through the request's
-    // event.
+    // Each write is awaited, because the chunk's memory may be reused afterwards. A failed write is reported by the
+    // request's `error` event.
     await unlessAborted(new Promise(resolve => request.write(chunk, resolve)), signal)
   }
   request.end()

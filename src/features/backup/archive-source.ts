@@ -83,7 +83,7 @@ export class ArchiveSource implements RecoverySource {
   #objects: Map<number, SegmentObject[]> | undefined
   /**
    * The seals of the segments below this number are in the archive's pages of seals, which nodes only write after they
-   * have verified the segments' objects. No node may have verified the objects of later segments, so these may be
+   * have verified the segments' objects. The objects of later segments may never have been verified, so they may be
    * damaged.
    */
   #verifiedBelow = 0

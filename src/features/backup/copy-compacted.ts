@@ -27,7 +27,10 @@ export interface CopySteps {
   copy(end: DescribedEnd): Promise<BackedUpStream>
 }
 
-/** Keeps masters from compacting streams until it is closed. A hold is lost if the stream gets another master. */
+/**
+ * Asks masters not to compact their streams until `close` is called. Such a request is called a hold. A hold is lost if
+ * the stream gets another master.
+ */
 export class CompactionHolds {
   readonly #signal: AbortSignal
   readonly #held = new Map<StreamId, Partition>()

@@ -89,9 +89,9 @@ export async function inCutOrder<Cut, Copy, Catalog> (
 }
 
 /**
- * Cuts all streams once. The streams of groups and pipelines come first, so that the run has all blocks of their
- * sources that they have processed. Commits are paused only while the streams that transactions have written to are
- * cut.
+ * Cuts all streams once, which means determining where each ends in this run. The streams of groups and pipelines come
+ * first, so that the run has all blocks of their sources that they have processed. Commits are paused only while the
+ * streams that transactions have written to are cut.
  *
  * @param touched - collects the ids and names of the streams that transactions have written to, as their coordinators
  *   report them

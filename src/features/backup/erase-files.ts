@@ -18,6 +18,7 @@ import type { OpenPart } from './stream-files.js'
  * Destroys the data of erased blocks in the files of a stream, which all runs share, so that restoring an earlier run
  * can't bring the data back. This includes the files that an interrupted run has left.
  *
+ * @param runs - the ranges of heights whose data is destroyed. They have nothing to do with the runs of the backup
  * @param damaged - whether a file that is too damaged to be rewritten is reported or deleted. If no run will copy the
  *   stream again, deleting the file is the only remedy
  * @param isCompanion - true if the files are those of a companion, which has the survivors of another stream's
@@ -98,7 +99,10 @@ async function copyObject (
   return true
 }
 
-/** Like `copyObject`, for a part of an open segment. */
+/**
+ * Writes a copy of a part (a file of an open segment) without the erased data. Returns false, and writes nothing, if
+ * the part has no such data.
+ */
 async function copyPart (
   folder: BackupFolder,
   stream: StreamId,

@@ -89,7 +89,8 @@ export async function lockFolder (store: ObjectStore): Promise<FolderLock> {
 /**
  * Waits until no other live lock file exists, and then deletes the abandoned ones.
  *
- * @throws {InvalidArgumentError} if another process holds the lock, or has precedence
+ * @throws {InvalidArgumentError} if another process holds the lock, or is waiting for it too and has a lock file with a
+ *   smaller name
  */
 async function waitUntilAlone (store: ObjectStore, key: string): Promise<void> {
   for (const backoff = new Backoff();; await systemClock.delay(backoff.next())) {

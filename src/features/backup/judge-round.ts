@@ -24,7 +24,9 @@ export interface Round {
   readonly answers: readonly Answers[]
   /** the streams whose ends were determined while commits were paused */
   readonly busy: readonly Listed[]
-  /** the catalog's streams after the last answers */
+  /**
+   * the streams that the catalog lists at the end of the round, after the coordinators have answered for the last time
+   */
   readonly listed: readonly Listed[]
 }
 

@@ -5,8 +5,8 @@ import type { BackedUpStream } from './manifest.js'
  * Returns the error for a stream that no longer has what its backup contains, for example because its nodes were
  * restored from older disks.
  *
- * @param before - the stream as an earlier run has it, if the cluster lacks the last block that this run has of the
- *   stream
+ * @param before - the stream's entry in an earlier run of the backup. Pass it if the lost blocks include the last block
+ *   of that entry
  */
 export function lostBlocks (stream: string, evidence: string, before?: BackedUpStream): InvalidBackupError {
   const doubt = before?.unsigned == null

@@ -126,7 +126,10 @@ export function isInHole ({ holes = [] }: Pick<BackedUpStream, 'holes'>, height:
   return holes.some(([from, to]) => from <= height && height < to)
 }
 
-/** Counts a run's streams without the internal ones, and its groups: each once, however many partitions it has. */
+/**
+ * Counts a run's streams, without the internal ones, and its groups. A stream or a group with several partitions counts
+ * only once.
+ */
 export function countsOf ({ streams }: Manifest): { readonly streams: number, readonly groups: number } {
   const later = new Set(streams.filter(({ settings }) => settings.partition != null).map(({ name }) => name))
   const kinds = streams.filter(({ name }) => !later.has(parentOf(name) ?? name)).map(({ name }) => kindOf(name))

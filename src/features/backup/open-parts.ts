@@ -65,7 +65,11 @@ export async function* readParts (
   }
 }
 
-/** Returns the hash of the block below a height. @throws {InvalidBackupError} unless a frame of the parts ends there */
+/**
+ * Returns the hash of the block at the height `end - 1`.
+ *
+ * @throws {InvalidBackupError} unless a frame of the parts ends there
+ */
 export async function hashBelow (folder: BackupFolder, parts: readonly OpenPart[], end: Height): Promise<Uint8Array> {
   const part = parts.find(part => end <= part.end)!
   for await (const { frames } of readParts(folder, [part])) {

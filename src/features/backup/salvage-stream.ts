@@ -45,7 +45,7 @@ export interface SalvageContext {
  * lacks.
  *
  * @param before - the stream in the previous run
- * @throws {InvalidBackupError} if the nodes have other blocks than the backup; and as `chooseCut`
+ * @throws {InvalidBackupError} if the nodes have other blocks than the backup. It also throws the errors of `chooseCut`
  */
 export async function salvageStream (
   genesisBytes: Uint8Array,

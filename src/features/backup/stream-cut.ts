@@ -47,7 +47,7 @@ export interface StreamEnd extends BegunCut {
   readonly recoveries: readonly Recovery[]
   /** certifies the end; absent if there are no blocks */
   readonly receipt?: Receipt | undefined
-  /** the last block, if that block is a seal with a successor */
+  /** the last block, if that block is a seal that names a next segment */
   readonly lastSeal?: CertifiedSeal | undefined
 }
 
@@ -189,7 +189,10 @@ async function continues (
     : sealed.end > before.end || bytesEqual(sealed.hash, last!.hash)
 }
 
-/** Returns true if a stream has the last block that a run has of it, or if the run has none. */
+/**
+ * Returns true if `stream` contains the last block of `before`, which is the stream's entry in an earlier run. It also
+ * returns true if that entry has no blocks.
+ */
 export async function hasLastBlock (
   stream: Partition,
   before: BackedUpStream,

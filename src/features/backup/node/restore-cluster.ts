@@ -53,7 +53,10 @@ export interface RestoreClusterOptions extends NodeLayout {
    * cluster. @default new nodes can only join with a ticket
    */
   readonly joinKey?: string | undefined
-  /** the new keys of earlier restores in this backup's history @default none */
+  /**
+   * The peer ids of the keys that earlier restores of this cluster have created with `recoveryKey: 'new'`. They are
+   * needed to verify the recoveries that these keys have signed. @default none
+   */
   readonly trustKeys?: readonly string[] | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -70,17 +73,17 @@ export interface RestoredCluster {
   readonly moment: Date
   /** the nodes of the original cluster, which count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
-  /** true if the cluster has used an archive, which a restore can continue */
+  /** true if the cluster has used an archive, which the restored cluster can take over */
   readonly hadArchive: boolean
 }
 
 /**
- * Like `initCluster`, for the cluster of a backup. The first node gets the catalog's segments, and is the only shard of
- * the catalog's next segment until the others have started.
+ * Creates the nodes of a cluster like `initCluster`, but they start with the catalog in a backup. The first node gets
+ * the catalog's segments, and is the only shard of the catalog's next segment until the others have started.
  *
  * @throws {InvalidArgumentError} if the key isn't a recovery key, a former node answers, or the clock is before the
  *   catalog's last block
- * @throws {InvalidBackupError} naming a damaged file; and as `initCluster`
+ * @throws {InvalidBackupError} naming a damaged file. It also throws the errors of `initCluster`
  */
 export async function restoreCluster (dir: string, options: RestoreClusterOptions): Promise<RestoredCluster> {
   const { backup, recoveryKey, joinKey, trustKeys = [], signal = new AbortController().signal, ...layout } = options

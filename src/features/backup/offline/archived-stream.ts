@@ -110,7 +110,7 @@ export interface ArchivedStreamParts extends StoredEvidence {
 
 /**
  * A stream in an archive or a backup, as far as it was stored there when it was opened. Everything that it returns is
- * verified from the stream's id.
+ * verified along the chain of hashes and signatures that begins with the stream's id.
  *
  * All calls throw `ArchiveUnavailableError` if the store fails, and `ArchiveDamagedError` if an object is missing or
  * damaged: they never skip blocks. They throw `TrimmedError` for a trimmed position, and `BrokenChainError` for a block

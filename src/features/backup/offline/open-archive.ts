@@ -29,8 +29,8 @@ import type { ArchiveFork, StoredStreams } from './stored-streams.js'
 export interface OpenArchiveOptions {
   /**
    * Blocks that lack their data are skipped if a majority of their shards has signed their erasure, and otherwise fail
-   * the call. With this option, they are skipped in either case. Use it with care, because the bucket may have stripped
-   * that data. @default false
+   * the call. With this option, they are skipped in either case. Use it with care, because the data may never have been
+   * erased: anyone who controls the bucket could have removed it. @default false
    */
   readonly acceptErased?: boolean | undefined
   /** is called with the heights `[from, to)` of the blocks without data that a call skips */
@@ -131,7 +131,7 @@ export class Archive implements AsyncDisposable {
     })
   }
 
-  /** Lists the stored streams by their names. In an archive, this lists all objects. */
+  /** Lists the stored streams, sorted by name. In an archive, finding them takes a listing of all objects. */
   async listStreams ({ signal }: CallOptions = {}): Promise<ArchivedStreamSummary[]> {
     return (await this.#parts.streams.geneses(signal)).map(bytes => {
       const { partitionOf, descriptor: { settings } } = decodeGenesis(bytes)

@@ -36,7 +36,7 @@ export type Unnamed = Omit<NamedStream, 'height'>
 type RestoringWithArchive = Restoring & { readonly archive: NonNullable<Restoring['archive']> }
 
 export interface Additions {
-  /** the partitions that the restore adds to the catalog, for each stream in their order */
+  /** the partitions that the restore adds to the catalog. Each stream's partitions are ordered by their numbers */
   readonly added: readonly Unnamed[]
   /** the streams that only the archive has, other than those in `added` */
   readonly unknown: readonly Unnamed[]

@@ -86,7 +86,7 @@ export async function archivedPartOf (
 ): Promise<ArchivedPart> {
   const { number: last, firstKept, settings, compacted } = segment.descriptor
   const first = firstKept?.number ?? 0
-  // The newest sealed segment doesn't count, because it always stays on the nodes.
+  // The newest sealed segment isn't left in the archive, because the nodes always keep it.
   const end = needs === 'nothing' && !isLocked ? last - 1 : last
   const missing: HeightRange[] = []
   let below = first

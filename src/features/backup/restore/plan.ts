@@ -49,7 +49,7 @@ export interface Step {
    * the sources that serve the stream's segments: one for the backup and one for the archive, if they have the stream
    */
   readonly backups: readonly RecoverySource[]
-  /** undefined unless the restore continues an archive */
+  /** the stream's segments in the archive; undefined unless the restore uses an archive for this stream */
   readonly archive: ArchiveStep | undefined
   /** the settings with which the stream continues */
   readonly settings: Settings
@@ -77,7 +77,7 @@ type ArchiveLimits = Pick<ArchiveSourceOptions, 'partitions' | 'transactionsEnd'
 
 interface Steps extends Additions {
   readonly steps: Step[]
-  /** the streams that a recent restore has completed */
+  /** the streams that need no step, because an earlier call of `restore` has recently recovered them */
   readonly repeated: RestoredStream[]
   /** the streams that can't be restored */
   readonly skipped: SkippedStream[]

@@ -41,7 +41,8 @@ export async function recoverStreams (
       : step
   })
 
-  // The streams of groups and pipelines are recovered last, because their consumers continue as soon as they are back.
+  // The streams of groups and pipelines are recovered last, because a group or a pipeline continues to read as soon as
+  // its own stream is recovered. The streams that it reads should be recovered by then.
   const isInternal = ({ planned }: Step): number => Number(kindOf(planned.name).backup !== 'copy')
   const writable = await forEach(
     named.toSorted((a, b) => isInternal(a) - isInternal(b)),
@@ -64,7 +65,8 @@ export async function recoverStreams (
 }
 
 /**
- * Gives the nodes the older segments of a stream that is writable again, and repeats its trim and its erasures.
+ * Gives the nodes the older segments of a stream that is writable again. It also trims the stream and erases blocks
+ * again, if the restored stream lacks a trim or erasures that the original had.
  *
  * @param damage - collects the reasons why files could not be used
  */

@@ -45,14 +45,15 @@ const RESTORE_OPTIONS = new Options(
  * once its last segment is back, and older segments follow. Finally the cluster is backed up to the same location.
  * Repeat the call to finish an interrupted restore.
  *
- * If a whole cluster is restored, it gets each transaction either completely, with its acknowledgements, or not at all.
- * The plan names the exceptions: see `torn` and `mayTear`.
+ * If a whole cluster is restored, it gets each transaction either completely or not at all. That includes the
+ * acknowledgements that the transaction has made for consumer groups. The plan names the exceptions: see `torn` and
+ * `mayTear`.
  *
  * A stream that can't be restored doesn't stop the others: see `skipped` and `missing` in the report.
  *
  * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
  *   it lacks a named stream, a stream accepts none of the given recovery keys, a copy's name is taken, the archive
- *   lacks erased data without `acceptErased`, or a drill would take the archive without `takeOver`
+ *   lacks erased data without `acceptErased`, or a test of the restore would take the archive over without `takeOver`
  * @throws {InvalidBackupError} if the manifest, or a file that is to be copied, is damaged
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
@@ -156,7 +157,10 @@ async function restoreInPlace (
   return { ...report, backup: await backUpAgain(restoring, directory) }
 }
 
-/** Backs the cluster up after its recoveries, so that a later restore continues this history. It deletes no run. */
+/**
+ * Backs the cluster up after its recoveries, so that a later restore starts from the recovered streams, and not from
+ * their state before the recoveries. It deletes no earlier run.
+ */
 async function backUpAgain (
   { client, signal }: Restoring,
   directory: string

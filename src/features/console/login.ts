@@ -1,6 +1,7 @@
 /**
- * Keeps other users of this machine away from the user's console. A browser gets a cookie for a code, which is valid
- * once and for a minute. The code is in a file that only the user can read, or the user types it.
+ * Keeps other users of this machine away from the user's console. A browser gets a cookie in exchange for a sign-in
+ * code. Each code can be used once, and expires after a minute. The code is in a file that only the user can read, or
+ * the user types it.
  */
 import { createHash, randomBytes } from 'node:crypto'
 import { mkdtemp, rm } from 'node:fs/promises'

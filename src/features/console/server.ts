@@ -19,8 +19,8 @@ export interface ConsoleOptions {
   /** the port to listen on at 127.0.0.1 @default a free port */
   readonly port?: number | undefined
   /**
-   * directory with a page of your own, which is served instead: `index.html`, and the scripts, styles and pictures next
-   * to it. Scripts import `connect` from `./client.js`
+   * directory with a page of your own, which is served instead of the built-in page: `index.html`, and the scripts,
+   * styles and pictures next to it. Scripts import `connect` from `./client.js`
    */
   readonly page?: string | undefined
   /** address of a dashboard that the page links to */

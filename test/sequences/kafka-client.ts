@@ -23,6 +23,8 @@ import type { Producing } from './operations.js'
 
 /** the first version that allows zstd */
 const PRODUCE_VERSION = 7
+/** the first version that can return zstd */
+const FETCH_VERSION = 10
 /** the id by which Kafka clients know the first node */
 const FIRST_ID = 1
 const BATCH_HEADER_BYTES = 61
@@ -144,12 +146,27 @@ export class KafkaClient {
       await kafka.closed
     }
     if (kafka.hasFailed) {
-      throw new Error('The node has reset the connection of a producer with acks=0')
-    }
-    if (sending.isInterrupted === true) {
+      await this.#sendLostRecords(sending, leader)
+    } else if (sending.isInterrupted === true) {
       await this.#cluster.stopNode(leader)
       await this.#cluster.startNode(leader)
     }
+  }
+
+  /**
+   * As in Kafka, a node that is no longer the leader drops requests with `acks=0`, and resets their connection. That
+   * happens if the requests fill a segment whose successor has another master. Any other reset is a fault.
+   */
+  async #sendLostRecords (sending: Sending, formerLeader: number): Promise<void> {
+    const { topic, partition, batches } = sending
+    await systemClock.delay(ARRIVAL_MS)
+    const { leader } = (await this.describe(topic))[partition]!
+    if (leader === formerLeader) {
+      throw new Error('The leader has reset the connection of a producer with acks=0')
+    }
+    const written = new Set((await this.read(topic, partition, FETCH_VERSION)).map(({ value }) => value))
+    const lost = batches.flat().filter(({ value }) => !written.has(value))
+    await this.#sendWithAcks({ ...sending, acks: 1, batches: lost.map(record => [record]) })
   }
 
   /**

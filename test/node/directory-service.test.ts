@@ -6,6 +6,7 @@ import { NotMasterError, StreamNotFoundError, StreamUnavailableError } from '../
 import { NodeDirectoryService } from '../../src/node/services/directory-service.js'
 import { trimBefore } from '../../src/node/services/stream-changes.js'
 import { holdersOf } from '../../src/placement/holders.js'
+import { firstDescriptor } from '../chain/examples.js'
 import type { NamedStream } from '../../src/cluster/catalog.js'
 import type { ShardManager } from '../../src/actors/lifecycle/shard-manager.js'
 import type { LookupKey } from '../../src/protocols/directory/service.js'
@@ -23,8 +24,10 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
   let committed: NamedStream[]
   let catchUps: number
   let service: NodeDirectoryService
+  let startedAt: number
 
   beforeEach(() => {
+    startedAt = systemClock.nowMicros()
     named = []
     committed = []
     catchUps = 0
@@ -81,6 +84,17 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     expect(catchUps).to.equal(0)
   })
 
+  it('describes a new partition from its genesis, unless the partition is older than this run of the node', async () => {
+    const descriptor = { ...firstDescriptor, settings: { ...firstDescriptor.settings, partitions: 2 } }
+    const createdAt = (micros: number): NamedStream =>
+      ({ ...ORDERS, genesis: { descriptor, createdAt: micros } }) as unknown as NamedStream
+
+    named = committed = [createdAt(systemClock.nowMicros() + 1_000)]
+    expect(await failure({ stream: ORDERS.stream })).to.equal(undefined)
+    named = committed = [createdAt(startedAt - 1_000_000)]
+    expect(await failure({ stream: ORDERS.stream })).to.be.instanceOf(StreamUnavailableError)
+  })
+
   it('reads the latest catalog entries before it answers that a stream is missing', async () => {
     for (const key of [{ name: ORDERS.name }, { stream: ORDERS.stream }]) {
       named = []
@@ -113,6 +127,7 @@ describe('a node that has copied only the first segment of a stream from removed
   ) {
     it(`lists that segment as sealed and on members, if the stream ${what}`, async () => {
       const service = new NodeDirectoryService({
+        clock: systemClock,
         access: { check: async () => {} },
         shards: { findTrimmed: async () => undefined, isLocked: () => false, owner: () => undefined },
         storage: { storedBytes: () => undefined },
@@ -157,7 +172,7 @@ describe('a master that was replaced without knowing it', () => {
 
   it('does not deny a block after its end, to a reader or to a trim', async () => {
     const service = new NodeDirectoryService(
-      { shards: { readable: async () => ({ store }), owner: () => owner } } as never
+      { clock: systemClock, shards: { readable: async () => ({ store }), owner: () => owner } } as never
     )
     const errors = [
       service.certify({ stream: 'orders', segment: 'open', height: 5 }, 'peer'),

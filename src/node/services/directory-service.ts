@@ -71,7 +71,7 @@ export interface NodeDirectoryServiceOptions {
   readonly self: string
   readonly peers: { isUp(peer: string): boolean }
   readonly addressesOf: (peer: string) => readonly string[]
-  readonly clock: Pick<Clock, 'timeout' | 'nowMicros'>
+  readonly clock: Pick<Clock, 'timeout' | 'nowMs' | 'nowMicros'>
   readonly existence: Pick<StreamExistenceCache, 'lookFor' | 'demand'>
   readonly directory: {
     /** returns cached information about streams without a shard on this node */
@@ -84,9 +84,11 @@ export interface NodeDirectoryServiceOptions {
 /** Answers lookups from this node's own shards, or with the results of the directory. */
 export class NodeDirectoryService implements DirectoryService {
   readonly #options: NodeDirectoryServiceOptions
+  readonly #startedMs: number
 
   constructor (options: NodeDirectoryServiceOptions) {
     this.#options = options
+    this.#startedMs = options.clock.nowMs()
   }
 
   /** Looks up a stream. Streams without permission look missing to the caller. */
@@ -197,10 +199,12 @@ export class NodeDirectoryService implements DirectoryService {
   #newPartition (stream: StreamId): LookupAnswer | undefined {
     const { catalog, addressesOf, clock } = this.#options
     const named = catalog.byStream(stream)
-    if (
-      named?.genesis.descriptor.settings.partitions == null ||
-      clock.nowMicros() > named.genesis.createdAt + NEW_MICROS || catalog.predatesRestore(stream)
-    ) {
+    if (named?.genesis.descriptor.settings.partitions == null || catalog.predatesRestore(stream)) {
+      return undefined
+    }
+    // A node that has started after the partition was created has missed the announcements of later segments.
+    const uptimeMicros = 1000 * (clock.nowMs() - this.#startedMs)
+    if (clock.nowMicros() - named.genesis.createdAt > Math.min(NEW_MICROS, uptimeMicros)) {
       return undefined
     }
     const { name, genesisBytes, genesis: { descriptorBytes, descriptor } } = named

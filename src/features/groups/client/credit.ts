@@ -17,8 +17,9 @@ export class Credit {
   /** the current credit; 0 while the member accepts no blocks */
   blocks: number
   #least: number
-  /** the number of blocks settled since the last heartbeat, and since the last check whether the credit should grow */
+  /** the number of blocks settled since the last heartbeat */
   #doneLately = 0
+  /** the number of blocks settled since the last check whether the credit should grow */
   #doneSinceMore = 0
   #moreMs: number
 

@@ -54,7 +54,7 @@ interface LetterWithBlock {
   readonly block?: StreamBlock
 }
 
-/** A dead letter in the form in which it is written to the target. */
+/** A dead letter in the form in which it is written to the target stream. */
 interface LetterCopy {
   readonly letter: DeadLetter
   readonly sequence: Sequence
@@ -77,7 +77,10 @@ export class DeadLetters {
   readonly #options: DeadLettersOptions
   readonly #target: Partition
   readonly #name: string
-  /** when this client first saw each uncertain dead letter, by height */
+  /**
+   * When this client first saw each uncertain dead letter, by height. A dead letter is uncertain if the group may
+   * deliver it once more.
+   */
   #uncertainSince: ReadonlyMap<Height, number> = new Map()
   /** aborts when the next round of copying should begin without a pause */
   #woken = new AbortController()
@@ -277,7 +280,7 @@ export class DeadLetters {
 
   /**
    * Writes a single copy. Returns false if this producer has skipped the copy's sequence, and has already written a
-   * higher one. The next producer in the series then has to write the copy.
+   * higher one. The next producer then has to write the copy, as the top of this file describes.
    */
   async #writeOne (producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
     let { isSearched } = producer

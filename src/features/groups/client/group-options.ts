@@ -39,7 +39,7 @@ export interface GroupOptions {
 }
 
 export interface GroupChanges {
-  /** as in {@link GroupOptions}, at least 1,000 */
+  /** the blocks of a member that is silent for longer than this, in ms, are redelivered to others; at least 1,000 */
   readonly sessionTimeoutMs?: number | undefined
   /** @deprecated Use `sessionTimeoutMs`. */
   readonly leaseMs?: number | undefined
@@ -81,9 +81,9 @@ export interface ConsumeOptions {
    */
   readonly maxHandleMs?: number | undefined
   /**
-   * `handled`: a block is acknowledged after its handler returns, and handled at least once. `delivered`: it is
-   * acknowledged before the handler gets it, and handled at most once: if a member or its connection fails, up to
-   * `concurrency` blocks are lost. Only for groups of order `any`
+   * When a block is acknowledged. With `handled`, that is after its handler returns, so each block is handled at least
+   * once. With `delivered`, it is before the handler gets the block, so each block is handled at most once. If a member
+   * or its connection then fails, up to `concurrency` blocks are lost. `delivered` requires a group of order `any`.
    * @default 'handled'
    */
   readonly ackWhen?: 'handled' | 'delivered' | undefined

@@ -150,8 +150,8 @@ export class Group extends GroupConsumer {
 
   /**
    * Delivers dead letters again: those at the given heights, or all of them if no heights are given. Heights are only
-   * accepted if the stream has one partition. Otherwise, use the group of one partition, such as that of
-   * `partitions[3]`.
+   * accepted if the stream has one partition. If it has several, get the group from the partition that has these
+   * heights, such as the stream's `partitions[3]`, and call `retry` on that group.
    *
    * @throws {InvalidArgumentError} naming a block that isn't a dead letter
    */

@@ -67,7 +67,9 @@ const SLACK = 1_024
 const SLACK_BYTES = 2 * 1024 * 1024
 
 export class LeasedBlocks {
-  /** true if a block is only delivered after the coordinator has decided about the previous block of its key */
+  /**
+   * True if a block is only delivered after the coordinator has answered the settlement of its key's previous block.
+   */
   readonly waitsForKeys: boolean
   readonly #order: GroupOrder
   /**
@@ -98,8 +100,9 @@ export class LeasedBlocks {
   #bytesPerBlock = Infinity
   /** the most recently read frames. They are kept because the next leases may be for their other blocks */
   #kept: ReadFrame[] = []
-  /** height after the last leased block, and the number of consecutive leases without a gap */
+  /** the height after the last leased block */
   #end = 0
+  /** the number of consecutive leases without a gap between them */
   #inARow = 0
   /** for each batch of blocks that is being given back to the group, its lowest height */
   readonly #returning = new Set<{ readonly from: Height }>()
@@ -155,9 +158,9 @@ export class LeasedBlocks {
     }
     const { from } = lease.runs[0]!
     const { to } = lease.runs.at(-1)!
-    // Consecutive leases suggest that no other member takes blocks. A lease for the rest of a frame doesn't count,
-    // because the coordinator gives that rest to the member that has the frame's first blocks in any case. This
-    // exception doesn't cover a frame that the member has only read ahead, and for which it has had no lease yet.
+    // Consecutive leases suggest that no other member takes blocks. A lease isn't counted if it lies within a frame of
+    // which this member has already leased earlier blocks, because the coordinator reserves the rest of such a frame
+    // for this member anyway. The first lease for a frame does count, even if the member has read that frame ahead.
     if (!this.#kept.some(({ frame }) => frame.height < this.#end && frame.height <= from && to <= frame.end)) {
       this.#inARow = from === this.#end ? this.#inARow + 1 : 0
     }

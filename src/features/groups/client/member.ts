@@ -23,13 +23,16 @@ import type { Part } from './leased-blocks.js'
 import type { LeaseReadingOptions } from './read-leases.js'
 
 const LOOK_EVERY_MS = 1_000
-/** the interval between the heartbeats of an idle member, in ms. It is longer, to spare the coordinator */
+/**
+ * The longest interval between the heartbeats of an idle member, in ms. It is longer than `LOOK_EVERY_MS`, the interval
+ * of a busy member, to reduce the coordinator's load.
+ */
 const LOOK_IDLE_MS = 5_000
 const LEAVE_MS = 5_000
 /**
- * When a consumer abandons blocks of several partitions, a block that is alone in its partition is delivered again
- * after a random delay of up to this long, in ms. That makes it unlikely that the same blocks are delivered together
- * again.
+ * A consumer that stops without settling its blocks abandons them. If they are from several partitions, a block that is
+ * the only one from its partition is delivered again after a random delay of up to this long, in ms. That makes it
+ * unlikely that the same blocks are delivered together again, so that the group can find out which of them is bad.
  */
 const SEPARATE_MS = 1_000
 /**
@@ -122,9 +125,11 @@ export class Member implements Holder {
    */
   #news: PromiseWithResolvers<void> | undefined
   readonly #credit: Credit
-  /** the number of waiting callers, the number of blocks that they wait for, and when the last call of `take` ended */
+  /** the number of callers that wait for blocks */
   #waiting = 0
+  /** the number of blocks that the waiting callers have asked for */
   #awaited = 0
+  /** when the last call of `take` ended */
   #takenMs: number
   /**
    * True if the last call for blocks returned none. If blocks arrive after that, they are kept for the caller's next

@@ -20,7 +20,7 @@ import type { Partition } from '../../../client/partition.js'
 const heightList = listOf(whole(0), DEAD_LETTERS_MAX).or([])
 const pauseReason = text(1_000).or('paused by an admin')
 
-/** An admin's request, without the group's name. */
+/** An admin's request, without the field `stream`, which identifies the group. */
 type Control = ControlRequest extends infer Each ? Each extends ControlRequest ? Omit<Each, 'stream'> : never : never
 
 /** Inspects and controls the group of one partition. {@link Group} describes the calls. */

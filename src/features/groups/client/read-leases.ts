@@ -13,7 +13,7 @@ import type { Settlements } from './settlements.js'
 const READY_BYTES_MAX = 2 * 1024 * 1024
 /** the maximum size of the blocks that wait for earlier blocks of their keys, while other keys are read */
 const WAITING_BYTES_MAX = 32 * 1024 * 1024
-/** pause after a read of the source has failed at its deadline, in ms */
+/** the pause before the source is read again, in ms, after a read has failed or has returned no blocks */
 const READ_AGAIN_MS = 1_000
 
 export interface LeaseReadingOptions {
@@ -70,7 +70,8 @@ export async function readLeases (options: LeaseReadingOptions, signal: AbortSig
       const batch = await reader.next()
       if (batch == null) {
         if (isNew) {
-          // A recovery has cut these blocks off, and the coordinator is about to take them back.
+          // A new read has returned nothing, so a recovery has cut the leased blocks off. The coordinator is about to
+          // take them back.
           await pause(clock, READ_AGAIN_MS, signal)
         }
         reader = undefined

@@ -56,8 +56,9 @@ export class Settlements {
   #reporting: AnySignal | undefined
   /** true once the member is leaving the group. `leave` then reports all remaining settlements */
   #isLeaving = false
-  /** when the last report was sent to the coordinator, and the function that ends the wait for more settlements */
+  /** when the last report was sent to the coordinator */
   #reportedMs = -Infinity
+  /** cancels the timer that delays the next report while more settlements are collected */
   #gathering: (() => void) | undefined
 
   constructor (options: SettlementsOptions) {
@@ -169,7 +170,7 @@ export class Settlements {
     })
   }
 
-  /** Returns true if the report should wait for more settlements, and schedules it. */
+  /** Returns true if the next report should wait for more settlements. In that case, a timer sends the report later. */
   #gathers (): boolean {
     const { clock, member } = this.#options
     const leftMs = this.#reportedMs + GATHER_MS - clock.nowMs()
@@ -210,7 +211,7 @@ export class Settlements {
   /**
    * Sends one report, and passes the decision to the callers that wait for it.
    *
-   * @param leaves - as in `CoordinatorLink.report`
+   * @param leaves - only given while the member is leaving the group, and true for its last report
    */
   async #report (settling: readonly Settling[], signal: AbortSignal, leaves?: boolean): Promise<void> {
     const { link, member } = this.#options

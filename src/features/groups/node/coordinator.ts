@@ -130,8 +130,8 @@ export class GroupCoordinator {
   }
 
   /**
-   * Restarts the read of the source if the source is the stream that was recovered. A group that has enough blocks
-   * reads nothing, so it would otherwise never learn that the recovery has cut some of its blocks off.
+   * Restarts the read of the source if the source is the stream that was recovered. A group stops reading while its
+   * members need no more blocks, so it might otherwise never learn that the recovery has cut some of its blocks off.
    */
   onRecovery (stream: StreamId): void {
     if (stream === this.state.settings.source && this.#feed.isFollowing) {
@@ -446,7 +446,10 @@ export class GroupCoordinator {
   }
 }
 
-/** Splits the leases of a message into parts that can be settled in one turn each. */
+/**
+ * Splits the leases of a message into parts of at most `TURN_RUNS` runs, so that the node can do other work between the
+ * parts.
+ */
 function partsOf (leases: readonly SettledLease[]): SettledLease[][] {
   const parts: SettledLease[][] = [[]]
   let left = TURN_RUNS

@@ -40,7 +40,7 @@ export interface GroupBarrierOptions {
   readonly logger: (name: string) => Logger
 }
 
-/** A group on one partition that has reached a fence. */
+/** A group on one partition that has reached a fence: the point at which the stream got more partitions. */
 export interface WaitingGroup {
   /** the group's name */
   readonly name: string

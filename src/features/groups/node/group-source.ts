@@ -122,8 +122,9 @@ async function* followSource (
   let blocks: SourceBlocks[] = []
   let bytes = 0
   /**
-   * A compaction may drop tombstones before the group has read them, which the group has to report. Below this height
-   * it needn't, because those tombstones don't concern the group, or it has already reported them as missed.
+   * A compaction may drop tombstones before the group has read them. The coordinator then logs an error and counts it
+   * in a metric. Dropped tombstones below this height aren't reported, because they don't concern the group, or were
+   * reported already.
    */
   let accountedTo: Height | undefined
   try {

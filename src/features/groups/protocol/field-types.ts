@@ -37,7 +37,10 @@ export const runsField: FieldType<Uint8Array, Runs> = {
   }
 }
 
-/** Decodes the runs of a lease only on their first use, so that a sender without permission can't cause that work. */
+/**
+ * Decodes the runs of a lease only on their first use, so that a sender without permission can't make the node spend
+ * time on decoding them.
+ */
 export const settledLeaseField: FieldType<Omit<SettledLease, 'runs'> & { runs: Uint8Array }, SettledLease> = {
   encode: lease => ({ ...lease, runs: encodeRuns(lease.runs) }),
   decode: ({ lease, runs: bytes, how, delayMs, reason }, name) => {

@@ -6,8 +6,9 @@
  * fails, and the whole stream would turn into dead letters.
  *
  * So the group counts the different blocks that have failed since the last success. At `FAILED_IN_ROW_MAX`, it assumes
- * an outage, and is suspended. It takes back the dead letters of that row, which may be innocent, and from time to time
- * leases a single block, the probe. Failures don't count during a suspension, and the first acknowledgement ends it.
+ * an outage, and is suspended. Those of the failed blocks that have become dead letters will be delivered again,
+ * because the outage may have made them fail. From time to time, the group leases a single block, the probe. Failures
+ * don't count during a suspension, and the first acknowledgement ends it.
  *
  * In an ordered group, a suspension can also have another cause: all blocks that may be delivered are bad, and hold up
  * the good blocks behind them. To find that out, the group sets aside a probe that has failed too often as a dead
@@ -79,8 +80,8 @@ export function fail (
       moveToDeadLetters(work, from, failures, reason, true)
       return
     }
-    // The blocks are delayed until the next probe is due. Another block, which has waited longer, is then chosen as
-    // that probe.
+    // These blocks are delayed until the next probe (the single block that a suspended group tries) is due. A different
+    // block, which has waited longer, then becomes the next probe.
     giveBack(work, spans, {
       failed: isSingle && state.suspension.setAside == null && mayHoldUpKey(state, spans[0]!),
       delayMs: delayMs ?? (isSingle ? nextDelayMs(state) : state.suspension.delayMs),
@@ -225,7 +226,7 @@ function moveToDeadLetters (work: Work, height: Height, failures: number, reason
   })
 }
 
-/** Pauses the group and returns true if it has no room for another dead letter. */
+/** If the group has no room for another dead letter, pauses the group and returns true. */
 function pauseIfFull (work: Work): boolean {
   const { deadLetters, paused } = work.state
   if (deadLetters.size < DEAD_LETTERS_MAX) {

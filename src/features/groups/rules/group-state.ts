@@ -32,9 +32,9 @@ import type {
 } from './types.js'
 
 /**
- * The window: the group reads no more blocks while it has this many unfinished blocks. It reads whole frames, so it may
- * exceed this number by one frame. That limits the size of a snapshot, and the coordinator's memory. An ordered group
- * has the smaller window `KEYED_WINDOW_BLOCKS`, because it tracks the key of each block.
+ * The window: the group reads no more blocks while it has this many unfinished blocks. The window limits the size of a
+ * snapshot, and the coordinator's memory. The group reads whole frames, so it may exceed the window by one frame. An
+ * ordered group has the smaller window `KEYED_WINDOW_BLOCKS`, because it tracks the key of each block.
  */
 const WINDOW_BLOCKS = 1_048_576
 const KEYED_WINDOW_BLOCKS = 65_536
@@ -80,8 +80,9 @@ export class GroupState {
    */
   leasesAtMove = 0
   /**
-   * The streams that transactions may have written to while they acknowledged this group's blocks. They may have copies
-   * of the source's data. An erasure in the source can't find such copies, so its report only names these streams.
+   * The streams that transactions may have written to while they acknowledged this group's blocks. These streams may
+   * have copies of the source's data. An erasure in the source can't find such copies, so its report only names the
+   * streams.
    */
   readonly targets = new Set<StreamId>()
   /**

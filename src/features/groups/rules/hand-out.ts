@@ -68,8 +68,8 @@ export function handOut (work: Work): void {
   // `isDry` becomes true once a member has been offered every free block, even those that were reserved for other
   // members, and still accepts more.
   let isDry = false
-  // A claim reserves blocks for one member, and others may take half of an old claim. No claim becomes old during this
-  // loop. So once one member finds no old claim, the others needn't look for one.
+  // A claim reserves blocks for one member. Once a claim is `CLAIM_MS` old, other members may take half of it. No claim
+  // reaches that age during this loop. So once one member finds no old claim, the others needn't look for one.
   let hasOldClaims = isAny
   for (const [id, session] of [...state.sessions]) {
     const { isAttached, held } = session
@@ -168,8 +168,8 @@ function bestProbe (state: GroupState, spans: readonly Span[]): Span {
 }
 
 /**
- * Returns true if the blocks were never tried. The missing delay doesn't prove that, because a dead letter that is
- * delivered again has no delay either. So the failures are checked too.
+ * Returns true if the blocks were never tried. It isn't enough to check that they have no delay, because a dead letter
+ * that is delivered again has no delay either. So the failures are checked too.
  */
 function isUntried ({ notBeforeMs, failures }: Span): boolean {
   return notBeforeMs === 0 && failures === 0

@@ -9,7 +9,7 @@ export const DEAD_LETTERS_FULL =
   `${DEAD_LETTERS_MAX} dead letters, and the limit is ${DEAD_LETTERS_MAX}: retry or skip them`
 
 /**
- * The reason with which a member fails blocks that its consumer has received and never settled. Any of them may have
- * caused that, so the coordinator treats them like the blocks of a member that has crashed.
+ * The reason with which a member fails blocks that its consumer has received and never settled. Any of these blocks may
+ * have made the consumer stop, so the coordinator treats them like the blocks of a member that has crashed.
  */
 export const ABANDONED = 'its consumer received it and never settled it'

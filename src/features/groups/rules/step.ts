@@ -25,8 +25,8 @@ import type { GroupRule, Work } from './work.js'
 /** most blocks that one member may hold */
 export const CREDIT_MAX = 131_072
 /**
- * The maximum number of blocks that a member of an ordered group may hold. It is lower, because each time the member
- * gives a block back, all its blocks are searched for later blocks of the same key.
+ * The maximum number of blocks that a member of an ordered group may hold. It is lower than `CREDIT_MAX`, because each
+ * time the member gives a block back, all its blocks are searched for later blocks of the same key.
  */
 const ORDERED_CREDIT_MAX = 16_384
 /** how long members have to contact a new coordinator before it gives their blocks to others */

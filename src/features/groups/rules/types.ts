@@ -36,9 +36,9 @@ export interface SourcePosition {
   /** 64 hex digits */
   readonly hash: string
   /**
-   * Is only set in the compacted part of a source. A compaction may drop tombstones before the group has read them,
-   * which the group has to report. Below this height it needn't, because those tombstones don't concern the group, or
-   * it has already reported them as missed.
+   * This height is only set in the compacted part of a source. A compaction may drop tombstones before the group has
+   * read them. The coordinator then logs an error and counts it in a metric. Dropped tombstones below this height
+   * aren't reported, because they don't concern the group, or were reported already.
    */
   readonly horizon?: Height | undefined
 }
@@ -54,7 +54,7 @@ export type GroupCommand =
   | { readonly type: 'leased', readonly session: string, readonly runs: readonly Run[] }
   | { readonly type: 'acked', readonly runs: readonly Run[] }
   /**
-   * These blocks are no longer leased to any member. `most` limits how many of them their next lease may have; 0 means
+   * These blocks are no longer leased to any member. The next lease may include at most `most` of these blocks; 0 means
    * any number. `isPostponed` is true if a handler chose the delay, so that the failure is no sign of an outage.
    */
   | {
@@ -85,8 +85,8 @@ export type GroupCommand =
   /** An admin has skipped these blocks, which may be dead letters. */
   | { readonly type: 'skipped', readonly runs: readonly Run[] }
   /**
-   * Blocks were trimmed from the source before they were handled: those in `runs`, and all blocks from the position
-   * that the group has read up to `to`.
+   * Blocks were trimmed from the source before they were handled. `runs` has those that the group had already read. The
+   * unread blocks below `to` were trimmed too, so the group continues reading at `to`.
    */
   | { readonly type: 'trimmed', readonly runs: readonly Run[], readonly to: SourcePosition }
   | { readonly type: 'moved', readonly to: SourcePosition }
@@ -210,7 +210,7 @@ export interface GroupSnapshot {
   /** why an admin, or a full list of dead letters, has paused the group; empty if it isn't paused */
   readonly paused: string
   readonly entries: readonly EntryRun[]
-  /** blocks that were trimmed, or cut off by a recovery, before they were handled */
+  /** the number of blocks that were trimmed, or cut off by a recovery, before they were handled */
   readonly lost: number
   readonly deadLetters: readonly KeyedDeadLetter[]
   readonly deferred: readonly DeferredKey[]

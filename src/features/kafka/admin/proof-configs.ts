@@ -38,7 +38,7 @@ type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'cl
 type Resource = ItemOf<RequestOf<'DescribeConfigs'>['resources']>
 type Described = ItemOf<ResponseOf<'DescribeConfigs'>['results']>
 
-/** Returns true if a resource names a record. */
+/** Returns true if a resource's name has the form `topic-partition@offset`, which asks for the proof of a record. */
 export function isRecordResource ({ resourceType, resourceName }: Resource): boolean {
   return resourceType === RESOURCE.topic && RECORD_NAME.test(resourceName)
 }

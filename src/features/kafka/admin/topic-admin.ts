@@ -255,7 +255,7 @@ export class TopicAdmin {
     { peer }: Session
   ): Promise<void> {
     const { catalog, client, creator, members } = this.#runtime
-    // The catalog decides later whether this client may add partitions.
+    // This lookup doesn't check whether the client may add partitions. `checkAddPartitions` does that below.
     const { stream } = await awaitTopic(this.#runtime, peer, name)
     const added = count - catalog.partitionCount(stream)
     if (added === 0) {
@@ -331,14 +331,17 @@ export class TopicAdmin {
     }
     demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
     await (await client.openPartition(whole.stream)).remove()
-    // Another node may have written the command, so this node may not know of the removal yet.
+    // Another node may have recorded the removal in the catalog, so this node may not know of it yet.
     await catalogStream.catchUp()
 
     return topicId([whole])
   }
 }
 
-/** Returns the settings of a new topic. The client becomes its admin, unless it is anonymous or a named user. */
+/**
+ * Returns the settings of a new topic. The client becomes the topic's admin, unless the client is anonymous, or has
+ * logged in with a user name instead of a key.
+ */
 function settingsOf (name: string, configs: Configs, replication: number, peer: string): Settings {
   return resolveSettings(name, {
     ...settingsFor(configs),

@@ -33,7 +33,10 @@ export interface Wanted<Memo> {
   maxBytes: number
   /** whatever the caller wants to remember for as long as the session has the partition */
   memo: Memo | undefined
-  /** the offsets that were last sent to the consumer; undefined if the next response has to name the partition */
+  /**
+   * The partition's start and end, as they were last sent to the consumer. It is undefined if the next response has to
+   * include the partition even if nothing has changed.
+   */
   told: Pick<Outcome, 'start' | 'end'> | undefined
 }
 
@@ -78,8 +81,8 @@ export class FetchSessions<Memo> {
   }
 
   /**
-   * Applies a request to its connection's session. Returns Kafka's error code if the request doesn't continue that
-   * session.
+   * Applies a request to its connection's session. Returns Kafka's error code if the request's session id or epoch
+   * doesn't match that session.
    */
   begin (given: FetchRequest, connection: AbortSignal, hasIds = false): Fetching<Memo> | number {
     const request = hasIds

@@ -160,8 +160,8 @@ export class Fetch {
   }
 
   /**
-   * Charges the client's budget for each refused partition that doesn't exist. Then calls `awaitPartitions`, in case
-   * the partition or the permission is new, and returns its result.
+   * Charges the client's budget for each refused partition that doesn't exist. Then catches up with the catalog, in
+   * case a partition or a permission is new. Returns false if catching up fails.
    */
   async #noteRefused (refused: readonly TopicPartition[], session: Session): Promise<boolean> {
     // The budget is charged before any await, so that an exhausted budget immediately pauses the client's other

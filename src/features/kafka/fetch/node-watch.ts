@@ -1,7 +1,7 @@
 /**
- * Notices when a node stops serving Kafka clients. Some clients, such as kafkajs, look for their group's new
- * coordinator only after an error from a node that they still reach. Until then, they send heartbeats to the node that
- * was lost.
+ * Notices when a node stops serving Kafka clients, so that this node can answer its own clients' fetches with an error.
+ * Some clients, such as kafkajs, look for their group's new coordinator only after an error from a node that they still
+ * reach. Until then, they send heartbeats to the node that was lost.
  */
 import type { Clock } from '../../../base/clock.js'
 

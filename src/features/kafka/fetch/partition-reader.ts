@@ -57,7 +57,7 @@ export class PartitionReader {
 
   /**
    * Serves a consumer at or near the end of a partition synchronously, which is the usual case. Returns undefined if
-   * the consumer needs `read`.
+   * that isn't possible. The caller then has to call `read`.
    */
   readNearEnd (served: Served, offset: Height, limits: Limits): Found | undefined {
     const { stream, owner } = served
@@ -167,7 +167,9 @@ export class PartitionReader {
       })
     ) {
       if (!(read instanceof SurvivorBatch)) {
-        return read.from // a node that doesn't know of the compaction yet still has all frames
+        // The node that has answered doesn't know of the compaction yet, and still has all frames. So the caller can
+        // read ordinary frames from here on.
+        return read.from
       }
       const { survivors } = read
       for (let at = 0; at < survivors.length;) {

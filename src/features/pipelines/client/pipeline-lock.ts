@@ -53,7 +53,7 @@ export class PipelineLock {
 
   /**
    * Takes the lock, after waiting until no other instance works. At its start, an instance doesn't wait for an earlier
-   * instance with the same key, which has presumably been stopped or killed.
+   * instance with the same peer id, because that instance has presumably been stopped or killed.
    *
    * @param isStart - false if this instance has lost the lock before. The instance that took it is then known to be
    *   working

@@ -34,7 +34,7 @@ const TEXT_HEADERS = { 'content-type': 'text/plain; charset=utf-8', 'cache-contr
 /** the names of the temporary files that `writeInstead` leaves if the process is killed */
 const TEMPORARY = /^(?:checkpoint|log\.vkey)\.[0-9a-f]{12}$/
 
-/** Returns the files in a local directory, which is created if necessary. */
+/** Returns a `LogFiles` object that stores a log in a local directory. The directory is created if necessary. */
 export function folder (path: string): Required<LogFiles> {
   const tiles = new FileBatch(path)
   // Tiles are written in place. A tile's path always gets the same bytes, so readers see no difference if this
@@ -90,8 +90,8 @@ export function folder (path: string): Required<LogFiles> {
 }
 
 /**
- * Returns the files of a log in an S3-compatible bucket, such as `s3://acme-public/orders`. Its methods throw
- * `ArchiveUnavailableError`.
+ * Returns a `LogFiles` object that stores a log in an S3-compatible bucket, such as `s3://acme-public/orders`. If a
+ * request to the bucket fails, the object's methods throw an `ArchiveUnavailableError`.
  *
  * @param env - has the `AWS_…` variables for the endpoint, the region and the keys @default process.env
  * @throws {InvalidArgumentError} if the URL is invalid

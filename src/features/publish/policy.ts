@@ -71,7 +71,10 @@ export function parsePolicy (text: string): Policy {
   return { witnesses, isMet }
 }
 
-/** Returns how many members of a group must sign, given the word after the group's name; 0 if that word is invalid. */
+/**
+ * Returns how many members of a group of witnesses must sign. `word` is the group's threshold in the policy: `all`,
+ * `any` or a number. Returns 0 for any other word.
+ */
 function neededOf (word: string, members: number): number {
   if (word === 'all') {
     return members

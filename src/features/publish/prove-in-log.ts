@@ -117,8 +117,8 @@ export async function proveInLog (
 }
 
 /**
- * Reads a data block for a proof. `entry` is the block's hash, and `data` is what the owner of the record receives.
- * `extra` has all other bytes that the hash covers.
+ * Reads a data block for a proof. `entry` is the block's hash. `data` is the block's data, or in a stream of records
+ * the record's value. `extra` has the other bytes that are needed to compute the hash from `data`.
  */
 async function readBlock (
   stream: Partition,

@@ -27,7 +27,10 @@ export interface Answer {
 export interface CountedStream {
   readonly stream: StreamId
   readonly name: string
-  /** the stream's newest segment according to the directory. It is used if none of that segment's shards answers */
+  /**
+   * The newest segment of the stream that the counting node has heard of. It is used if none of that segment's shards
+   * answers.
+   */
   readonly newest: NewestListed
   /** the number of the stream's first segment that isn't archived */
   readonly archivedBelow: number
@@ -149,7 +152,7 @@ function mergedWithin (ranges: readonly SegmentRange[], limit: SegmentRange): Se
   return merged
 }
 
-/** Divides the needed segments at each number where a node's copies begin or end. */
+/** Divides the segments that must be stored into runs. A new run begins wherever a node's copies begin or end. */
 function runsOf ({ needed, holders }: Survey): Run[] {
   const edges = holders.flatMap(({ node, ranges }) =>
     ranges.flatMap(({ from, to }) => [{ at: from, node, has: true }, { at: to, node, has: false }])

@@ -112,7 +112,12 @@ export class CopyCensus {
     return [...shards.map(({ peerId }) => peerId), ...this.#options.catalog.assignedTo(own.stream) ?? []]
   }
 
-  /** Asks nodes about streams, and adds their answers. @param silent - collects the nodes that have failed to answer */
+  /**
+   * Asks the nodes that `peersOf` returns which segments of each subject they have, and adds their answers to the
+   * subject's tallies.
+   *
+   * @param silent - collects the nodes that have failed to answer
+   */
   async #ask (
     subjects: readonly Subject[],
     peersOf: (subject: Subject) => readonly string[],
@@ -184,7 +189,7 @@ export class CopyCensus {
   }
 }
 
-/** Returns true if a stream lacks copies, or if a zone has a majority of them that it needn't have. */
+/** Returns true if a stream lacks copies, or if one zone has too many of them although a better placement exists. */
 export function isAtRisk ({ shortSegments, zoneMajority }: CopyCount): boolean {
   return shortSegments > 0 || zoneMajority?.isAvoidable === true
 }

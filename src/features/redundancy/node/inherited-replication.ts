@@ -50,7 +50,8 @@ export class InheritedReplication extends KeyedJob<StreamId> {
       })
       return replication > descriptor.settings.replication ? { change: { replication } } : {}
     } catch (err) {
-      // The error must not fail the vote, because the change may be an admin's request, which needs no allowance.
+      // The error must not fail the vote. An admin may have requested the change, and then the parent's replication
+      // doesn't matter.
       log('could not read the replication that %s inherits: %e', descriptor.settings.name, err)
       return {}
     }

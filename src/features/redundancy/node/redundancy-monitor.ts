@@ -94,8 +94,8 @@ export class RedundancyMonitor extends Job {
   }
 
   /**
-   * Returns for each zone the number of streams that have an avoidable majority of their copies in that zone. Zones
-   * without such a stream are included, with 0.
+   * Returns for each zone the number of streams that have too many of their copies in that zone (at least half),
+   * although a better placement exists. Zones without such a stream are included, with 0.
    */
   #byZone (): Map<string, number> {
     const majorities = this.#atRisk.flatMap(({ zoneMajority }) =>

@@ -17,8 +17,8 @@ import { KeyTable } from './key-table.js'
 import type { CompactionPlan, Frame, Height } from '../../../chain/index.js'
 
 /**
- * The maximum number of bytes of the table of keys. With more keys, finding the survivors takes several passes over the
- * records.
+ * The maximum size of a `KeyTable`, in bytes. If a stream's keys don't fit into one table, finding the survivors takes
+ * several passes over the records.
  */
 const TABLE_BYTES_MAX = 64 * 1024 * 1024
 /** the maximum number of bytes that a block takes in a frame besides its data: length, sequence and salt */
@@ -118,7 +118,8 @@ export class Marks {
   }
 
   /**
-   * Marks the records whose keys are in the table's share. Returns false if they don't fit.
+   * Makes one pass over the input, and marks the survivors among the records whose keys `table` accepts. Returns false
+   * if there are too many such keys to fit into `table`.
    *
    * @param isFirst - this pass also counts the records, and marks those without a key
    */

@@ -56,7 +56,10 @@ export async function entryAt (
   return undefined
 }
 
-/** The passes over a stream and its companion that the master and the voters of a compaction have in common. */
+/**
+ * The work that the master and the voters of a compaction both do: finding the survivors in the stream, and comparing
+ * them with the companion.
+ */
 export class CompactionJob {
   readonly #node: { readonly self: string, readonly clock: Clock }
   readonly #source: Partition

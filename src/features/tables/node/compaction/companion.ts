@@ -22,7 +22,10 @@ import type { CatalogActor } from '../../../../cluster/catalog.js'
 import type { Core } from '../../../../node/feature.js'
 import type { CompanionEntry } from './compaction-job.js'
 
-/** how long a change of a stream's replication waits for its companion, in ms */
+/**
+ * The longest time that a change of a stream's replication waits for the stream's companion to adopt the new
+ * replication, in ms.
+ */
 const PASS_ON_TIMEOUT_MS = 3_000
 
 export interface CompanionOptions {

@@ -485,7 +485,10 @@ export class KeySearch {
     throw failures[0]!
   }
 
-  /** Returns what a majority of the holders reports, or the error if there is no such majority. */
+  /**
+   * Sends a query to the nodes in `holders`, and returns the answer on which a majority of them agrees. Without such a
+   * majority, it returns a `BusyError` instead of throwing it.
+   */
   async #atMajority (query: Query, holders: readonly string[], limit: number): Promise<FindAnswer | BusyError> {
     const { client: { context: { connector, metadata, votes } }, clock } = this.#options
     const { stream, key, from, to, newestFirst } = query

@@ -59,8 +59,8 @@ function rulesOf (service: NodeTransactionService): StreamRules {
 
       return result
     },
-    // A coordinator may trim its stream anywhere, because only the coordinator knows which records its transactions
-    // still need.
+    // The shards let a coordinator trim its stream up to any height, because only the coordinator knows which records
+    // its transactions still need.
     allowance: async ({ descriptor }) =>
       kindOf(descriptor.settings.name).name === 'coordinator' ? { trimBefore: Infinity } : {},
     checkGrowth: async stream => await service.checkGrowth(stream),

@@ -62,7 +62,8 @@ export class Transaction {
   #hasEnded = false
 
   /**
-   * Adds a copy of a block. The blocks for one stream are written in the order of the calls.
+   * Adds a block to the transaction. `data` is copied, so the caller may reuse its memory. The blocks for one stream
+   * are written in the order of the calls.
    *
    * @throws {InvalidArgumentError} for invalid data, an internal stream, or more than 65,536 blocks or 64 conditions
    * @throws {TooLargeError} if the block is too large for its stream, or if all blocks together have more than 4 MiB.

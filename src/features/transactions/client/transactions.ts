@@ -118,7 +118,8 @@ export class Transactions {
   }
 
   /**
-   * Lists the transactions that are open, or committed and still being written, the oldest first. It needs `observe`.
+   * Lists the transactions that are open, or committed and still being written, the oldest first. The caller needs the
+   * permission `observe`.
    *
    * @throws {StreamUnavailableError} if a coordinator can't be reached
    */
@@ -195,7 +196,10 @@ export class Transactions {
     )
   }
 
-  /** Sends a transaction under a name that is idle, until it is confirmed or refused. */
+  /**
+   * Sends a transaction, and repeats the call until the transaction is confirmed or refused. It uses a `Name` that no
+   * other running transaction has.
+   */
   async #send (tx: Transaction, coordinator: StreamId, limits: CallLimits): Promise<Map<StreamId, Height>> {
     const { connector, router, options: { clock } } = this.#context
     const random = clock.random()

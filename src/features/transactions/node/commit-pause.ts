@@ -49,7 +49,8 @@ export class CommitPause {
     touched.forEach(stream => this.#touched.set(stream, last))
     if (this.#touched.size > TOUCHED_MAX) {
       this.#touched.clear()
-      this.#load = undefined // `decisions` then returns a new `load`, which tells a backup that the list has gaps.
+      // `decisions` then returns a new random id as `load`, which tells a backup that `touched` is incomplete.
+      this.#load = undefined
     }
   }
 

@@ -1,9 +1,10 @@
 /**
  * What a coordinator knows of its targets, the streams that its transactions write to.
  *
- * Before the coordinator first stages records for a target, it asks the target's master, which refuses once a lock has
- * begun. A lock therefore reaches every coordinator that may have records for the stream. If the target has a storage
- * quota, its master also learns how many bytes are staged for it.
+ * Before the coordinator first stages records for a target, it asks the target's master, which refuses once it has
+ * begun to lock the stream. So a master that locks a stream only has to notify the coordinators that already exist,
+ * because a later coordinator can't stage records for that stream. If the target has a storage quota, its master also
+ * learns how many bytes are staged for it.
  */
 import { BusyError, StreamLockedError } from '../../../base/errors.js'
 import { lruCache } from '../../../base/lru-cache.js'

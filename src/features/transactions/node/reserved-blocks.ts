@@ -15,8 +15,8 @@ export class ReservedBlocks {
   }
 
   /**
-   * Reserves blocks, and replaces any earlier reservation of the same transaction. Returns the function that releases
-   * them.
+   * Reserves blocks, and returns the function that releases them. An earlier reservation of these blocks is replaced,
+   * so the caller must make sure that no other transaction has reserved them (see `conflictOf`).
    */
   reserve ({ group, blocks }: GroupAcks): () => void {
     const { promise, resolve } = Promise.withResolvers<void>()

@@ -71,8 +71,9 @@ const CACHED_EXTRA_BYTES = 1024
 /** the size of the blocks in a coordinator's log. A larger frame gets a block of its own */
 const BLOCK_BYTES = 512 * 1024
 /**
- * How far a coordinator's log may grow before the log copies the values that are still needed to its end. This is large
- * enough that the frames of short transactions are never copied.
+ * By how many bytes a coordinator's log may exceed twice the size of its current entries. Beyond that, the log writes
+ * old entries again at its end, so that its start is no longer needed. The slack is large enough that the frames of
+ * short transactions are never written again.
  */
 const SLACK_BYTES = 16 * 1024 * 1024
 /**
@@ -86,7 +87,9 @@ const LOAD_TIMEOUT_MS = 10 * 60_000
  */
 const PATIENCE_MS = 5_000
 const REPEAT_AFTER_MS = 50
-/** how long a change of a stream's settings waits until the coordinators have been notified of it, in ms */
+/**
+ * The longest time that a change of a stream's settings waits for the coordinators to be notified of the change, in ms.
+ */
 const FORGET_MS = 2_000
 /**
  * How often this node looks for coordinators' streams whose master it has become, in order to load those coordinators,

@@ -3,7 +3,7 @@ export type RefusalReason =
   | 'fenced'
   /** the transactional id is unknown, or belongs to another producer id */
   | 'unknownProducer'
-  /** the request doesn't fit the transaction's phase, or what was added to it */
+  /** the request needs an open transaction and there is none, or its partition wasn't added to the transaction */
   | 'invalidState'
   | 'outOfOrder'
   /** the transaction is too large */

@@ -199,7 +199,10 @@ export class TransactionState {
     return this.#kafkaIds
   }
 
-  /** a number that changes whenever a frame is staged; undefined while any frame is still staged */
+  /**
+   * The number of frames that were staged since the state was loaded; undefined while any frame is still staged. If two
+   * reads return the same number, nothing was staged between them.
+   */
   get quietSince (): number | undefined {
     return this.#byteShares.total === 0 ? this.#stagings : undefined
   }
@@ -427,7 +430,7 @@ export class TransactionState {
     return transaction
   }
 
-  /** Ends a decided transaction whose records and positions are all written. */
+  /** Ends a decided transaction, once its records are written and its groups have its offsets or acknowledgements. */
   finish (key: string, now: Now): void {
     const stored = this.get(key)
     invariant(stored?.phase === 'decided', () => `${key} is finished, and is ${stored?.phase}`)

@@ -15,6 +15,9 @@ export interface Feature<T extends NodeFeature = NodeFeature> {
    * @default none
    */
   readonly listeners?: readonly string[]
-  /** Creates the feature's components. `use` returns a feature that comes earlier in the list. */
+  /**
+   * Creates the feature's components. `use` returns the components of another feature, which must come earlier in the
+   * list in `api/node/features.ts`.
+   */
   create(core: Core, use: <U extends NodeFeature>(feature: Feature<U>) => U): T
 }

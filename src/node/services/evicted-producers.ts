@@ -141,8 +141,8 @@ export class EvictedProducers {
   }
 
   /**
-   * Searches the cached ranges below a height, the newest first. If a needed range isn't cached, it returns the height
-   * at which that range ends.
+   * Searches for a producer in the cached ranges of evicted producers below the height `start`, the newest range first.
+   * If a needed range isn't cached, it returns the height at which that range ends.
    */
   #walk (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Recalled | Height {
     let count = 0
@@ -223,9 +223,9 @@ export class EvictedProducers {
   }
 
   /**
-   * Reads the range that ends at a height. Its producers come from the table at the end of that height's segment. If
-   * that table had already evicted some of the segment's producers, the range's producers come from the segment's
-   * frames instead.
+   * Reads the range of evicted producers that ends at the height `to`. Usually they come from the table of producers at
+   * the end of the range's segment. If that table had already evicted some of the segment's producers, they come from
+   * the segment's frames instead.
    */
   async #read (stream: StreamId, to: Height): Promise<ProducerRange> {
     const { segments, sealHistory } = this.#options

@@ -11,7 +11,7 @@ import type { Height, Pack, StreamId } from '../../chain/index.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { NodeReadService } from './read-service.js'
 
-/** how long a read on this node waits at the tail, in ms */
+/** how long a read on this node waits for new blocks once it has reached the stream's end, in ms */
 const FOLLOW_WAIT_MS = 60_000
 
 export interface LocalReaders {

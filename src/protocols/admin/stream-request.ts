@@ -15,8 +15,8 @@ const DOMAIN = fromText('catenary/request/1')
 const SIGNED_BYTES_MAX = 512
 
 /**
- * Signs a request to change a stream. The request can be used only once, in the seal of this segment or of a later
- * segment.
+ * Signs a request to change a stream. The request can be used only once, in the seal of the segment that the first
+ * argument describes, or of a later segment.
  */
 export async function signRequest (
   { stream, descriptor: { number, lastRecovery } }: Pick<DescribedSegment, 'stream' | 'descriptor'>,

@@ -296,8 +296,8 @@ export async function writeEnding (
 }
 
 /**
- * Verifies the parts of a file, and writes the ending that follows from them. It changes nothing else, so it can be
- * interrupted and repeated.
+ * Verifies the parts of a file, computes the file's ending (token table, hash tree and directory) from them, and writes
+ * that ending. It changes nothing else, so it can be interrupted and repeated.
  *
  * @param pace - is called after each part, with the size of its frames in bytes
  * @throws {CorruptSegmentError}; the disk's errors

@@ -90,8 +90,8 @@ export class PackedSegment {
     }
     const place = known ?? await rebuild(context, path, header)
     const packed = new PackedSegment(context, files, header, place)
-    // The directory is read twice before it counts as damaged, because an erasure may replace the file during the first
-    // attempt.
+    // The file's directory (its table of contents) is read twice before it counts as damaged, because an erasure may
+    // replace the file during the first attempt.
     if (!packed.reload() && !packed.reload()) {
       await packed.#rebuild()
     }

@@ -94,8 +94,8 @@ export class ResponseFiller {
   }
 
   /**
-   * Works like `takeAll`, but takes the stored bytes of frames. If the consumer is far behind (`isHistory`), the native
-   * addon converts as many as possible in one call.
+   * Works like `takeAll`, for a `piece` that holds consecutive frames as they are stored. If the consumer is far behind
+   * (`isHistory`), the native addon converts as many of these frames as possible in one call.
    */
   takePiece (served: Served, piece: Uint8Array, taken: Taken): boolean {
     const { content, hasAppendTime } = served.format
@@ -164,8 +164,9 @@ export class ResponseFiller {
       () => recodeBatch(packed, codec)
     )
     if (found.bytes + batch.length > bytesMax) {
-      // A pack may combine several batches of one producer. A pack that doesn't fit is split into its frames in two
-      // cases: if it would be the response's first batch, or if it is too large to ever fit into the partition's limit.
+      // A pack (the compressed form of some frames) may combine several batches of one producer. A pack that doesn't
+      // fit is split into its frames in two cases: if it would be the response's first batch, or if it is too large to
+      // ever fit into the partition's limit.
       const isSplit = needsRecord || (found.bytes === 0 && batch.length > partitionBytesMax)
       const frames = isSplit ? receivedFrames(pack.bytes, Infinity) : []
       if (frames.length > 1) {

@@ -25,8 +25,10 @@ export class ResponseMemory {
   readonly #borrowed = new WeakMap<Session, Borrowed>()
 
   /**
-   * Lends memory to `write`, which returns how many bytes it has filled, and returns those bytes. `write` gets
-   * `bytesMax` bytes, but at most one slab. The result is valid until the response to the session's request is written.
+   * Lends memory to the callback `write`, and returns the part of that memory that the callback has filled. The result
+   * is valid until the response to the session's request is written.
+   *
+   * @param write - gets `bytesMax` bytes, but at most one slab, and returns how many of them it has filled
    */
   write (session: Session, bytesMax: number, write: (memory: Uint8Array) => number): Uint8Array {
     const borrowed = this.#borrowed.get(session) ?? this.#borrow(session)

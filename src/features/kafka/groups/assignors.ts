@@ -67,7 +67,10 @@ function poolsOf (subscribers: readonly Subscriber[]): Pool[] {
   }))
 }
 
-/** Gives each topic's partitions in consecutive runs to its subscribers, so topics of equal size line up for joins. */
+/**
+ * Gives each subscriber a consecutive range of each topic's partitions. In topics with the same subscribers and the
+ * same number of partitions, a member thus gets the same partition numbers, which lets it join their records.
+ */
 function range (subscribers: readonly Subscriber[]): Partition[][] {
   const result = subscribers.map((): Partition[] => [])
   const names = subscribers.map(({ instance, id }) => instance ?? id)

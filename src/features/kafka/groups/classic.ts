@@ -351,7 +351,7 @@ class Run {
       return { memberId: member, groupInstanceId: instance, errorCode: KAFKA.none }
     })
     this.#answer(request, { members: results })
-    this.#endJoinIfComplete() // The join phase may have waited for an invited member that has now left.
+    this.#endJoinIfComplete() // The join phase may have waited for a member in `invited` that has now left.
   }
 
   abandoned ({ request }: GroupEvent & { type: 'abandoned' }): void {
@@ -509,8 +509,8 @@ class Run {
     group.phase = 'syncing'
     group.deadlineMs = this.#nowMs + Math.max(SYNC_MS_MIN, this.#longestRebalanceMs())
     group.protocol = electProtocol(members)
-    // A static member stays in the group while it restarts. But the leader is chosen among the members that have joined
-    // in this rebalance, if there are any.
+    // A static member stays in the group while it restarts, so some members may not have joined in this rebalance. Such
+    // a member only becomes the leader if no member has joined.
     const joined = members.filter(({ joining }) => joining != null)
     group.leader = joined.some(({ id }) => id === group.leader) ? group.leader : (joined[0] ?? members[0]!).id
     for (const member of members) {

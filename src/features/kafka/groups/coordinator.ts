@@ -234,7 +234,8 @@ export class Coordinator {
    * Stores offsets as pending until their transaction ends. Nothing is awaited between checking the sender's connection
    * and membership and adding the offsets, so that those checks can't become outdated.
    *
-   * @throws {KafkaError} if the request is late, or the sender isn't a member or has used up its space
+   * @throws {KafkaError} if the request may belong to an earlier transaction, or if the sender isn't a member or has
+   * used up its share of the coordinator's storage
    */
   async commitInTransaction (
     group: string,

@@ -6,9 +6,9 @@ import { FairShares } from '../../../base/fair-shares.js'
 import { fromText, sha256, toHex } from '../../../chain/index.js'
 
 /**
- * The limits for the bytes of all groups in one stream, as `FairShares` applies them. `KeyedLog` needs a retention of
- * 3.5 times the largest state that it stores, which here is `shared` plus `reserve`. The streams of groups keep more
- * than that.
+ * The limits for the bytes of all groups in one stream, as `FairShares` applies them. The largest possible state has
+ * `shared` plus `reserve` bytes. `KeyedLog` needs a retention of 3.5 times that size, so the retention of the groups'
+ * streams (`KEPT_BYTES` in group-streams.ts) must be at least as large.
  */
 export const STATE_BYTES = { shared: 10 * 1024 * 1024, reserve: 5 * 1024 * 1024, reservePerUser: 128 * 1024 }
 const PAYER_BYTES = 8

@@ -51,8 +51,8 @@ export async function offsetsAfterGaps (
 }
 
 /**
- * Returns the offset to report: the offset of the next record if the gap of a recovery lies between `offset` and that
- * record, and otherwise `offset` itself.
+ * Returns the offset to report for the committed `offset`. A recovery leaves a gap of unused offsets. If such a gap
+ * lies between `offset` and the next record, the result is that record's offset, `next`. Otherwise it is `offset`.
  *
  * @param last - the height of the partition's last record. It is only given for a client that may not read the
  * partition, such as a monitor. The sizes of all later gaps up to that record are then added to the result, so that the

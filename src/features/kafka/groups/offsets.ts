@@ -6,7 +6,10 @@ import type { StreamId } from '../../../chain/index.js'
 import type { Offset } from './offset-codec.js'
 import type { LogStream } from '../../../cluster/keyed-log.js'
 
-/** Returns the positions of all groups whose state is stored in `stream`, by group and by the stream that it reads. */
+/**
+ * Returns the committed offsets of all groups whose state is stored in `stream`: first by the group's name, and then by
+ * the id of the stream that the group consumes.
+ */
 export async function readOffsets (
   stream: LogStream,
   signal: AbortSignal

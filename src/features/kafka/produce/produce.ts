@@ -70,9 +70,9 @@ const THROTTLED_AFTER_MS = 1_000
  */
 const THROTTLE_MS = 100
 /**
- * The node's `Admission` limits how many requests begin together, and counts a batch as this fraction of a request. A
- * Kafka client can't merge batches that already wait at the node, so more batches have to begin together to share one
- * sync of the disk.
+ * The node's `Admission` limits how many requests begin together, and counts a batch as this fraction of a request.
+ * Batches that begin together share one sync of the disk. Once a Kafka client has sent its batches, it can't merge them
+ * into larger ones, so the node lets more of them begin together instead.
  */
 const BATCH_WEIGHT = 1 / 4
 
@@ -305,8 +305,9 @@ export class Produce {
     }
     let isWithinQuota: boolean | undefined
     const mayOverdraw = (): boolean => {
-      // The connection has already waited for the quota. A batch with `acks=0` is never refused, because its client
-      // would not repeat it.
+      // The connection has waited for the quota before it began this request, so the client is usually within its quota
+      // here. A batch with `acks=0` may always exceed the quota, because its client would not repeat it after a
+      // refusal.
       isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
       return isWithinQuota
     }
@@ -512,8 +513,8 @@ export class Produce {
   /** Converts a batch to frames. Counts the work of decompressing the batch, or of copying it if it is large. */
   #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
     if (batch.codec === 0) {
-      // The node's admission lets several large records begin in one turn of the event loop. So copying them is counted
-      // as work here, which makes the connection give other work a turn.
+      // The node's `Admission` may let several batches with large records begin in one turn of the event loop. Copying
+      // such a record is therefore counted as work, so that the connection pauses for the node's other work.
       turns.count(batch.records.length > FRAME_BYTES_MAX ? batch.records.length : 0)
       return toFrames(batch, options)
     }

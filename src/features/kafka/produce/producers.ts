@@ -33,8 +33,8 @@ const RETRY_MS_MAX = 30_000
 const PRODUCER_KNOWN_MS = 24 * 3_600_000
 /**
  * A producer's earlier batches may be in a part of the partition that can't be searched. A batch with a sequence above
- * 0 is then refused until the newest block of that part is this old, in ms. Clients give up a batch within this time,
- * so the batch can then no longer be a repeat.
+ * 0 is then refused until the newest block of that part is this old, in ms. Clients stop retrying a batch within this
+ * time, so a batch that arrives later can't be a repeat of a batch in that part.
  */
 export const UNCERTAIN_MS = 5 * 60_000
 /** how far a record's timestamp may be ahead of this node's clock and still count as its creation time, in ms */
@@ -157,8 +157,8 @@ export class Producers {
   }
 
   /**
-   * Returns the first of these identities that has written to the partition, together with the last block that it has
-   * written.
+   * Returns the first of `identities` that has written to the partition, together with the last block that it has
+   * written. An identity is one of the two names that a Kafka producer can have in Catenary (`whole` and `resumed`).
    *
    * @throws {BusyError} if the batch may have been written to a part of the partition that can't be searched
    */
@@ -248,7 +248,8 @@ export class Producers {
 /**
  * Returns true if a batch was created after the time `than`, so that it can't have been written before that time. The
  * timestamp of its first record is the only evidence. For a batch with a sequence above 0, the result is only true once
- * `UNCERTAIN_MS` have passed since `than`, because by then its client has given up any earlier batches.
+ * `UNCERTAIN_MS` have passed since `than`. By then, the client has stopped retrying the batches that it sent before
+ * `than`.
  */
 function isNewer ({ sequence, timeMs }: BatchStart, than: Timestamp, nowMicros: Timestamp): boolean {
   if (1000 * timeMs <= than || 1000 * (timeMs - CLOCK_SKEW_MS_MAX) > nowMicros) {

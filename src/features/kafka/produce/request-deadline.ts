@@ -23,7 +23,8 @@ export class RequestDeadline {
   }
 
   /**
-   * Settles like `writing`, unless that takes too long. The time counts from the first call with this duration.
+   * Settles like `writing`, unless that takes more than `ms`. All calls with the same `ms` share one timer, which the
+   * first of these calls starts.
    *
    * @throws {DeadlineError}
    */

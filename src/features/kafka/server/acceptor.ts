@@ -28,7 +28,7 @@ const HANDSHAKE = 22
 export interface AcceptorOptions {
   readonly listener: Listener
   readonly certificate: CertificateFiles | undefined
-  /** file of the CAs whose certificates are requested from clients @default none are requested */
+  /** the file with the CAs that issue client certificates @default clients aren't asked for a certificate */
   readonly clientCa?: string | undefined
   /** @param isPrivate - true if no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void

@@ -119,7 +119,7 @@ export class Connection {
   readonly #closed = new AbortController()
   /** true once the node is about to stop. Requests then no longer wait for quotas and budgets */
   #isStopping = false
-  /** is called whenever the connection has begun every request that has arrived completely, and resumes reading */
+  /** is called whenever the connection goes back to reading, after it has begun all complete requests */
   #onReading = (): void => {}
   /** ends the current wait for a quota or a budget */
   #endWait = (): void => {}

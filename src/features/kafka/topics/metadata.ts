@@ -369,7 +369,8 @@ export class Metadata {
   ): Promise<ItemOf<TopicResponse['partitions']>> {
     const master = await this.leaderOf(named.stream, session)
     const leader = master == null ? undefined : nodes.get(master)?.nodeId
-    // This doesn't use `nodes`, which was listed before the lookup. The master may have connected since.
+    // The condition below doesn't use `nodes`, because that list was made before the leader was looked up, and the
+    // master may have connected since.
     if (master != null && this.#isUp(master) && this.#options.listenersOf(master).length <= session.listener) {
       this.#logOnce(
         `Kafka clients can't use the streams that ${master} masters. Start it with the same number of --kafka options`

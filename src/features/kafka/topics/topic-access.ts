@@ -214,7 +214,8 @@ export function clusterOperations ({ access }: Pick<GatewayRuntime, 'access'>, p
 
 /**
  * Resolves with true if a majority confirms that a shard is its partition's leader. The shard then has all records that
- * were committed before the call. A leader whose process was paused may have been replaced without knowing it.
+ * were committed before the call. The confirmation is needed because a leader whose process was paused may have been
+ * replaced without knowing it.
  */
 export async function isConfirmedLeader (owner: SegmentOwner): Promise<boolean> {
   // The result is false for a sealed segment, because the next segment may already have records, even on other nodes.

@@ -113,9 +113,10 @@ export function settingsFor (
 }
 
 /**
- * Returns `max.message.bytes` for a topic that doesn't set it. Usually that is Kafka's default. This includes the
- * streams that Kafka clients create, which all allow the largest blocks, because a compressed batch may unpack to a
- * large record. If a native client has chosen any other `blockBytesMax`, that size is returned instead.
+ * Returns `max.message.bytes` for a topic that doesn't set it. Usually that is Kafka's default. If a native client has
+ * chosen a `blockBytesMax` below the largest possible, that size is returned instead. The largest `blockBytesMax`
+ * doesn't count as a choice: every stream that a Kafka client creates has it, because a compressed batch may unpack to
+ * a large record.
  */
 export function messageBytesDefault ({ blockBytesMax }: Pick<Settings, 'blockBytesMax'>): number {
   return blockBytesMax == null || blockBytesMax === LARGE_BLOCK_BYTES_MAX

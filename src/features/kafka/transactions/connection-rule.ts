@@ -27,8 +27,8 @@ export class ConnectionRule {
   })
 
   /**
-   * @param loadedMs - when this coordinator took over from a predecessor that may have had requests; -Infinity without
-   * such a predecessor
+   * @param loadedMs - when this coordinator took over from an earlier coordinator, which may have received requests
+   * until then; -Infinity if no earlier coordinator can have received any
    */
   constructor (clock: Pick<Clock, 'nowMs'>, loadedMs: number) {
     this.#clock = clock

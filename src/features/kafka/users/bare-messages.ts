@@ -4,7 +4,7 @@ import { SaslAuthenticateApi } from '../wire/messages/sasl-authenticate.js'
 import type { ResponseOf } from '../wire/apis.js'
 import type { encodeResponse, RequestHeader } from '../wire/codec.js'
 
-/** stands for the header that such a message lacks */
+/** stands in for the request header, which the login messages after version 0 of SaslHandshake lack */
 export const BARE_HEADER: RequestHeader = { key: SaslAuthenticateApi.key, version: 0, correlation: 0, clientId: '' }
 
 /** @throws {ProtocolError} for a failed login, which the client can only learn from the end of the connection */

@@ -7,7 +7,7 @@ import type { Session } from '../session.js'
 /** Who a client has proven to be. */
 export interface Identity {
   readonly peer: string
-  /** `User:` and the name, or the peer id of a key */
+  /** `User:<name>` for a user; the peer id for a client that has logged in with a signature by its key */
   readonly principal: string
   /** how long the login is valid, in ms; `Infinity` if it never expires */
   readonly lifetimeMs: number

@@ -15,7 +15,7 @@ export interface PipelinePlace {
   readonly targets: readonly TargetPlace[]
 }
 
-/** A checkpoint: a block of a pipeline's own stream. */
+/** A pipeline's saved progress. Each checkpoint is one block in a separate stream, the pipeline's own stream. */
 export interface PipelineCheckpoint extends PipelinePlace, ForwardedErasures {
   /** the random id of the instance that wrote the checkpoint, 32 hex digits */
   readonly run: string

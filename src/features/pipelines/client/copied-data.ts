@@ -9,7 +9,8 @@ import type { BlockData } from '../../../client/write/block-data.js'
 /**
  * Returns the data to write for one block, or nothing to leave the block out. It is usually called once for each block.
  * It is called again for some blocks after a crash, an outage of the target, or a takeover by a client with another
- * key. It must then return a record with the same key, so that the result goes to the same partition.
+ * peer id. The repeated call must return a record with the same key as the first call, so that the result goes to the
+ * same partition.
  */
 export type MapBlock = (block: StreamBlock) => BlockData | null | undefined | Promise<BlockData | null | undefined>
 
@@ -31,8 +32,8 @@ export function routeInto (source: Described, target: Described, count: number, 
       return 0
     }
     // If the pipeline has no map, and both streams have the same number of partitions, a block is copied into the
-    // partition with the same number. For the source, the number of partitions at the time when the block was written
-    // counts, so that adding partitions to the source later doesn't change where the result belongs.
+    // partition with the same number. `block.partitions` is the number of partitions that the source had when the block
+    // was written, so adding partitions to the source later doesn't change where the result belongs.
     if (map == null && block.partitions === count) {
       return (placedKeys ? partitionOfRecord(data, count) : undefined) ?? block.partition
     }

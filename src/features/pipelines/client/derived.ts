@@ -55,8 +55,9 @@ export async function derivedFrom (
   signal?: AbortSignal
 ): Promise<DerivedBlock[]> {
   /**
-   * For each producer id: the name of the first producer in its series, and its own number in that series. Only a
-   * dead-letter stream is written by a series of several producers.
+   * For each producer id: the name of the first producer in its series, and its own number in that series. A
+   * dead-letter stream is written by a numbered series of producers (see `PRODUCERS_AHEAD`). An ordinary pipeline only
+   * uses the first producer of its series.
    */
   const producers = new Map<string, { readonly first: string, readonly row: number }>()
   const ends = new Map<string, number>()

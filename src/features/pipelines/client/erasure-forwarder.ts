@@ -110,9 +110,9 @@ export class ErasureForwarder {
       return
     }
 
-    // An erasure has to wait for copies that are still on their way to the target. These copies are looked up after the
-    // erasures were listed, so none with erased data is missed: if the pipeline reads an erased block later, the block
-    // has no data, and so gets no copy.
+    // An erasure has to wait for copies that are still on their way to the target. Looking these copies up after
+    // listing the erasures ensures that no copy of erased data is missed. If the pipeline reads an erased block after
+    // this lookup, the block has no data, and so gets no copy.
     const coming = await unwritten(signal)
     const waiting = open.find(({ ranges, blocks }) => countOf(without(ranges, coming)) < blocks)
     const ready = open.filter(erasure => erasure.due! < (waiting?.due ?? Infinity))
@@ -153,8 +153,9 @@ export class ErasureForwarder {
   }
 
   /**
-   * Returns the copies in one partition of the target whose erasure isn't requested yet, and the references of the
-   * erasure requests that were canceled there.
+   * Searches one partition of the target. Returns the copies there that no erasure request covers yet, and the
+   * `reference` of each erasure request that was canceled there. A reference identifies the source's erasure for which
+   * the request was made.
    */
   async #copiesIn (
     target: Target,
@@ -178,8 +179,9 @@ export class ErasureForwarder {
   }
 
   /**
-   * Returns the due erasures that aren't forwarded yet. It first asks a single node, which is cheap. It only asks a
-   * majority if the last due erasure that this node reports isn't the last one that was forwarded.
+   * Returns the due erasures that aren't forwarded yet. It first asks a single node of the source, which is cheap. If
+   * the last due erasure in that node's answer is the erasure that was forwarded last, there is nothing to do.
+   * Otherwise it asks a majority of the nodes.
    */
   async #open (signal: AbortSignal): Promise<Erasure[]> {
     const { source } = this.#options
@@ -202,7 +204,7 @@ export class ErasureForwarder {
 
   /**
    * Requests the erasure of copies, with the same delay as the source's erasure had. If the target doesn't permit so
-   * short a delay, it uses the default delay.
+   * short a delay, the request is repeated with the default delay.
    */
   async #request (
     target: Target,

@@ -60,9 +60,9 @@ export async function checkLineage (
   let ofLostBlocks = 0
   let erased = 0
   /**
-   * If the target was trimmed or compacted, this is false until the first of the target's blocks has been verified.
-   * Earlier blocks of the source can't be checked for omissions, because their results may have been removed from the
-   * target.
+   * True if the source's blocks can be checked for omissions from here on. If the target was trimmed or compacted, this
+   * is false until the pipeline's first remaining block in the target is reached. The results of the source blocks
+   * before that block's origin may have been removed from the target.
    */
   let isWhole = await firstUncompacted(target, signal) === 0
   let last: Sequence = 0

@@ -34,7 +34,7 @@ import type { PipelineCheckpoint, PipelinePlace } from './checkpoint.js'
 import type { Routed, RouteBlock } from './copied-data.js'
 
 export interface PartitionPipelineOptions {
-  /** the pipeline's name for this partition */
+  /** the name of the part of the pipeline that reads this partition of the source */
   readonly name: string
   readonly source: Partition
   /** the partitions of the target */
@@ -65,8 +65,8 @@ const ASKED_AT_ONCE = 8
 const CHECKPOINT_PAUSE_MS = 1_000
 /**
  * At intervals of `LOOK_PAUSES * CHECKPOINT_PAUSE_MS`, the pipeline checks that the target's blocks after the
- * pipeline's last known block are all from other writers. A later search for its last block can then skip them. The
- * check has to be regular, because it is no longer possible once these blocks are trimmed.
+ * pipeline's last known block are all from other writers. A later search for the pipeline's last block can then skip
+ * the checked blocks. The check has to be regular, because blocks can no longer be checked once they are trimmed.
  */
 const LOOK_PAUSES = 60
 /** how long a pipeline that is stopped waits for its blocks in flight, in ms */
@@ -109,8 +109,8 @@ export class PartitionPipeline {
   async run (signal: AbortSignal, closing: AbortSignal): Promise<void> {
     const { name, source, firstTarget: target, from, isAdded, targetEnds } = this.#options
     const { connector: { signer, verify }, streams } = target.context
-    // The start is looked up only once, so that it stays the same if the pipeline is deleted meanwhile and starts
-    // again.
+    // The height for `from` is looked up only once. If the pipeline's checkpoints are deleted while this instance runs,
+    // the instance begins a new pipeline, which must begin at the same height.
     let begun: Height | undefined = isAdded ? 0 : undefined
     // `from: 'start'` means the source's first block that isn't trimmed, because blocks that were trimmed before the
     // pipeline began don't matter.
@@ -174,8 +174,9 @@ class Run {
   readonly #stopping: AbortSignal
   readonly #ending: AnySignal
   /**
-   * The lanes, each of which writes to one partition of the target, by the partition's number. A lane is opened when it
-   * gets its first block. The lanes that determine where the run continues are opened at the start.
+   * The lanes, each of which writes to one partition of the target, by the partition's number. A lane is usually opened
+   * when it gets its first block. `#findPlace` opens some lanes at the start of the run, to find the pipeline's last
+   * block in their partitions.
    */
   readonly #lanes = new Map<number, TargetLane>()
   /** all blocks of the source below this height were left out, or given to a lane */
@@ -235,7 +236,8 @@ class Run {
     )
     const lanes = await inParallel(deciding, ASKED_AT_ONCE, async index => ({ index, lane: await this.#open(index) }))
     const first = doubted ? Math.min(begun, await begin()) : begun
-    // Trimmed blocks can't be mapped again, so for them the checkpoint is believed even if it may be wrong.
+    // Trimmed blocks of the source can't be mapped again. So even a doubted checkpoint is believed if it reports such
+    // blocks as done.
     const floor = doubted ? Math.max(first, Math.min(upTo, await firstKept(source, this.#ending.signal))) : first
     if (doubted) {
       this.#lock.endDoubt(first)
@@ -247,8 +249,9 @@ class Run {
       return Math.max(heightBehind(last), doubted || last < (noted[index]?.last ?? 0) ? floor : upTo)
     })
 
-    // The source may have got more partitions since `onlyTarget` was decided. The other target partitions then need all
-    // blocks after the checkpoint.
+    // `onlyTarget` only holds while the source has as many partitions as the target, and the source may have got more
+    // since. Blocks after the checkpoint may then belong in target partitions that weren't examined above. So with
+    // several target partitions, the run never continues later than a trusted checkpoint.
     return Math.min(...needs, ...targets.length > 1 && !doubted ? [upTo] : [])
   }
 
@@ -414,7 +417,7 @@ class Run {
         // it would delay the checkpoints, and an instance that writes no checkpoints loses its lock.
         looking ??= inParallel([...this.#lanes.values()], 1, async lane => {
           await lane.look(signal).catch((err: unknown) => {
-            // Other errors are ignored, because the check is repeated soon.
+            // Only lost blocks end the run. Any other error is ignored, because the check is repeated soon.
             if (err instanceof LostBlocksError) {
               this.#fail(err)
             }

@@ -132,8 +132,8 @@ export class PipelineHandle {
   }
 
   /**
-   * Deletes the pipeline's checkpoints. The blocks that it has written stay in the target. Stop the pipeline first,
-   * because a running pipeline would write new checkpoints, and continue after its last block.
+   * Deletes the pipeline's checkpoints. The blocks that the pipeline has written stay in the target. Stop the pipeline
+   * first: a running pipeline would write new checkpoints, and continue after the last block that it has written.
    */
   async delete (options?: CallOptions): Promise<void> {
     const { signal } = CALL_OPTIONS.delete.of(options)
@@ -168,8 +168,9 @@ export async function listPipelines (target: Partitions, signal: AbortSignal | u
 }
 
 /**
- * Lists the pipelines that write to a target, by the names of their own streams. A pipeline whose own stream belongs to
- * partition 0 writes to the whole target. A pipeline whose own stream belongs to a later partition writes only to that
+ * Lists the pipelines that write to a target. Each pipeline has a stream for its checkpoints, which is named after a
+ * partition of the target, so the pipelines are found by those names. If the stream is named after partition 0, the
+ * pipeline writes to the whole target. If it is named after a later partition, the pipeline writes only to that
  * partition.
  */
 async function partsOfPipelines (

@@ -1,7 +1,11 @@
 import { PasswordVault } from './password-vault.js'
 import type { Feature } from '../../node/feature.js'
 
-/** Returns the feature for the secret that the nodes share. Without a secret, the node rejects all passwords. */
+/**
+ * Returns the feature that encrypts users' passwords.
+ *
+ * @param secret - the secret that the nodes share. Without a secret, the node rejects all passwords
+ */
 export function passwords (secret: string | undefined): Feature {
   return {
     name: 'passwords',

@@ -48,7 +48,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
     service = new NodeDirectoryService({
       cluster: hashToId(new Uint8Array(32)),
       access: { check: async () => {} },
-      shards: {} as unknown as ShardManager,
+      shards: { owner: () => undefined } as unknown as ShardManager,
       storage: { storedBytes: () => undefined },
       segments: { has: () => false, get: () => undefined } as unknown as SegmentList,
       sealHistory: { list: async () => [], between: async () => [], archived: async () => undefined },

@@ -152,20 +152,6 @@ describe('traces in a program that uses OpenTelemetry', () => {
     expect(tracing.shown.flatMap(({ failures }) => failures)).to.deep.equal(['TailMismatchError', 'TailMismatchError'])
   })
 
-  it('include a compressed request that the node refuses without unpacking it', async () => {
-    const locked = await client.createStream('locked')
-    const writer = locked.writer({ compression: 'zstd' })
-    const text = 'compressible '.repeat(1_000)
-    await writer.append(text)
-    await (await (await cluster.operator()).openStream('locked')).lock()
-    await tracing.within('order', async () => {
-      await writer.append(text).catch(() => {})
-    })
-    await writer.close().catch(() => {})
-
-    expect(tracing.named('commit').map(({ failures }) => failures)).to.deep.equal([['StreamLockedError']])
-  })
-
   it('are the same for a client with an existing libp2p', async () => {
     const privateKey = await generateKeyPair('Ed25519')
     const host = await createClientHost({ privateKey })

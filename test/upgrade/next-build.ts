@@ -32,7 +32,7 @@ const CHANGES: ReadonlyArray<readonly [string, string | RegExp, string]> = [
     `$& string tag = 100 [(omit_empty) = true, (level) = ${LEVEL}];`
   ],
   [
-    'src/client/options.ts',
+    'src/client/stream-settings.ts',
     'const SETTINGS_TABLE = {',
     "$& tag: custom('a text', value => typeof value === 'string'),"
   ],

@@ -16,7 +16,7 @@ const race = {
   message:
     'Each race adds an entry to a pending promise, which keeps the result in memory. End a wait with an AbortSignal: use unlessAborted (src/base/abort.ts) or clock.delay.'
 }
-/** Statements that do several things at once. Lines are free, so write one thing in each statement. */
+/** Statements that do several things. Lines are free, so write one thing in each statement. */
 const denseForms = [
   {
     selector: 'ForOfStatement > ConditionalExpression.right',

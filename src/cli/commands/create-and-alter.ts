@@ -346,11 +346,18 @@ async function configureArchive (
     signal
   })
 
-  return [
-    ...archiving == null ? [] : [{ archiving: archiving ? 'on' : 'off' }],
-    ...archiveAfter == null ? [] : [{ 'archive after': formatDuration(archiveAfter) }],
-    ...keepLocal == null ? [] : [{ 'keep local': keepLocal === 'cluster' ? keepLocal : formatDuration(keepLocal) }]
-  ]
+  const rows: Array<Record<string, string>> = []
+  if (archiving != null) {
+    rows.push({ archiving: archiving ? 'on' : 'off' })
+  }
+  if (archiveAfter != null) {
+    rows.push({ 'archive after': formatDuration(archiveAfter) })
+  }
+  if (keepLocal != null) {
+    rows.push({ 'keep local': keepLocal === 'cluster' ? keepLocal : formatDuration(keepLocal) })
+  }
+
+  return rows
 }
 
 async function confirmGrowth (

@@ -59,13 +59,13 @@ async function showPartitions (
 /** Returns the settings in which a partition differs from the stream's first partition, formatted for display. */
 function differenceOf (own: Settings, first: Settings): { differs?: Record<string, string | number> } {
   const { partitions, writers, readers, admins } = first
-  const [shown, expected] = [own, first].map(settings =>
+  const rowsOf = (settings: Settings): Record<string, string | number> =>
     Object.assign(
       { 'key index': 'no', compact: 'no', 'frame size': formatSize(settings.frameBytesMax) },
       ...settingsRows({ ...settings, partitions, writers, readers, admins })
     ) as Record<string, string | number>
-  )
-  const differing = Object.entries(shown!).filter(([setting, value]) => value !== expected![setting])
+  const expected = rowsOf(first)
+  const differing = Object.entries(rowsOf(own)).filter(([setting, value]) => value !== expected[setting])
 
   return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }
 }

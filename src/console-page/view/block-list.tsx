@@ -134,13 +134,16 @@ function statusOf ({ rows, search, isSample }: StreamView, wanted: Search | unde
       ? 'Live: blocks arrive too fast to read them, so this is a sample. Search from a height to see all of them.'
       : 'Live: the newest blocks appear first.'
   }
-  const found = `${counted(rows.length, 'block')} found`
+  if (search == null) {
+    return 'Searching …'
+  }
+  const found = `${counted(rows.length, 'block')} found in ${count(search.blocks)}, ${size(search.bytes)} read.`
+  if (search.done) {
+    return found
+  }
+  const place = search.at == null ? '' : ` at height ${count(search.at)}`
 
-  return search == null
-    ? 'Searching …'
-    : `${search.done ? found : `Searching${search.at == null ? '' : ` at height ${count(search.at)}`}: ${found}`} in ${
-      count(search.blocks)
-    }, ${size(search.bytes)} read.`
+  return `Searching${place}: ${found}`
 }
 
 function SearchForm (

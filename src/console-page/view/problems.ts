@@ -334,13 +334,12 @@ function ofUnreachable (
   const seen = connected === 0
     ? alone
     : `${connected} of ${others} other nodes are connected to it, so it may only be unreachable from this page.`
+  const verb = affected === 1 ? 'has' : 'have'
 
   return {
     isSevere: true,
     title: `Node ${shortPeer(peerId)} is unreachable.`,
-    text: `${seen}${
-      affected === 0 ? '' : ` ${counted(affected, 'stream')} ${affected === 1 ? 'has' : 'have'} too few copies.`
-    }`,
+    text: affected === 0 ? seen : `${seen} ${counted(affected, 'stream')} ${verb} too few copies.`,
     command: 'catenary status',
     runbook: connected === 0 ? 'CatenaryNodeDown' : 'CatenaryMemberAway',
     mark: 'peer'

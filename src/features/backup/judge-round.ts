@@ -35,8 +35,8 @@ export function flawOf ({ answers, busy, listed }: Round): string | undefined {
   const touched = new Set<string>()
   for (const { coordinator: { name }, first, paused, resumed, last } of answers) {
     if (first instanceof Error || paused instanceof Error || resumed instanceof Error || last instanceof Error) {
-      const [reason] = [first, paused, resumed, last].filter(one => one instanceof Error).map(({ message }) => message)
-      return `${name} didn't confirm the cut: ${reason}`
+      const failure = [first, paused, resumed, last].find(answer => answer instanceof Error)
+      return `${name} didn't confirm the cut: ${failure?.message}`
     }
     if ([paused, resumed, last].some(({ load }) => load !== first.load)) {
       return `${name} has changed its master`

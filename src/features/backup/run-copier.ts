@@ -143,12 +143,12 @@ export class RunCopier {
         signal
       )
     // The request to pause commits is only retried for `pauseMaxMs`, because each repetition would extend the pause.
-    return await (isPause ? withTimeout(systemClock, pauseMaxMs, signal, call) : call(signal)).catch(
-      (err: unknown) => {
-        signal.throwIfAborted()
-        return err as Error
-      }
-    )
+    const answer = isPause ? withTimeout(systemClock, pauseMaxMs, signal, call) : call(signal)
+
+    return await answer.catch((err: unknown) => {
+      signal.throwIfAborted()
+      return err as Error
+    })
   }
 
   /**

@@ -63,7 +63,8 @@ export async function readLeases (options: LeaseReadingOptions, signal: AbortSig
       await reader?.end()
       // In a compacted stream, nodes send the records that the compaction has kept in large batches, and the next
       // leases will need the same batches. So the read continues to the end of the compacted part.
-      const until = leased.isAlone ? Infinity : Math.max(to, last instanceof SurvivorBatch ? last.horizon : 0)
+      const compactedEnd = last instanceof SurvivorBatch ? last.horizon : 0
+      const until = leased.isAlone ? Infinity : Math.max(to, compactedEnd)
       reader = new SourceReader(options.read(from, until === Infinity ? undefined : until, signal, last), from, until)
     }
     try {

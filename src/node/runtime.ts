@@ -27,6 +27,7 @@ import { EvictedProducers } from './services/evicted-producers.js'
 import { NodeAppendService } from './services/append-service.js'
 import { NodeDirectoryService } from './services/directory-service.js'
 import { findMaster } from './services/find-master.js'
+import { learnTrims } from './services/learn-trims.js'
 import { NodeObserveService } from './services/observe-service.js'
 import { NodeReadService } from './services/read-service.js'
 import { NodeRecoverService } from './services/recover-service.js'
@@ -168,4 +169,9 @@ export class NodeRuntime extends ShardRuntime {
   /** Finds a stream's master on behalf of a peer that wants to write. Rejects if the stream is unknown. */
   readonly findMaster = async (stream: StreamId, peer: string): Promise<PeerAddresses | undefined> =>
     await findMaster(stream, peer, this)
+
+  /** Finds out where a stream begins now, if the stream has moved to other nodes. */
+  readonly learnTrims = async (stream: StreamId): Promise<void> => {
+    await learnTrims(stream, this)
+  }
 }

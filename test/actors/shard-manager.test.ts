@@ -264,6 +264,7 @@ describe('a shard manager', () => {
       ...runtime,
       access: openAccess(),
       addressesOf: () => [],
+      learnTrims: async () => {},
       catalog: { isNamed: () => true },
       catalogStream: { isRead: false, catchUp: async () => {} }
     })

@@ -63,6 +63,11 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
   readonly closed?: boolean
   /** returns what serves Kafka clients on a node, such as `gatewayOf` @default nothing */
   readonly kafka?: World['kafka']
+  /**
+   * the share of gossip that is lost @default 0, because gossipsub sends a lost message again while the nodes are
+   * connected
+   */
+  readonly gossipLoss?: number
   /** the cluster's first level @default the highest */
   readonly level?: number | undefined
   /** @default 1, or `CATENARY_TEST_SEED` */
@@ -72,8 +77,7 @@ export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
 /** The simulated machines, whose nodes have the defaults of real nodes. */
 class Machines extends CalmCluster {
   readonly bucket = new SimBucket(this)
-  /** Gossipsub sends a lost message again, as long as the nodes are connected. */
-  readonly gossipLoss = 0
+  readonly gossipLoss: number
   /** the options that `startNode` has given to single nodes */
   readonly ownOptions = new Map<SimMachine, VirtualNodeOptions>()
   readonly time: VirtualTime
@@ -84,6 +88,7 @@ class Machines extends CalmCluster {
     const zones = Array.from({ length: count }, (_, index) => zone(index))
     super(seed, count, { timeline: time.timeline, keys, zones, closed, kafka, level, moves: false, isStopped: true })
     this.time = time
+    this.gossipLoss = options.gossipLoss ?? 0
     this.#options = options
   }
 

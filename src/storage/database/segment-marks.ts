@@ -69,8 +69,8 @@ export class SegmentMarks {
   }
 
   /**
-   * Makes later writes wait for a database write that the caller has begun, and that includes a segment's synced
-   * height.
+   * Call this after you have started a database write of your own that stores a segment's synced height. This class
+   * then delays its next writes until `writing` has settled, so that your older height can't overwrite a newer one.
    */
   follow (writing: Promise<void>): void {
     this.#writing = Promise.allSettled([this.#writing, writing]).then(() => {})

@@ -108,7 +108,11 @@ export class SourceFeed {
     return this.#following != null
   }
 
-  /** after partitions were added, a description of the other partition that the group waits for; undefined if none */
+  /**
+   * Says why the feed is waiting, as text for users, or is undefined if it isn't. After partitions were added, an
+   * ordered group waits until it has finished the older blocks of the other partitions. The text names the
+   * partition that isn't finished yet.
+   */
   get barrier (): string | undefined {
     return this.#barrier
   }

@@ -1,6 +1,7 @@
 /**
- * Extracts the user's name from a client's certificate. ACLs contain subjects as Java prints them, and Node.js prints
- * them differently.
+ * Derives a Kafka user's name from a client's certificate. By default, the name is the certificate's subject, such as
+ * `CN=billing,O=Acme`. ACLs that were written for Kafka spell the subject as Java prints it. Node.js prints subjects
+ * differently, so its text wouldn't match these ACLs. This module therefore formats the subject itself, as Java does.
  */
 import { AsnConvert } from '@peculiar/asn1-schema'
 import { Certificate } from '@peculiar/asn1-x509'

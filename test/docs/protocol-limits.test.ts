@@ -81,7 +81,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ["isn't built within #", constant('features/tables/node/keys/key-search', 'WAIT_MS')],
   ['#, a response at most # with up to #', DIRECTORY.requestBytesMax, DIRECTORY.answerBytesMax, LOOKUP_SEGMENTS_MAX],
   [
-    'One request, one response. A request is at most #, a response at most #',
+    'the cluster. Each request has one response. A request is at most #, a response at most #',
     ADMIN.requestBytesMax,
     ADMIN.answerBytesMax
   ],
@@ -94,22 +94,22 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ['remembers a name for #', constant('features/transactions/rules/transaction-state', 'ID_KEPT_MS_MIN')],
   ['a commit waits, and after #', constant('features/transactions/node/commit-pause', 'WAIT_MS')],
   ['heartbeats, every #', HEARTBEAT_MS],
-  ['silent for # is closed', SILENCE_MS],
-  ['or after up to #', Math.ceil((SILENCE_MS + GAPS_TOLERATED * (GAP_MS_MAX - USUAL_GAP_MS)) / 1_000) * 1_000],
+  ['has been silent for #', SILENCE_MS],
+  ['waits longer, for up to #', Math.ceil((SILENCE_MS + GAPS_TOLERATED * (GAP_MS_MAX - USUAL_GAP_MS)) / 1_000) * 1_000],
   ['A message is at most # plus #', FRAME_BYTES_MAX, REPLICATE_BYTES_MAX - FRAME_BYTES_MAX],
   [
     '# of messages may be in flight, and up to #',
     WINDOW_BYTES,
     constant('protocols/replicate/link', 'QUEUE_BYTES_MAX')
   ],
-  ['in parts of #, of which #', MESSAGE_PART_BYTES, PARTS_WINDOW_BYTES],
-  ['# more may wait', constant('protocols/replicate/large-messages', 'QUEUE_BYTES_MAX')],
+  ['in parts of #. Up to #', MESSAGE_PART_BYTES, PARTS_WINDOW_BYTES],
+  ['another # may wait to be sent', constant('protocols/replicate/large-messages', 'QUEUE_BYTES_MAX')],
   ['A reservation is for # to #', SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX],
   ['its lease, at most #', constant('protocols/reserve/calls', 'LEASE_MS_MAX')],
   ['lags for over #', constant('actors/lifecycle/seal-voter', 'CATCH_UP_MS')],
   ['but at most every #', LOOK_EVERY_MS],
   ['within `waitMs`, or #', WATCH_MS_MAX],
-  ['compares its state every #', LOOK_EVERY_MS],
+  ['with the previous one every #', LOOK_EVERY_MS],
   [
     'names up to # streams in at most #, and a response is at most #',
     COUNTED_MAX,

@@ -162,8 +162,9 @@ function firstCountOf ({ genesis }: BackedUpStream): number {
 }
 
 /**
- * Adds partitions to a copy. The copy is written like a pipeline's target, and the pipeline's checkpoints would prevent
- * adding partitions. So the checkpoints are deleted, and `copyBlocks` writes them again.
+ * Adds partitions to a stream that is being restored under another name. `copyBlocks` records its progress in
+ * checkpoints, as a pipeline does, and a stream with such checkpoints can't get more partitions. So the checkpoints are
+ * deleted here, and `copyBlocks` writes them again.
  */
 async function grow (
   whole: CoreStream,

@@ -93,8 +93,8 @@ export class LeasedBlocks {
   #handedOutMax = SLACK
   #handedOutBytesMax = SLACK_BYTES
   /**
-   * Deliveries that were lost while their handlers were working on them, by height. If the group leases such a block to
-   * this member again, the running handler keeps it, and no second handler is called.
+   * The deliveries whose leases this member has lost while their handlers were running, by height. If the group leases
+   * such a block to this member again, the running handler keeps it, and no second handler is called.
    */
   readonly #continuing = new Map<Height, Delivery>()
   #bytesPerBlock = Infinity

@@ -152,8 +152,8 @@ export class PendingOffsets {
 
   /**
    * Resolves when a group's currently pending offsets are committed or dropped. The records of their transactions can
-   * then be read, so a partition's new owner sees those records when it restores its state. A transaction that stays
-   * open for five seconds is aborted.
+   * then be read, so a partition's new owner sees those records when it restores its state. A transaction is aborted
+   * if it is still open five seconds after the first caller began to wait for it.
    *
    * @param matters - selects the transactions, by their members and the streams of their offsets
    * @throws the reason of the signal, or of `stop`

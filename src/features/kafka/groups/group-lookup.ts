@@ -19,8 +19,8 @@ export const LOAD_TIMEOUT_MS = 30_000
 /** how long a request waits for its coordinator to load the state, in ms */
 const LOAD_PATIENCE_MS = 2_000
 /**
- * The maximum number of characters of a group's name, of an instance id, and of the `protocol_type` that a member sends.
- * A longer `client.id` is truncated to this length.
+ * The maximum number of characters of a group's name, of an instance id, and of the `protocol_type` that a member
+ * sends. A longer `client.id` is truncated to this length.
  */
 export const NAME_LENGTH_MAX = 255
 /** how often a request checks whether this node has become the coordinator, in ms */

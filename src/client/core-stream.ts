@@ -254,6 +254,9 @@ export class CoreStream {
    * Returns the blocks after a given block, without waiting for new blocks; the result may be empty. While no node
    * knows whether more blocks follow, it retries, and at the deadline returns the blocks that are known.
    *
+   * The result ends at `limit` or `limitBytes`. Without `fresh`, it also ends where the reader's quota is used up, or
+   * three seconds after its first block has arrived. So only an empty result shows that no further blocks follow.
+   *
    * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
    */
   async poll (options?: PollOptions): Promise<StreamBlock[]> {
@@ -318,7 +321,8 @@ export class CoreStream {
   }
 
   /**
-   * Returns the blocks between two tokens of one partition, both included; without `to`, all up to the tail.
+   * Returns the blocks between two tokens of one partition, both included; without `to`, all up to the tail. The
+   * result ends earlier at `limit` or `limitBytes`.
    *
    * @throws {BlockNotFoundError} if no block has one of the tokens
    * @throws {InvalidArgumentError} if `to` comes before `from`

@@ -10,6 +10,8 @@ import type { From, Trust } from '../validators.js'
 
 /** the default for the maximum number of blocks in one poll or batch */
 const BATCH_LIMIT = 1000
+/** the default for the maximum number of bytes of their data: four blocks of the largest size */
+const BATCH_LIMIT_BYTES = 32 * 1024 * 1024
 
 interface TrustOption {
   /**
@@ -123,6 +125,8 @@ export interface PollOptions extends TrustOption {
   readonly after?: string | undefined
   /** maximum number of blocks @default 1000 */
   readonly limit?: number | undefined
+  /** maximum number of bytes of the blocks' data. The first block is returned even if it is larger @default 32 MiB */
+  readonly limitBytes?: number | undefined
   /** include everything acknowledged before the call, by asking the master @default false */
   readonly fresh?: boolean | undefined
   /** the same as the option `horizon` of `stream` */
@@ -134,6 +138,7 @@ const POLL_TABLE = {
   horizon: whole(0),
   after: token,
   limit: whole(1).or(BATCH_LIMIT),
+  limitBytes: whole(1).or(BATCH_LIMIT_BYTES),
   fresh: flag.or(false),
   trust,
   signal: abortSignal
@@ -170,6 +175,8 @@ export interface FetchBatchOptions extends TrustOption {
   readonly to?: string | undefined
   /** maximum number of blocks @default 1000 */
   readonly limit?: number | undefined
+  /** maximum number of bytes of the blocks' data. The first block is returned even if it is larger @default 32 MiB */
+  readonly limitBytes?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
 
@@ -179,6 +186,7 @@ export const FETCH_BATCH_OPTIONS = new Options(
     from: token.needed,
     to: token,
     limit: whole(1).or(BATCH_LIMIT),
+    limitBytes: whole(1).or(BATCH_LIMIT_BYTES),
     trust,
     signal: abortSignal
   } satisfies OptionTable<FetchBatchOptions>

@@ -66,6 +66,8 @@ export interface ReadPlan {
   /** shards of the segment where the read begins, if known */
   readonly shards?: readonly Shard[]
   readonly signal?: AbortSignal
+  /** gets each failure of a node, and returns true if the read should end there without an error @default never */
+  readonly endsWith?: ((err: unknown) => boolean) | undefined
   /** called for each node that is read from, once the position at which that node begins is confirmed */
   readonly onPlace?: (place: NodePlace) => void
 }

@@ -11,6 +11,7 @@ import { timestampOf } from './place.js'
 import { ANY_HORIZON, StreamReads } from './stream-reads.js'
 import { SurvivorBatch } from './survivor-batch.js'
 import { StreamBlock } from './block.js'
+import { BlockCollector } from './block-collector.js'
 import { countSurvivors } from './verify.js'
 import type { Run } from '../../chain/heights.js'
 import type { DescribedSegment, Height, SegmentId, Survivor, Timestamp } from '../../chain/index.js'
@@ -144,13 +145,21 @@ export class RecordReads extends StreamReads {
         throw err
       }
     }
-    const blocks: StreamBlock[] = []
+    const { limitBytes, fresh } = plan
+    const collector = new BlockCollector(this.#context.options.clock, { limitBytes, mayEndEarly: !fresh })
+    const { blocks } = collector
     let to: Height | undefined
-    for await (const batch of this.batches({ ...plan, follow: false }, signal)) {
-      for (const block of batch.blocks()) {
-        blocks.push(block)
+    try {
+      for await (const batch of this.batches({ ...plan, follow: false }, signal)) {
+        to = batch.to
+        if (!collector.add(batch.blocks())) {
+          break
+        }
       }
-      to = batch.to
+    } catch (err) {
+      if (!collector.endsWith(err)) {
+        throw err
+      }
     }
 
     return blocks.length > 0 || plan.waitMs === 0

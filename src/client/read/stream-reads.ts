@@ -3,6 +3,7 @@ import { BlockKind, dataEndOfSeal, parseFrame, rangeBelow } from '../../chain/in
 import { pause } from '../../base/deadline.js'
 import { LostBlocksError, NotKnownYetError, TrimmedError } from '../../base/errors.js'
 import { VerifiedBatch } from './block.js'
+import { BlockCollector } from './block-collector.js'
 import { Followers } from './followers.js'
 import { resolvePlace, resolveTime } from './place.js'
 import { checkOrder } from './read-options.js'
@@ -191,14 +192,16 @@ export class StreamReads {
    * at least one block.
    */
   async collectAfter (
-    { after, limit, fresh, waitMs }: PollPlan,
+    { after, limit, limitBytes, fresh, waitMs }: PollPlan,
     signal: AbortSignal,
     start: From = 'start'
   ): Promise<StreamBlock[]> {
     const { metadata, stream, options: { clock, giveUpMs } } = this.#context
     const untilMs = clock.nowMs() + waitMs
     const place = await resolvePlace(metadata, stream, after ?? start, signal)
-    const blocks = await this.collect({ ...place, isAfter: after != null, limit, fresh, waitMs, giveUpMs, signal })
+    const collector = new BlockCollector(clock, { limitBytes, mayEndEarly: !fresh })
+    const plan = { ...place, isAfter: after != null, limit, fresh, waitMs, giveUpMs, signal }
+    const blocks = await this.collect(plan, collector)
     const leftMs = untilMs - clock.nowMs()
     if (blocks.length === 0 && leftMs > 0) {
       // The stream is locked, so the read has returned immediately. Wait anyway, or a caller that polls in a loop would
@@ -394,41 +397,37 @@ export class StreamReads {
   }
 
   /**
-   * Returns the blocks that already exist after a segment's seal. If no node can answer now, it returns an empty list
-   * instead of failing, because the caller already has blocks to return.
+   * Adds the blocks that already exist after a segment's seal. If no node can answer now, it doesn't fail, because the
+   * caller already has blocks to return.
    */
-  async #collectBehind (seal: VerifiedBatch, limit: number, plan: ReadPlan): Promise<StreamBlock[]> {
+  async #collectBehind (seal: VerifiedBatch, limit: number, plan: ReadPlan, collector: BlockCollector): Promise<void> {
     const { giveUpMs, fresh, signal } = plan
+    const from = { type: 'height', height: seal.to } as const
     try {
-      return await this.collect({
-        from: { type: 'height', height: seal.to },
-        behind: seal,
-        limit,
-        waitMs: 0,
-        fresh,
-        giveUpMs,
-        signal
-      })
+      await this.collect({ from, behind: seal, limit, waitMs: 0, fresh, giveUpMs, signal }, collector)
     } catch {
       signal?.throwIfAborted()
-      return []
     }
   }
 
   /**
-   * Collects the data blocks that a plan selects. If the plan waits for new blocks, this returns as soon as it has some
-   * blocks and has reached the tail.
+   * Collects the data blocks that a plan selects, until the collector has enough. If the plan waits for new blocks, this
+   * returns as soon as it has some blocks and has reached the tail.
    */
-  async collect (plan: ReadPlan): Promise<StreamBlock[]> {
-    const blocks: StreamBlock[] = []
+  async collect (plan: ReadPlan, collector = new BlockCollector(this.#context.options.clock)): Promise<StreamBlock[]> {
+    const { blocks } = collector
+    const reader = new Reader(this.#context, { ...plan, endsWith: err => collector.endsWith(err) })
     try {
-      for await (const batch of new Reader(this.#context, plan).batches()) {
-        blocks.push(...batch.blocks())
+      for await (const batch of reader.batches()) {
+        if (!collector.add(batch.blocks())) {
+          break
+        }
         if (plan.waitMs > 0 && blocks.length > 0 && batch.to >= batch.commitEnd) {
           const left = plan.limit === 0 ? 0 : plan.limit - blocks.length
-          return batch.frames.at(-1)?.kind === BlockKind.seal && (plan.limit === 0 || left > 0)
-            ? [...blocks, ...await this.#collectBehind(batch, left, plan)]
-            : blocks
+          if (batch.frames.at(-1)?.kind === BlockKind.seal && (plan.limit === 0 || left > 0)) {
+            await this.#collectBehind(batch, left, plan, collector)
+          }
+          break
         }
       }
     } catch (err) {

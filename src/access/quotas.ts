@@ -127,6 +127,13 @@ export class Rates {
     return undefined
   }
 
+  /** Returns the lowest rate of bytes that applies to the peer; Infinity if it has none. */
+  bytesPerSecond (peer: string, right: RatedRight, stream: StreamId): number {
+    const shares = this.#sharesOf(peer, right, stream).filter(({ measure }) => measure === 'bytesPerSecond')
+
+    return Math.min(...shares.map(({ rule }) => rule.quota!.bytesPerSecond!))
+  }
+
   /** false if no rule limits any rate, so that `over` finds nothing */
   get isBounded (): boolean {
     return this.#isBounded

@@ -411,8 +411,8 @@ export class StreamReads {
   }
 
   /**
-   * Collects the data blocks that a plan selects, until the collector has enough. If the plan waits for new blocks, this
-   * returns as soon as it has some blocks and has reached the tail.
+   * Collects the data blocks that a plan selects, until the collector has enough. If the plan waits for new blocks,
+   * this returns as soon as it has some blocks and has reached the tail.
    */
   async collect (plan: ReadPlan, collector = new BlockCollector(this.#context.options.clock)): Promise<StreamBlock[]> {
     const { blocks } = collector

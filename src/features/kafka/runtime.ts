@@ -10,7 +10,7 @@ import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Members } from '../../base/members.js'
 import type { Meter } from '../../base/meter.js'
-import type { Height, StreamId, VerifySignature } from '../../chain/index.js'
+import type { StreamId, VerifySignature } from '../../chain/index.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
@@ -24,7 +24,7 @@ import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '.
 import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { Admission } from '../../protocols/wire/admission.js'
-import type { ReadEvent, ReadRequest } from '../../protocols/read/service.js'
+import type { NodeReadService } from '../../node/services/read-service.js'
 import type { CommitOffsetsRequest } from '../transactions/protocol/transaction.pb.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { Coordinating } from '../transactions/rules/ports.js'
@@ -100,19 +100,7 @@ export interface GatewayRuntime {
        */
       place(request: AppendRequest, peer: string): Promise<StoredFrame>
     },
-    readonly read: {
-      /** @param archiveWaitMs - how long to wait for the archive, before `ArchiveSlowError` */
-      read(request: ReadRequest, peer: string, signal: AbortSignal, archiveWaitMs?: number): AsyncIterable<ReadEvent>,
-      /**
-       * Returns the last frames of a stream, or undefined if they can't be read without waiting. The caller has checked
-       * the peer's permission.
-       */
-      readTail(
-        stream: StreamId,
-        range: { readonly from: Height, readonly to: Height, readonly bytesMax: number },
-        peer: string
-      ): readonly Uint8Array[] | undefined
-    }
+    readonly read: Pick<NodeReadService, 'read' | 'readTail' | 'countSent'>
   }
   /** creates streams and partitions on behalf of a peer, whose permission the caller has checked */
   readonly creator: {

@@ -233,24 +233,6 @@ describe('the Kafka gateway', () => {
     ])
   })
 
-  it('reports how long a consumer has waited for its quota', async () => {
-    isAllowed = true
-    const clock = runtime.clock as ManualClock
-    Object.assign(runtime.access, {
-      rates: { isBounded: true, over: () => ({ retryAfterMs: 300 }) },
-      unchanged: session.signal
-    })
-    Object.assign(runtime, {
-      segments: { firstKept: () => undefined, newest: () => undefined },
-      client: { openPartition: async () => ({ tail: async () => ({}) }) }
-    })
-    const topics = [{ topic: 'single', partitions: [{ partition: 0, fetchOffset: 0 }] }]
-    const answer = ask('Fetch', { minBytes: 1, maxWaitMs: 500, sessionEpoch: -1, topics })
-    await clock.advance(0)
-    await clock.advance(500)
-    expect(await answer).to.include({ throttleTimeMs: 300 })
-  })
-
   it('logs once that a master that is up has no listener', async () => {
     isAllowed = true
     let isUp = false

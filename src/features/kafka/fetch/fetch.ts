@@ -6,13 +6,14 @@ import { onAbort } from '../../../base/abort.js'
 import { ClosedError } from '../../../base/errors.js'
 import { BATCH_HEADER_BYTES } from '../../../chain/kafka-records.js'
 import { KAFKA } from '../wire/errors.js'
+import { FetchQuota } from './fetch-quota.js'
 import { FetchSessions } from './fetch-sessions.js'
-import { quotaWaitMs } from '../server/quota-wait.js'
 import { awaitPartitions } from '../topics/topic-access.js'
 import { IDS_FROM, isUnknownId, nameOfId } from '../topics/topic-ids.js'
 import { partitionOf } from '../topics/topics.js'
 import { PartitionReader } from './partition-reader.js'
 import { nothing, ResponseFiller } from './response-filler.js'
+import { ServingOrder } from './serving-order.js'
 import type { Counter } from '../../../base/meter.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -23,11 +24,17 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
 import type { TopicPartition } from '../topics/topic-access.js'
-import type { Found } from './response-filler.js'
+import type { Found, Limits } from './response-filler.js'
 import type { Served, ServedPartitions } from './served-partitions.js'
 
 /** the maximum number of bytes of records in a response. Only the first batch may exceed this limit */
 const RESPONSE_BYTES_MAX = 8 * 1024 * 1024
+/**
+ * Once a response has met this many bytes in batches that exceed its limits, it reads no further partitions, except
+ * those whose consumer is near the end. Their batches would probably not fit either. The next response begins with
+ * them.
+ */
+const OVERSIZED_BYTES_MAX = 256 * 1024
 const READ_COMMITTED = 1
 /** what asking for a partition that doesn't exist costs a client's `RequestBudget`, in addition to the response */
 const MISSING_COST_BYTES = 2048
@@ -62,6 +69,21 @@ interface Look {
   found: Found | undefined
 }
 
+/** The result of reading all partitions of a request once. */
+interface Filling {
+  /** the bytes of all batches */
+  bytes: number
+  /**
+   * The bytes that count towards the client's minimum. A partition with more records than fit counts as if it had
+   * filled its `maxBytes`, and an empty batch doesn't count.
+   */
+  available: number
+  /** the sum of the partitions' `oversizedBytes` */
+  oversizedBytes: number
+  /** when the first of the partitions whose records wait for a quota may be read, in ms; Infinity if there is none */
+  quotaMs: number
+}
+
 export interface FetchOptions {
   readonly partitions: ServedPartitions
   /** counts records that were sent */
@@ -81,6 +103,8 @@ export class Fetch {
   readonly #filler: ResponseFiller
   readonly #reader: PartitionReader
   readonly #sessions: FetchSessions<Look>
+  readonly #order = new ServingOrder()
+  readonly #sent: Counter
   readonly #nodes: Pick<NodeWatch, 'lost'>
   /**
    * For each connection, a signal that aborts when any node stops serving Kafka clients. It is replaced once a response
@@ -93,7 +117,8 @@ export class Fetch {
     this.#partitions = partitions
     this.#budget = budget
     this.#nodes = nodes
-    this.#filler = new ResponseFiller(runtime.clock, sent)
+    this.#sent = sent
+    this.#filler = new ResponseFiller(runtime.clock)
     this.#reader = new PartitionReader(runtime, { partitions, filler: this.#filler, budget })
     this.#sessions = new FetchSessions(runtime.clock)
   }
@@ -112,15 +137,15 @@ export class Fetch {
     }
     const asked = fetching.topics.flatMap(({ partitions }) => partitions)
     const startedMs = clock.nowMs()
-    const lookAtAll = (): Look[] => asked.map(wanted => this.#look(wanted, session))
+    const lookAtAll = (): readonly Look[] =>
+      this.#order.sorted(session.signal, asked.map(wanted => this.#look(wanted, session)))
     let looks = lookAtAll()
     const refused = looks.flatMap(({ wanted, served }) =>
       typeof served === 'number' ? this.#named(wanted, session) : []
     )
     const isReady = refused.length === 0 || await this.#noteRefused(refused, session)
     looks = refused.length === 0 ? looks : lookAtAll()
-    const streams = (): StreamId[] => looks.flatMap(({ served }) => typeof served === 'number' ? [] : served.stream)
-    const quotaMs = quotaWaitMs(access.rates, session.peer, 'read', streams)
+    const quota = new FetchQuota(access.rates, session.peer)
     const lost = this.#lost.get(session.signal) ?? this.#nodes.lost
     this.#lost.set(session.signal, lost)
 
@@ -139,21 +164,28 @@ export class Fetch {
         })
         break
       }
-      const { bytes, available } = await this.#readAll(looks, Math.min(maxBytes, RESPONSE_BYTES_MAX), session)
+      const responseBytesMax = Math.min(maxBytes, RESPONSE_BYTES_MAX)
+      const { bytes, available, quotaMs } = await this.#readAll(looks, responseBytesMax, quota, session)
       const leftMs = startedMs + Math.min(maxWaitMs, bytes > available ? EMPTY_WAIT_MS : WAIT_MS_MAX) - clock.nowMs()
+      // If a quota holds records back, waiting for more than the first ones wouldn't fill the response.
+      const enoughBytes = Math.min(minBytes, quotaMs === Infinity ? Math.max(1, maxBytes) : 1)
       if (
-        available >= Math.min(minBytes, Math.max(1, maxBytes)) || leftMs <= 0 || session.leaving.aborted ||
+        available >= enoughBytes || leftMs <= 0 || session.leaving.aborted ||
         looks.some(({ found }) => found?.error != null)
       ) {
         break
       }
-      if (!await this.#change(looks, leftMs, { session, lost }) && bytes === 0) {
+      quota.refund() // After the wait, the records are read again.
+      const hasChanged = await this.#change(looks, Math.min(leftMs, quotaMs), { session, lost })
+      if (!hasChanged && bytes === 0 && leftMs < quotaMs) {
         break
       }
     }
+    this.#order.answered(session.signal, looks)
+    this.#countSent(looks)
 
     return {
-      throttleTimeMs: Math.ceil(Math.min(quotaMs, clock.nowMs() - startedMs)),
+      throttleTimeMs: quota.throttleMs(() => streamsOf(looks)),
       sessionId: fetching.sessionId,
       responses: responsesOf(fetching, request.isolationLevel === READ_COMMITTED)
     }
@@ -208,33 +240,60 @@ export class Fetch {
     return wanted.memo
   }
 
-  /**
-   * Reads each partition that hasn't been read yet. Returns the bytes of all batches, and the bytes that count towards
-   * the client's minimum (`available`). In `available`, a partition with more records than fit counts as if it had
-   * filled its `maxBytes`, and an empty batch doesn't count.
-   */
+  /** Reads each partition that hasn't been read yet, and charges its batches to the client's quota. */
   async #readAll (
     looks: readonly Look[],
     responseBytesMax: number,
+    quota: FetchQuota,
     session: Session
-  ): Promise<{ readonly bytes: number, readonly available: number }> {
-    let bytes = 0
-    let available = 0
+  ): Promise<Filling> {
+    const filling = { bytes: 0, available: 0, oversizedBytes: 0, quotaMs: Infinity }
     for (const look of looks) {
-      if (look.found == null) {
-        const { served, offset, wanted: { maxBytes } } = look
-        const bytesMax = Math.min(maxBytes, responseBytesMax - bytes)
-        const limits = { bytesMax, partitionBytesMax: maxBytes, isFirst: bytes === 0, session }
-        look.found = typeof served === 'number'
-          ? nothing({ end: -1, error: served })
-          : this.#reader.readNearEnd(served, offset, limits) ?? await this.#reader.read(served, offset, limits)
-        bytes += look.found.bytes
-        const recordsBytes = look.found.bytes === BATCH_HEADER_BYTES ? 0 : look.found.bytes
-        available += look.found.isFull ? Math.max(recordsBytes, maxBytes) : recordsBytes
+      const { served, offset, wanted: { maxBytes } } = look
+      if (look.found != null) {
+        continue
       }
+      if (typeof served === 'number') {
+        look.found = nothing({ end: -1, error: served })
+        continue
+      }
+      const { stream } = served
+      const waitMs = quota.waitMs(stream)
+      const roomBytes = Math.min(responseBytesMax, quota.responseBytesMax(stream)) - filling.bytes
+      const bytesMax = Math.max(0, Math.min(maxBytes, roomBytes))
+      let limits: Limits = { bytesMax, partitionBytesMax: maxBytes, isFirst: filling.bytes === 0, session }
+      if (waitMs > 0) {
+        limits = withoutRoom(limits)
+      }
+      let found = this.#reader.readNearEnd(served, offset, limits)
+      if (found == null) {
+        if (filling.oversizedBytes >= OVERSIZED_BYTES_MAX) {
+          limits = withoutRoom(limits)
+        }
+        // The room is charged during the read, so that concurrent requests can't all use the same part of the quota.
+        quota.charge(stream, limits.bytesMax)
+        found = await this.#reader.read(served, offset, limits)
+        quota.charge(stream, -limits.bytesMax)
+      }
+      quota.charge(stream, found.bytes)
+      look.found = found
+      addTo(filling, found, maxBytes, waitMs)
     }
 
-    return { bytes, available }
+    return filling
+  }
+
+  /** Counts the records of a response for the metrics. */
+  #countSent (looks: readonly Look[]): void {
+    for (const { found } of looks) {
+      if (found == null || found.bytes === 0) {
+        continue
+      }
+      this.#sent.add(found.records)
+      if (found.isRelayed !== true) {
+        this.#runtime.services.read.countSent({ bytes: found.bytes, blocks: found.records })
+      }
+    }
   }
 
   /**
@@ -278,6 +337,29 @@ export class Fetch {
         end()
       })
     }
+  }
+}
+
+function streamsOf (looks: readonly Look[]): StreamId[] {
+  return looks.flatMap(({ served }) => typeof served === 'number' ? [] : served.stream)
+}
+
+/** Returns limits with which a read only finds a partition's start and end, or its error. */
+function withoutRoom (limits: Limits): Limits {
+  return { ...limits, bytesMax: 0, isFirst: false }
+}
+
+/** Adds a partition's result. @param waitMs - how long the partition has to wait for its quota */
+function addTo (filling: Filling, found: Found, partitionBytesMax: number, waitMs: number): void {
+  const recordsBytes = found.bytes === BATCH_HEADER_BYTES ? 0 : found.bytes
+  filling.bytes += found.bytes
+  filling.oversizedBytes += found.oversizedBytes
+  if (!found.isFull) {
+    filling.available += recordsBytes
+  } else if (waitMs === 0) {
+    filling.available += Math.max(recordsBytes, partitionBytesMax)
+  } else {
+    filling.quotaMs = Math.min(filling.quotaMs, waitMs)
   }
 }
 

@@ -2,13 +2,13 @@
 import { headersOf } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { ArchiveSlowError } from '../../archive/store/archived-store.js'
-import { QuotaError, TrimmedError } from '../../../base/errors.js'
+import { TrimmedError } from '../../../base/errors.js'
 import { batchOfSurvivors } from '../wire/batch.js'
 import { KAFKA, readCode } from '../wire/errors.js'
 import { isConfirmedLeader, startOf } from '../topics/topic-access.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
-import { completed, newTaken, nothing } from './response-filler.js'
+import { admits, completed, newTaken, nothing } from './response-filler.js'
 import { isOfArchive } from './served-partitions.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Height, StreamId } from '../../../chain/index.js'
@@ -25,6 +25,11 @@ const NEAR_BYTES_MAX = 64 * 1024
  * other consumer is likely to need them soon.
  */
 const HISTORY_BYTES_MIN = 4 * 1024 * 1024
+/**
+ * After a batch of this size, the next batch is only read if one of the same size would fit. A smaller batch costs too
+ * little to guess its size.
+ */
+const LARGE_BATCH_BYTES = 128 * 1024
 /** what `#hasMissedNothing` costs a client's `RequestBudget` when it has to search below a partition's start */
 const BELOW_START_COST_BYTES = 64 * 1024
 /** the maximum number of results of `#hasMissedNothing` that are cached */
@@ -66,16 +71,16 @@ export class PartitionReader {
     }
     const end = this.#partitions.knownEnd(owner)
     const start = startOf(this.#runtime, stream)
-    if (end == null || offset < start || offset > end || limits.bytesMax <= 0) {
+    if (end == null || offset < start || offset > end) {
       return undefined
     }
-    if (offset === end) {
-      return nothing({ start, end })
+    if (offset === end || !hasRoom(limits)) {
+      return nothing({ start, end, isFull: offset < end })
     }
 
     try {
       const range = { from: offset, to: end, bytesMax: NEAR_BYTES_MAX }
-      const pieces = this.#runtime.services.read.readTail(stream, range, limits.session.peer)
+      const pieces = this.#runtime.services.read.readTail(stream, range)
       if (pieces == null) {
         return undefined
       }
@@ -102,7 +107,7 @@ export class PartitionReader {
       if (offset < start || (owner != null && offset > owner.commitEnd)) {
         return nothing({ end: -1, error: KAFKA.offsetOutOfRange })
       }
-      if (offset >= end || (limits.bytesMax <= 0 && !limits.isFirst)) {
+      if (offset >= end || !hasRoom(limits)) {
         return nothing({ end, start, isFull: offset < end })
       }
 
@@ -119,21 +124,22 @@ export class PartitionReader {
       if (found.isFull) {
         return completed(served, taken)
       }
-      const range = { from, until: found.end, asStored: true, archiveWaitMs: 0 }
-      for await (const { frames, survivors, stored } of this.#partitions.parts(served.stream, range, session)) {
+      const roomBytes = (): number => taken.bytesMax - found.bytes
+      const range = { from, until: found.end, asStored: true, archiveWaitMs: 0, roomBytes }
+      for await (const { frames, survivors, stored, next } of this.#partitions.parts(served.stream, range, session)) {
         const fits = stored instanceof Uint8Array
           ? this.#filler.takePiece(served, stored, taken)
           : this.#filler.takeAll(served, stored ?? survivors?.frames ?? frames, taken)
-        if (!fits) {
+        if (!fits || endsBefore(next, taken)) {
           break
         }
       }
     } catch (err) {
-      // Some errors only end the partition's part of the response early. A client over its quota gets the rest later,
-      // and other partitions shouldn't wait for a slow archive.
+      // A slow or failing archive only ends the partition's part of the response early, so that other partitions don't
+      // wait for it.
       if (err instanceof ArchiveSlowError) {
         taken.found.loading = err.loading
-      } else if (!(err instanceof QuotaError) && !(isOfArchive(err) && taken.found.bytes > 0)) {
+      } else if (!isOfArchive(err) || found.bytes === 0) {
         throw err
       }
     }
@@ -145,17 +151,13 @@ export class PartitionReader {
    * Adds the survivors of a compacted partition: the records that the compaction has kept. Returns the offset at which
    * the partition's ordinary frames continue.
    */
-  async #takeSurvivors ({ stream, format }: Served, taken: Taken, { peer, signal }: Session): Promise<Height> {
-    const { segments, client, access } = this.#runtime
-    const { found, from, bytesMax } = taken
+  async #takeSurvivors ({ stream, format }: Served, taken: Taken, { signal }: Session): Promise<Height> {
+    const { segments, client } = this.#runtime
+    const { found, from } = taken
     const { compacted, firstKept } = segments.newest(stream) ?? {}
     const until = compacted == null ? 0 : Math.min(firstKept!.height, found.end)
     if (from >= until) {
       return from
-    }
-    const over = access.rates.over(peer, 'read', stream)
-    if (over != null) {
-      throw over
     }
     let next = from
     for await (
@@ -172,16 +174,18 @@ export class PartitionReader {
         return read.from
       }
       const { survivors } = read
+      found.isRelayed = true
       for (let at = 0; at < survivors.length;) {
         const { batch, to } = batchOfSurvivors(survivors, at, format.hasAppendTime)
-        if (!taken.needsRecord && found.bytes + batch.length > bytesMax) {
-          found.isFull = true
+        if (!admits(taken, batch)) {
           return next
         }
         this.#filler.add(batch, to - at, taken)
-        access.rates.count(peer, 'read', stream, { bytes: batch.length, blocks: to - at })
         at = to
         next = survivors[to - 1]!.height + 1
+      }
+      if (endsBefore(next, taken)) {
+        return next
       }
     }
     if (next < until) {
@@ -222,6 +226,23 @@ export class PartitionReader {
 
     return isEmpty
   }
+}
+
+function hasRoom ({ bytesMax, isFirst }: Limits): boolean {
+  return bytesMax > 0 || isFirst
+}
+
+/**
+ * Marks a partition's part of the response as full, and returns true, if the batch at the height `next` is unlikely to
+ * fit. That batch is then not even read.
+ */
+function endsBefore (next: Height, { found, bytesMax, batchBytes, needsRecord }: Taken): boolean {
+  const expectedBytes = batchBytes >= LARGE_BATCH_BYTES ? batchBytes : 1
+  if (!needsRecord && next < found.end && found.bytes + expectedBytes > bytesMax) {
+    found.isFull = true
+  }
+
+  return found.isFull
 }
 
 /** Returns true if an offset is far behind the end of its partition, or before its open segment. */

@@ -6,6 +6,7 @@ import {
   Codec,
   erasedRanges,
   Frame,
+  FRAME_BYTES_MAX,
   headersOf,
   Pack,
   receivedFrames
@@ -14,7 +15,6 @@ import { countOf } from '../../../chain/heights.js'
 import { BATCH_HEADER_BYTES } from '../../../chain/kafka-records.js'
 import { compressBatches, emptyBatch, markAppendTime, nativeBatches, recodeBatch, toBatches } from '../wire/batch.js'
 import { ResponseMemory } from './response-memory.js'
-import type { Counter } from '../../../base/meter.js'
 import type { Height } from '../../../chain/index.js'
 import type { Emptied } from '../wire/batch.js'
 import type { Outcome } from './fetch-sessions.js'
@@ -41,8 +41,16 @@ const CONVERTED = new Uint32Array(2)
 export interface Found extends Outcome {
   readonly batches: Uint8Array[]
   bytes: number
+  records: number
   /** true if the partition has more records than fit */
   isFull: boolean
+  /**
+   * The size of the partition's first batch, if that exceeds the limits; otherwise 0. Such a batch is only sent if it
+   * is the first of the whole response.
+   */
+  oversizedBytes: number
+  /** true if the node's own client has read the records, so that the metrics of reads have counted them already */
+  isRelayed?: boolean
   /** set while the partition's next records are being loaded from the archive; settles when the load has ended */
   loading?: Promise<unknown>
 }
@@ -64,6 +72,8 @@ export interface Taken extends Omit<Limits, 'isFirst'> {
   readonly isHistory: boolean
   /** true if the next batch is added even if it exceeds the limits, because the response has no record yet */
   needsRecord: boolean
+  /** the size of a batch that was added recently, as an estimate for the next batch */
+  batchBytes: number
   /**
    * The last batch that was left out because its records were erased or removed by a compaction; undefined once another
    * batch follows.
@@ -73,8 +83,6 @@ export interface Taken extends Omit<Limits, 'isFirst'> {
 
 export class ResponseFiller {
   readonly #clock: Pick<Clock, 'defer'>
-  /** counts records that were sent */
-  readonly #sent: Counter
   /** converted frames and packs by stream and height */
   readonly #cache = new LRUCache<string, Uint8Array>({
     maxSize: CACHE_BYTES_MAX,
@@ -82,9 +90,8 @@ export class ResponseFiller {
   })
   readonly #memory = new ResponseMemory()
 
-  constructor (clock: Pick<Clock, 'defer'>, sent: Counter) {
+  constructor (clock: Pick<Clock, 'defer'>) {
     this.#clock = clock
-    this.#sent = sent
   }
 
   /** Drops the converted batches, so that erased data doesn't stay in memory. */
@@ -104,7 +111,8 @@ export class ResponseFiller {
     if (!taken.isHistory || hasAppendTime || native == null) {
       return this.takeAll(served, headersOf(piece), taken)
     }
-    const skipped = Math.max(0, from - new Frame(piece).height)
+    const first = new Frame(piece)
+    const skipped = Math.max(0, from - first.height)
     const room = Math.max(0, Math.min(Math.ceil(piece.length * BATCHES_GROWTH), bytesMax - found.bytes))
     const batches = this.#memory.write(
       session,
@@ -115,6 +123,7 @@ export class ResponseFiller {
     const records = CONVERTED[1]!
     if (batches.length > 0) {
       this.add(batches, records - skipped, taken)
+      taken.batchBytes = Math.min(batches.length, first.length)
     }
 
     return this.takeAll(served, headersOf(piece.subarray(bytes)), taken)
@@ -136,13 +145,14 @@ export class ResponseFiller {
     return true
   }
 
-  /** Adds finished batches to a partition's part of the response, and counts their records as sent. */
+  /** Adds finished batches to a partition's part of the response. */
   add (batches: Uint8Array, records: number, taken: Taken): void {
     taken.found.batches.push(batches)
     taken.found.bytes += batches.length
+    taken.found.records += records
+    taken.batchBytes = batches.length
     taken.needsRecord = false
     taken.emptied = undefined
-    this.#sent.add(records)
   }
 
   /**
@@ -172,10 +182,9 @@ export class ResponseFiller {
       if (frames.length > 1) {
         return this.takeAll(served, frames, taken)
       }
-      if (!needsRecord) {
-        found.isFull = true
-        return false
-      }
+    }
+    if (!admits(taken, batch)) {
+      return false
     }
     this.add(batch, pack.end - Math.max(pack.height, from), taken)
 
@@ -190,7 +199,9 @@ export class ResponseFiller {
       taken.emptied = { ...erasedEnd, timeMs: Math.floor(frame.timestamp / 1000) }
       return true
     }
-    if (!needsRecord && found.bytes > 0 && found.bytes + frame.length > bytesMax) {
+    // Only converting a frame shows how small it gets with a codec. For a large frame, that would cost too much.
+    const mayShrink = frame.length <= FRAME_BYTES_MAX && isCompressing(codecFor(frame, taken.session))
+    if (!needsRecord && !mayShrink && found.bytes > 0 && found.bytes + frame.length > bytesMax) {
       if (!taken.isHistory) {
         this.#convertAhead(served, frame, taken)
       }
@@ -198,8 +209,7 @@ export class ResponseFiller {
       return false
     }
     const batch = this.#converted(served, frame, taken)
-    if (!needsRecord && found.bytes + batch.length > bytesMax) {
-      found.isFull = true
+    if (!admits(taken, batch)) {
       return false
     }
     this.add(batch, frame.end - Math.max(frame.height, from), taken)
@@ -252,9 +262,29 @@ function codecFor ({ codec = Codec.none }: Pack | Frame, { version }: Session): 
   return codec === Codec.zstd && version < ZSTD_VERSION ? Codec.none : codec
 }
 
+/** Returns true for the codecs with which the node compresses batches. */
+function isCompressing (codec: Codec): boolean {
+  return codec === Codec.zstd || codec === Codec.lz4
+}
+
+/** Returns true if a batch may be added to a partition's part of the response. Otherwise, marks that part as full. */
+export function admits ({ found, bytesMax, needsRecord }: Taken, batch: Uint8Array): boolean {
+  if (found.bytes + batch.length <= bytesMax) {
+    return true
+  }
+  if (found.records === 0) {
+    found.oversizedBytes = batch.length
+  }
+  if (!needsRecord) {
+    found.isFull = true
+  }
+
+  return needsRecord
+}
+
 /** Returns a partition's result without records. */
 export function nothing ({ error, start, end, isFull = false }: Partial<Found> & Pick<Found, 'end'>): Found {
-  return { error, start, end, batches: [], bytes: 0, isFull }
+  return { error, start, end, batches: [], bytes: 0, records: 0, isFull, oversizedBytes: 0 }
 }
 
 /**
@@ -278,5 +308,7 @@ export function newTaken (
   { bytesMax, partitionBytesMax, isFirst, session }: Limits,
   isHistory: boolean
 ): Taken {
-  return { found: nothing(range), from, bytesMax, partitionBytesMax, session, isHistory, needsRecord: isFirst }
+  const found = nothing(range)
+
+  return { found, from, bytesMax, partitionBytesMax, session, isHistory, needsRecord: isFirst, batchBytes: 0 }
 }

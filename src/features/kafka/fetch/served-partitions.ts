@@ -97,16 +97,14 @@ export class ServedPartitions {
 
   /**
    * Yields frames from this node's disk or from the archive. Frames that are in neither place are read from other
-   * nodes.
+   * nodes. Nothing counts against the client's quota here.
    */
   parts (
     stream: StreamId,
-    range: Pick<LocalFramesOptions, 'from' | 'until' | 'asStored' | 'archiveWaitMs'>,
+    range: Pick<LocalFramesOptions, 'from' | 'until' | 'asStored' | 'archiveWaitMs' | 'roomBytes'>,
     { peer, signal }: Session
   ): AsyncIterable<FramesPart> {
-    const reader = { peer, rates: this.#runtime.access.rates }
-
-    return localFrames(this.#runtime, stream, { ...range, reader, isFinal: isOfArchive, signal })
+    return localFrames(this.#runtime, stream, { ...range, reader: peer, isFinal: isOfArchive, signal })
   }
 }
 

@@ -42,6 +42,9 @@ describe('nodes by etcd', function () {
       peer,
       '--initial-cluster',
       `default=${peer}`,
+      // With the usual cost, checking a password can take longer on a busy machine than a request may.
+      '--bcrypt-cost',
+      '4',
       '--heartbeat-interval',
       '10',
       '--election-timeout',
@@ -164,7 +167,9 @@ describe('nodes by etcd', function () {
     await tell('auth/role/add', { name: 'root' })
     await tell('auth/user/grant', { user: 'root', role: 'root' })
     await tell('auth/enable', {})
-    expect(await look(source)).to.deep.equal([addressOf(1)])
+    await look(source) // It is refused at first, and signs in.
+    // The node's lease of one second may have expired while etcd checked the password.
+    await finds(source, addressOf(1))
     await killEtcd()
     await startEtcd()
     await finds(source, addressOf(1))

@@ -7,6 +7,7 @@ import { accessAt } from '../../src/cli/proofs/access-before.js'
 import { revoke } from '../../src/cli/commands/revoke.js'
 import { eventually, refusalOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { statusOfAll } from '../cluster/statuses.js'
 import type { Output, Terminal } from '../../src/cli/output/terminal.js'
 import type { Client, From, Stream } from '../../src/api/surface.js'
 
@@ -63,7 +64,7 @@ describe('a cluster with permissions', () => {
     )
     expect((await stranger.listStreams()).map(({ name }) => name)).to.deep.equal(['orders'])
     expect(await failureOf(stranger.openStream('secret'))).to.be.instanceOf(StreamNotFoundError)
-    const told = (await stranger.status()).flatMap(({ status }) => status?.shards ?? []).map(({ name }) => name)
+    const told = (await statusOfAll(stranger)).flatMap(({ shards }) => shards).map(({ name }) => name)
     expect(new Set(told)).to.deep.equal(new Set(['orders']))
   })
 

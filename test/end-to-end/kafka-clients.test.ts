@@ -8,6 +8,7 @@ import { freePorts } from '../../src/node/start/free-ports.js'
 import { orIfMissing } from '../../src/storage/disk/disk.js'
 import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { statusOfAll } from '../cluster/statuses.js'
 import { patienceMs } from '../patience.js'
 import { lacks, needs } from '../needs.js'
 import type { Socket } from 'node:net'
@@ -79,12 +80,8 @@ describe('Kafka clients', function () {
   })
 
   it('are served by each node, as its status reports', async () => {
-    const operator = await cluster.operator()
-    const reports = await eventually('all nodes answer', async () => {
-      const reports = await operator.status()
-      return reports.every(({ status }) => status != null) && reports
-    })
-    expect(reports.map(({ status }) => status?.servesKafka)).to.deep.equal([true, true, true])
+    const statuses = await statusOfAll(await cluster.operator())
+    expect(statuses.map(({ servesKafka }) => servesKafka)).to.deep.equal([true, true, true])
   })
 
   for (const codec of ['none', 'gzip', 'snappy', 'lz4', 'zstd']) {
@@ -330,13 +327,13 @@ describe('Kafka clients', function () {
   /** Stops the node that is master of a stream, and returns its index. */
   async function stopMasterOf (name: string): Promise<number> {
     const client = await cluster.connect()
-    for (const { peerId, status } of await client.status()) {
-      if (status?.shards.some(shard => [name, `${name}/0`].includes(shard.name) && shard.role === 'master') === true) {
-        await cluster.stopNode(cluster.indexOf(peerId))
-        return cluster.indexOf(peerId)
-      }
-    }
-    throw new Error(`${name} has no master`)
+    const master = await eventually(`a node reports that it is master of ${name}`, async () =>
+      (await client.status()).find(({ status }) =>
+        status?.shards.some(shard => [name, `${name}/0`].includes(shard.name) && shard.role === 'master')
+      ))
+    await cluster.stopNode(cluster.indexOf(master.peerId))
+
+    return cluster.indexOf(master.peerId)
   }
 
   it('write once and in order while the master changes (where confluent-kafka for Python is installed)', async function () {

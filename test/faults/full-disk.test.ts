@@ -10,6 +10,7 @@ import { DiskStorage } from '../../src/storage/disk-storage.js'
 import { patienceMs } from '../patience.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { statusOfAll } from '../cluster/statuses.js'
 import { lineOf, numberOf, writeLines } from '../cluster/lines.js'
 import type { Stream } from '../../src/api/surface.js'
 
@@ -151,8 +152,8 @@ describe('disks of different small sizes', () => {
     files.forEach((count, index) => {
       expect(count).to.be.at.least(segments[index]! - 1)
     })
-    expect((await (await cluster.operator()).status()).map(({ status }) => status!.roomBytes < SEGMENT_BYTES)).to.deep
-      .equal([true, true, true])
+    const statuses = await statusOfAll(await cluster.operator())
+    expect(statuses.map(({ roomBytes }) => roomBytes < SEGMENT_BYTES)).to.deep.equal([true, true, true])
     await expectAll(false)
   })
 

@@ -42,7 +42,10 @@ describe('a cluster that grows and shrinks', () => {
   }
 
   async function statusOf (index: number): Promise<NodeStatus> {
-    return (await operator.status()).find(({ peerId }) => peerId === nodes[index]!.peerId)!.status!
+    return await eventually(
+      `node ${index + 1} reports its status`,
+      async () => (await operator.status()).find(({ peerId }) => peerId === nodes[index]!.peerId)?.status
+    )
   }
 
   /** how many nodes have an open shard of the stream's newest segment */

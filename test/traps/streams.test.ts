@@ -2,6 +2,7 @@
  * How streams of the locked libp2p behave where one might expect something else. If one of these fails after an update,
  * what works around it can go.
  */
+import { setTimeout as delay } from 'node:timers/promises'
 import { nextEvent, isPending, openPair, rejection, startNode, until } from './nodes.js'
 import { byteStream, lpStream, streamPair } from '@libp2p/utils'
 import { expect } from 'chai'
@@ -202,10 +203,7 @@ describe('traps: streams over yamux', () => {
     })
     outbound.inactivityTimeout = 1
 
-    const enough = performance.now() + 100
-    while (performance.now() < enough) {
-      await local.services.ping.ping(remote.getMultiaddrs())
-    }
+    await delay(100) // A timer for the inactivity would be due before this one.
     expect([outbound.status, inbound.status]).to.deep.equal(['open', 'open'])
     outbound.abort(new Error('done'))
     await nextEvent(inbound, 'close')

@@ -81,7 +81,9 @@ describe('append/1', () => {
   })
 
   async function serve (service: AppendService): Promise<{ node: TestNode, client: TestNode, session: AppendSession }> {
-    const [node, client] = [await world.node(), await world.node()]
+    // On a busy machine, preparing thousands of appends can take longer than a node usually waits for the first one.
+    const node = await world.node({ firstMessageTimeoutMs: 600_000 })
+    const client = await world.node()
     await serveAppend(node.gate, service)
 
     return { node, client, session: await dialAppend(client.network, node.where, giveUpSignal()) }

@@ -327,10 +327,13 @@ describe('Kafka clients', function () {
   /** Stops the node that is master of a stream, and returns its index. */
   async function stopMasterOf (name: string): Promise<number> {
     const client = await cluster.connect()
-    const master = await eventually(`a node reports that it is master of ${name}`, async () =>
-      (await client.status()).find(({ status }) =>
-        status?.shards.some(shard => [name, `${name}/0`].includes(shard.name) && shard.role === 'master')
-      ))
+    const master = await eventually(
+      `a node reports that it is master of ${name}`,
+      async () =>
+        (await client.status()).find(({ status }) =>
+          status?.shards.some(shard => [name, `${name}/0`].includes(shard.name) && shard.role === 'master')
+        )
+    )
     await cluster.stopNode(cluster.indexOf(master.peerId))
 
     return cluster.indexOf(master.peerId)

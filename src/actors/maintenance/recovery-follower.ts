@@ -116,7 +116,11 @@ export class RecoveryFollower extends KeyedJob<StreamId> {
     if (lost.length > 0 || isOther(kept?.certificate) || isOther(certificate)) {
       // nothing is given up for a seal that an operator has merely listed
       await verifySeal(await sealHistory.segment(stream, number, this.signal), seal, verify)
-      for (const id of [...lost.map(listed => listed.segment), ...isOther(certificate) ? [segment] : []]) {
+      const retired = lost.map(listed => listed.segment)
+      if (isOther(certificate)) {
+        retired.push(segment)
+      }
+      for (const id of retired) {
         await shards.retireLost(id, recovery)
       }
       await segments.forgetLost(stream, number, resumeAt)

@@ -33,8 +33,9 @@ export class Quarantine {
     const { path, bytes, writtenBytes, packFile, packedBytes } = files
     // an incomplete one has nothing that the data file lacks
     await removeFiles(this.disk, files, packFile == null ? [] : ['packing'])
+    const extensions = packFile === 'packed' ? ['data', 'index', packFile] : ['data', 'index']
     try {
-      for (const extension of ['data', 'index', ...packFile === 'packed' ? [packFile] : []]) {
+      for (const extension of extensions) {
         await this.move(`${path}.${extension}`)
       }
     } catch (err) {

@@ -405,8 +405,8 @@ export class DeadLetters {
   async *#takeWithBlocks (left: DeadLetter[], signal: AbortSignal): AsyncGenerator<LetterWithBlock, void, undefined> {
     for await (const batch of this.#options.source.decided(left[0]!.height, left.at(-1)!.height + 1, signal)) {
       for (const block of batch.blocks()) {
-        while (left.length > 0 && left[0]!.height <= block.height) {
-          const letter = left.shift()!
+        for (let letter = left[0]; letter != null && letter.height <= block.height; letter = left[0]) {
+          left.shift()
           yield letter.height === block.height && !block.isErased ? { letter, block } : { letter }
         }
       }

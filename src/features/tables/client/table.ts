@@ -145,7 +145,7 @@ export class Table {
     })
     const keys = new Map(found.flat())
 
-    return [...keys.keys()].sort().map(name => keys.get(name)!)
+    return [...keys].sort(([a], [b]) => a < b ? -1 : 1).map(([, key]) => key)
   }
 
   /**

@@ -80,7 +80,10 @@ interface Filling {
   available: number
   /** the sum of the partitions' `oversizedBytes` */
   oversizedBytes: number
-  /** when the first of the partitions whose records wait for a quota may be read, in ms; Infinity if there is none */
+  /**
+   * The time until a quota allows more records to be read, in ms. If quotas hold back several partitions, it is the
+   * shortest of their waits. It is Infinity if no quota holds back any records.
+   */
   quotaMs: number
 }
 

@@ -1,33 +1,26 @@
 /**
- * Decides whether a peer may do something. The answer comes from the catalog's rules as far as this node has followed
- * them, and is computed again when they change. Nodes of the cluster may read and describe everything, and write its
- * catalog and the streams of groups. Other peers' permissions on a group's stream are those on the stream that the
- * group reads, except for anything that would change its content.
+ * Decides whether a peer may do something. The answer comes from the catalog's ACLs and grants as far as this node has
+ * followed them, and is computed again when they change. A DENY wins over every ALLOW and every grant, except for nodes
+ * and operators.
  */
-import { CREDENTIAL_MS_MAX, governingName, isStreamName, kindOf } from '../chain/index.js'
+import { CREDENTIAL_MS_MAX, isStreamName, kindOf } from '../chain/index.js'
 import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
-import { NEEDED } from './rights.js'
+import { aclNeedOf, nativeRightsOf } from './acl-needs.js'
+import { RESOURCE_TYPES } from './acls.js'
+import { GrantJudge, objectOf, ownNameOf } from './grant-judge.js'
 import { Rates } from './quotas.js'
-import {
-  ALL,
-  covers,
-  INCLUDED_IN,
-  isPattern,
-  NO_RIGHT,
-  rulesFor,
-  findGrant,
-  isOperator,
-  grantedNameOf,
-  wholeOf
-} from './rules.js'
-import { isUserId, USERS } from './users.js'
+import { refusalOf } from './refusal.js'
+import { ALL, isPattern, rulesFor, findGrant, isOperator, grantedNameOf } from './rules.js'
+import { isUserId } from './users.js'
 import type { CatenaryError, StreamRemovedError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { Credential, Height, PassedOn, StreamId, Timestamp } from '../chain/index.js'
-import type { Right } from './rights.js'
-import type { GrantedRight, Rules } from './rules.js'
+import type { AclOperation } from '../chain/pb/catalog.pb.js'
+import type { ConnectedPeer, StoredAcl } from './acl-set.js'
+import type { Asked, Caller, Right } from './rights.js'
+import type { Rules } from './rules.js'
 import type { Events } from '../base/events.js'
 
 /** most answers that are cached until the rules change */
@@ -39,36 +32,6 @@ const WALL_EVERY_MS = 60_000
 export const CREDENTIALS_MAX = 65_536
 /** how often to remove expired credentials, in ms */
 const LOOK_EVERY_MS = 500
-
-/** the rights that every node of the cluster has on every stream */
-const OF_NODES: readonly Right[] = [
-  'describe',
-  'observe',
-  'find',
-  'read',
-  'consume',
-  'audit',
-  'maintain',
-  'command',
-  'replicate'
-]
-
-/** the rights to receive or change blocks: the cluster's initial permissions alone don't grant them */
-const OF_SHARDS: readonly Right[] = [
-  'append',
-  'read',
-  'consume',
-  'audit',
-  'erase',
-  'lock',
-  'alter',
-  'manage',
-  'trim',
-  'maintain'
-]
-
-/** the rights that clients can have on a companion, which only nodes change */
-const OF_COMPANIONS: readonly Right[] = ['find', 'read', 'audit', 'restore']
 
 /** the rights that no longer apply to a removed stream */
 const OF_WHAT_IS_THERE: readonly Right[] = [
@@ -108,36 +71,23 @@ export interface AccessOptions {
     /** Resolves once the rules are up to date with the whole cluster; rejects if that can't be determined. */
     recheck(): Promise<void>
   }
+  readonly gate: {
+    /** Returns the addresses from which a native client has calls in progress. */
+    hostsOf(peer: string): readonly string[]
+  }
   /** the events after which the rules may be different */
   readonly events: Events<{ 'catalog:changed': unknown, 'catalog:read': unknown }>
   readonly clock: Pick<Clock, 'nowMicros' | 'nowMs' | 'after'>
 }
 
-interface Subjects {
-  readonly isAll: boolean
-  /** peer ids */
-  readonly named: ReadonlySet<string>
-}
-
-/** The object of a request: a stream, a stream to create, or, without either, the cluster. */
-export interface Asked {
-  readonly stream?: StreamId
-  readonly name?: string
-  /** description for the error */
-  readonly what?: string
-}
-
 export class Access {
   readonly #options: AccessOptions
   #changing = new AbortController()
-  /** answers by right, stream and peer, until the rules change */
+  /** answers by right, stream, peer and host, until the rules change */
   readonly #known = lruCache<string, boolean>(KNOWN_MAX)
   /** the peer whose quota is charged, by the same key */
   readonly #payers = lruCache<string, string>(KNOWN_MAX)
-  /** until the rules change: unauthenticated peers may ask as often as they like */
-  #subjects: Subjects | undefined
-  /** those among them that may append to a stream, or consume one */
-  #writers: Subjects | undefined
+  readonly #grants: GrantJudge
   #disarm: (() => void) | undefined
   /** credentials by holder, each with a number of its own */
   readonly #credentials = new Map<string, { readonly credential: Credential, readonly number: number }>()
@@ -150,6 +100,7 @@ export class Access {
 
   constructor (options: AccessOptions) {
     this.#options = options
+    this.#grants = new GrantJudge(options, () => this.isFollowed)
     this.rates = new Rates({
       rules: () => options.catalog.rules,
       clock: options.clock,
@@ -173,8 +124,7 @@ export class Access {
     const { clock, catalog } = this.#options
     this.#known.clear()
     this.#payers.clear()
-    this.#subjects = undefined
-    this.#writers = undefined
+    this.#grants.changed()
     this.rates.changed()
     this.#disarm?.()
     this.#disarm = undefined
@@ -229,7 +179,7 @@ export class Access {
       throw new NotAllowedError(peer, 'use', 'a credential for more than 30 days')
     }
     // by name: permissions of everyone need no credential
-    const isGranted = (): boolean => this.#hasAnyRight(issuer, true)
+    const isGranted = (): boolean => this.#grants.hasAnyGrant(issuer, true)
     if (!isGranted()) {
       await catalogStream.recheck().catch(() => {
         throw new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${issuer}`)
@@ -316,29 +266,36 @@ export class Access {
     this.#endLook?.()
   }
 
-  /** Returns true if the peer has the permission. */
-  may (peer: string, right: Right, given: Asked = {}): boolean {
-    // a description means the cluster; any peer that knows the cluster's id may look for its catalog, to join it
-    const asked = given.what == null || given.stream === this.#options.cluster ? given : {}
+  /**
+   * Returns true if the caller has the permission.
+   *
+   * @param caller - a Kafka client, or a peer id. The Kafka gateway must pass the client, because the services that it
+   *   calls afterwards only know a user's peer id, and then accept an ALLOW for any host
+   */
+  may (caller: Caller | string, right: Right, given: Asked = {}): boolean {
+    const client = this.#connected(caller)
+    const { peer, hosts } = client
+    const asked = this.#objectIn(given)
     if (asked.name != null && !isStreamName(asked.name)) {
-      return this.#judge(peer, right, asked) // not a valid stream name; names that unauthenticated peers make up aren't cached
+      return this.#decide(client, right, asked) // Names that unauthenticated peers make up aren't cached.
     }
-    const key = `${right} ${peer} ${this.#credentialOf(peer)?.number ?? ''} ${asked.stream ?? ''} ${asked.name ?? ''}`
+    const who = `${peer} ${this.#credentialOf(peer)?.number ?? ''} ${hosts?.join() ?? '-'}`
+    const key = `${right} ${who} ${asked.isOwn ?? ''} ${asked.stream ?? ''} ${asked.name ?? '\0'}`
     const known = this.#known.get(key)
     if (known != null) {
       return known
     }
 
-    const answer = this.#judge(peer, right, asked) && this.#whyGone(peer, right, asked) == null
+    const answer = this.#decide(client, right, asked) && this.#whyGone(peer, right, asked) == null
     this.#known.set(key, answer)
 
     return answer
   }
 
   /** @throws {NotAllowedError} naming the right and its object; `StreamRemovedError` */
-  demand (peer: string, right: Right, asked: Asked = {}): void {
-    if (!this.may(peer, right, asked)) {
-      throw this.#refusal(peer, right, asked)
+  demand (caller: Caller | string, right: Right, asked: Asked = {}): void {
+    if (!this.may(caller, right, asked)) {
+      throw this.refusal(caller, right, asked)
     }
   }
 
@@ -349,14 +306,55 @@ export class Access {
    * @throws {NotAllowedError} naming the right and its object; `StreamRemovedError`
    * @throws {BusyError} as long as this node can't determine it
    */
-  async check (peer: string, right: Right, asked: Asked = {}): Promise<void> {
-    if (!this.may(peer, right, asked)) {
-      const isCurrent = await this.#options.catalogStream.recheck().then(() => true, () => false)
-      if (!isCurrent && !this.may(peer, right, asked) && this.#refusal(peer, right, asked) instanceof NotAllowedError) {
-        throw new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${peer}`)
-      }
-      this.demand(peer, right, asked)
+  async check (caller: Caller | string, right: Right, asked: Asked = {}): Promise<void> {
+    if (this.may(caller, right, asked)) {
+      return
     }
+    const isCurrent = await this.#options.catalogStream.recheck().then(() => true, () => false)
+    if (!this.may(caller, right, asked)) {
+      const refusal = this.refusal(caller, right, asked)
+      throw !isCurrent && refusal instanceof NotAllowedError
+        ? new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${refusal.peer}`)
+        : refusal
+    }
+  }
+
+  /**
+   * Checks that no ACL denies a right to the author of a command. The catalog only checks the author's grants, because
+   * it doesn't know from which address a command has come.
+   *
+   * @param sender - the peer that has sent the command, whose addresses count
+   * @throws {NotAllowedError} naming the ACL
+   */
+  demandUndenied (author: string, sender: string, right: Right, asked: Asked): void {
+    const client = { peer: author, hosts: this.#connected(sender).hosts }
+    this.#throwIfDenied(author, right, asked, this.#findDenial(client, right, asked))
+  }
+
+  /**
+   * Checks that no DENY for one of a pattern's streams names a peer that wants to grant permissions on the pattern. The
+   * peer could otherwise escape the DENY with a second key.
+   *
+   * @throws {NotAllowedError} naming the ACL
+   */
+  demandMayPassOn (peer: string, asked: Asked): void {
+    const { rules } = this.#options.catalog
+    const denial = rules.acls.findOwnDenial(peer, RESOURCE_TYPES.topic, objectOf(rules, asked).pattern)
+    this.#throwIfDenied(peer, 'changeAccess', asked, this.#isAboveDenials(peer) ? undefined : denial)
+  }
+
+  /** Returns the error for a caller that lacks a permission. */
+  refusal (caller: Caller | string, right: Right, given: Asked = {}): CatenaryError {
+    const client = this.#connected(caller)
+    const asked = this.#objectIn(given)
+    // only peers that could use the stream learn its name; for a purged stream none can
+    const gone = this.#whyGone(client.peer, right, given)
+    if (gone != null && (gone.until === 0 || this.#decide(client, right, given))) {
+      return gone
+    }
+    const denial = this.#findDenial(client, right, asked)
+
+    return refusalOf({ caller, right, what: this.#inWords(given), name: given.name, denial })
   }
 
   /**
@@ -374,141 +372,123 @@ export class Access {
     return left == null ? Infinity : left + 1
   }
 
+  /** Decides every request. */
+  #decide (client: ConnectedPeer, right: Right, asked: Asked): boolean {
+    const { acls } = this.#options.catalog.rules
+    const { peer, hosts } = client
+    const { allowedBy = [], deniedBy = [] } = aclNeedOf(this.#rightForAcls(right, asked))
+    const isDenied = (operation: AclOperation): boolean => this.#denialOf(client, operation, asked) != null
+    if (deniedBy.some(isDenied)) {
+      return false
+    }
+    const undenied = allowedBy.filter(operation => !isDenied(operation))
+    if (undenied.some(operation => this.#isAllowed(client, operation, asked))) {
+      return true
+    }
+    if (undenied.length < allowedBy.length) {
+      return false
+    }
+    if (right === 'describe' && acls.allowsAnything(peer)) {
+      return true
+    }
+    // A credential lends nothing that is denied to its issuer.
+    const shown = this.#credentialOf(peer)?.credential
+    const isLent = shown != null && this.#findDenial({ peer: shown.issuer, hosts }, right, asked) == null
+    const grantee = { peer, credential: isLent ? shown : undefined }
+
+    return nativeRightsOf(right).some(native => this.#grants.gives(grantee, native, asked))
+  }
+
+  /** Returns true if an ALLOW gives an operation. The ACLs of topics give nothing on internal streams. */
+  #isAllowed (client: ConnectedPeer, operation: AclOperation, asked: Asked): boolean {
+    const { rules } = this.#options.catalog
+    const isTopic = operation.resourceType === RESOURCE_TYPES.topic
+    if (!isUserId(client.peer) || (isTopic && kindOf(ownNameOf(rules, asked) ?? '').name !== 'user')) {
+      return false
+    }
+
+    return rules.acls.isAllowed(client, operation, this.#resourceName(operation, asked))
+  }
+
+  /** Returns a DENY that cancels the grants of a right. */
+  #findDenial (client: ConnectedPeer, right: Right, asked: Asked): StoredAcl | undefined {
+    const { allowedBy = [], deniedBy = [] } = aclNeedOf(this.#rightForAcls(right, asked))
+
+    return [...deniedBy, ...allowedBy].map(operation => this.#denialOf(client, operation, asked)).find(Boolean)
+  }
+
+  /** Returns a DENY of an operation. The ACLs of topics don't apply to the catalog and to coordinators. */
+  #denialOf (client: ConnectedPeer, operation: AclOperation, asked: Asked): StoredAcl | undefined {
+    const { rules } = this.#options.catalog
+    if (rules.acls.denials.size === 0) {
+      return undefined
+    }
+    const isTopic = operation.resourceType === RESOURCE_TYPES.topic
+    if (isTopic && ['catalog', 'coordinator'].includes(kindOf(ownNameOf(rules, asked) ?? '').name)) {
+      return undefined
+    }
+    const denial = rules.acls.findDenial(client, operation, this.#resourceName(operation, asked) ?? ALL)
+
+    return denial == null || this.#isAboveDenials(client.peer) ? undefined : denial
+  }
+
+  #isAboveDenials (peer: string): boolean {
+    const { members, catalog, clock } = this.#options
+
+    return members.has(peer) || isOperator(catalog.rules, peer, clock.nowMicros())
+  }
+
+  /** Returns the right whose ACLs apply. Reading the catalog is a way to observe the cluster. */
+  #rightForAcls (right: Right, { stream }: Asked): Right {
+    return right === 'read' && stream === this.#options.cluster ? 'observe' : right
+  }
+
+  /** Returns the name that the pattern of an ACL has to cover; undefined if the request names nothing. */
+  #resourceName ({ resourceType }: AclOperation, asked: Asked): string | undefined {
+    if (resourceType === RESOURCE_TYPES.cluster) {
+      return ALL
+    }
+    const isStream = resourceType === RESOURCE_TYPES.topic && (asked.stream ?? asked.name) != null
+
+    return isStream ? objectOf(this.#options.catalog.rules, asked).pattern : asked.name
+  }
+
+  /** Returns a caller's addresses, as far as any ACL depends on them. */
+  #connected (caller: Caller | string): ConnectedPeer {
+    const { catalog, gate } = this.#options
+    const peer = typeof caller === 'string' ? caller : caller.peer
+    if (!catalog.rules.acls.hasHosts) {
+      return { peer, hosts: undefined }
+    }
+    if (typeof caller !== 'string') {
+      return { peer, hosts: [caller.host] }
+    }
+
+    return { peer, hosts: isUserId(peer) ? undefined : gate.hostsOf(peer) }
+  }
+
+  /** A description means the cluster. But any peer that knows the cluster's id may look for its catalog, to join it. */
+  #objectIn (asked: Asked): Asked {
+    return asked.what == null || asked.stream === this.#options.cluster ? asked : {}
+  }
+
+  #inWords ({ what, name, stream }: Asked): string {
+    return what ?? name ?? stream ?? `cluster ${this.#options.cluster}`
+  }
+
+  #throwIfDenied (caller: string, right: Right, asked: Asked, denial: StoredAcl | undefined): void {
+    if (denial != null) {
+      throw refusalOf({ caller, right, what: this.#inWords(asked), name: asked.name, denial })
+    }
+  }
+
   /** Nodes can find one another's parts of a removed stream until it is purged. */
   #whyGone (peer: string, right: Right, { stream }: Asked): StreamRemovedError | undefined {
     const { members, catalog } = this.#options
+    const [native] = nativeRightsOf(right)
 
-    return stream == null || !OF_WHAT_IS_THERE.includes(right) || (right === 'find' && members.has(peer))
+    return stream == null || !OF_WHAT_IS_THERE.includes(native) || (native === 'find' && members.has(peer))
       ? undefined
       : catalog.whyGone(stream)
   }
-
-  #refusal (peer: string, right: Right, asked: Asked): CatenaryError {
-    const { stream, name, what } = asked
-    const { words, granted } = NEEDED[right]
-    // only peers that could use the stream learn its name; for a purged stream none can
-    const gone = this.#whyGone(peer, right, asked)
-
-    return gone != null && (gone.until === 0 || this.#judge(peer, right, asked))
-      ? gone
-      : new NotAllowedError(peer, words, what ?? name ?? stream ?? `cluster ${this.#options.cluster}`, granted[0])
-  }
-
-  /** Returns true if the peer has any permission at all. */
-  #hasAnyRight (peer: string, byName = false): boolean {
-    const { catalog, clock } = this.#options
-    this.#subjects ??= subjectsOf(catalog.rules, clock.nowMicros())
-
-    return isAmong(this.#subjects.named, peer) || (!byName && this.#subjects.isAll)
-  }
-
-  /** Returns true if the peer may append to any stream, or consume one. */
-  #isWriter (peer: string): boolean {
-    const { members, catalog, clock } = this.#options
-    this.#writers ??= subjectsOf(catalog.rules, clock.nowMicros(), NEEDED.transact.granted)
-    const { isAll, named } = this.#writers
-    const shown = this.#credentialOf(peer)?.credential
-
-    return isAll || isAmong(named, peer) || members.has(peer) ||
-      (shown != null && named.has(shown.issuer) && shown.rights.some(one => NEEDED.transact.granted.includes(one)))
-  }
-
-  /** The grants of a stream's own admins apply to that stream, and not to a group or an id with the same name. */
-  #mayUseName (peer: string, right: GrantedRight, name: string): boolean {
-    const { catalog: { rules }, clock } = this.#options
-    const shown = this.#credentialOf(peer)?.credential
-
-    return [peer, ...shown != null && isPassedOn(shown, right, name) ? [shown.issuer] : []].some(user =>
-      [...rulesFor(rules, user, right, name, { at: clock.nowMicros(), isBeyondTopics: true })].some(({ byList }) =>
-        byList == null
-      )
-    )
-  }
-
-  #judge (peer: string, right: Right, { stream, name }: Asked): boolean {
-    const { members, cluster, catalog: { rules }, clock } = this.#options
-    const { granted, byName } = NEEDED[right]
-    const at = clock.nowMicros()
-    if (right === 'command' || (right === 'find' && stream === cluster)) {
-      // commands are judged by their content: a node that joins with a ticket has no permissions yet
-      return true
-    }
-    // their objects are names of Kafka's groups and transactional ids, and not streams
-    if (right === 'join' || right === 'monitor' || right === 'transact') {
-      return name == null ? this.#isWriter(peer) : this.isFollowed &&
-        (this.#mayUseName(peer, right, name) || (right === 'monitor' && this.may(peer, 'observe')))
-    }
-    const own = name ?? (stream == null ? '' : rules.lists.get(stream)?.name ?? '')
-    const { holds, writtenBy, permissions } = kindOf(own)
-    if (
-      members.has(peer) &&
-      (OF_NODES.includes(right) || (right === 'append' && stream === cluster) ||
-        (writtenBy === 'nodes' && ['append', 'create'].includes(right)))
-    ) {
-      return true
-    }
-    if (
-      right === 'replicate' || (holds === 'survivors' && !OF_COMPANIONS.includes(right)) ||
-      (OF_SHARDS.includes(right) && !this.isFollowed)
-    ) {
-      return false
-    }
-    if (permissions === 'operators') {
-      // every client has to find its coordinator, whose stream contains records of all others
-      return right === 'find' ? this.#judge(peer, 'describe', {}) : right !== 'append' && isOperator(rules, peer, at)
-    }
-    if (writtenBy === 'nodes' && (right === 'append' || right === 'create' || right === 'trim')) {
-      return right !== 'trim' && isOperator(rules, peer, at) // to restore groups from a backup
-    }
-
-    const now = rules
-    const shown = this.#credentialOf(peer)?.credential
-    const isBeyondTopics = stream === cluster || (stream == null && name == null)
-    const may = (one: GrantedRight, pattern: string, of?: StreamId): boolean =>
-      findGrant(now, peer, one, { pattern, stream: of }, { at, byName, isBeyondTopics }) != null ||
-      (shown != null && isPassedOn(shown, one, pattern) &&
-        findGrant(now, shown.issuer, one, { pattern, stream: of }, { at }) != null)
-    if (stream === cluster) {
-      // grants on streams don't apply to the catalog
-      return right !== 'append' &&
-        (may('operate', ALL) ||
-          (granted.includes('read') && (may('observe', ALL) || now.lists.get(cluster)!.readers.includes(ALL))))
-    }
-    if (stream == null && name == null) {
-      return right === 'maintain' || right === 'observe'
-        ? may(granted[0]!, ALL)
-        : this.#hasAnyRight(peer) || (shown != null && this.#hasAnyRight(shown.issuer))
-    }
-    // an unknown stream requires the permission on all streams
-    const pattern = governingName(name ?? now.lists.get(stream!)?.name ?? ALL)
-    // the streams of groups and companions have no lists of their own: the permissions on their source apply
-    const of = permissions === 'parent'
-      ? [...now.lists].find(([, { name, isGone }]) => name === pattern && isGone == null)?.[0]
-      : stream
-    const whole = wholeOf(now, { pattern, stream: of })
-
-    return granted.some(one => may(one, whole.pattern, whole.stream))
-  }
-}
-
-function isAmong (named: Subjects['named'], peer: string): boolean {
-  return named.has(peer) || (isUserId(peer) && named.has(USERS))
-}
-
-function isPassedOn ({ rights, pattern }: Credential, right: GrantedRight, of: string): boolean {
-  return INCLUDED_IN[right].some(one => (rights as readonly string[]).includes(one)) && covers(pattern, of)
-}
-
-/** Returns the peers that have any permission, or one of some, by name, and whether everyone has one. */
-function subjectsOf ({ rules, groups, lists }: Rules, at: Timestamp, only?: readonly GrantedRight[]): Subjects {
-  const counted = [...rules.values()].filter(({ right }) =>
-    only?.some(one => INCLUDED_IN[one].includes(right)) ?? right !== NO_RIGHT
-  )
-  const subjects = new Set([
-    ...counted.flatMap(({ subject, until }) => until == null || at < until ? [subject] : []),
-    ...[...lists.values()].flatMap(({ writers, readers, admins }) => [...writers, ...only ? [] : readers, ...admins])
-  ])
-  const isAll = subjects.delete(ALL)
-
-  return { isAll, named: new Set([...subjects].flatMap(subject => groups.get(subject) ?? [subject])) }
 }

@@ -1,70 +1,87 @@
-/**
- * Converts Kafka's ACLs to Catenary's permission rules. An ACL becomes one rule for each right that it gives. An ACL
- * that gives no right becomes a rule without a right, so that it can still be listed.
- */
+/** Kafka's ACLs: their resources and operations, which ones are valid, and how they are described. */
+import { parseAddressRange } from '../base/address-range.js'
 import { STREAM_NAME_BYTES_MAX } from '../chain/index.js'
-import { ALL, covers, NO_RIGHT, RESOURCE_TYPES, rulesFor } from './rules.js'
-import { isUserName, resolveSubject, USER_PREFIX } from './users.js'
-import type { Timestamp } from '../chain/index.js'
-import type { Acl } from '../chain/pb/catalog.pb.js'
-import type { GrantedRight, Rule, Rules } from './rules.js'
+import { ALL } from './subject-index.js'
+import { isUserName } from './users.js'
+import type { Acl, AclOperation } from '../chain/pb/catalog.pb.js'
 
-/** Kafka's operations, in the order of their numbers */
-const OPERATIONS = [
-  ...'UNKNOWN ANY ALL READ WRITE CREATE DELETE ALTER DESCRIBE CLUSTER_ACTION DESCRIBE_CONFIGS'.split(' '),
-  ...'ALTER_CONFIGS IDEMPOTENT_WRITE CREATE_TOKENS DESCRIBE_TOKENS TWO_PHASE_COMMIT'.split(' ')
-]
-const ALL_OPERATIONS = OPERATIONS.indexOf('ALL')
+/**
+ * The cluster's level from which an ACL can be a DENY or name a host, and from which ACLs no longer count as rules.
+ */
+export const ACLS_LEVEL = 2
 
-const RIGHTS: Readonly<Record<number, Readonly<Record<string, GrantedRight>>>> = {
-  [RESOURCE_TYPES.topic]: {
-    READ: 'read',
-    WRITE: 'append',
-    CREATE: 'create',
-    DESCRIBE: 'observe',
-    DESCRIBE_CONFIGS: 'observe',
-    ALTER: 'manage',
-    ALTER_CONFIGS: 'manage',
-    DELETE: 'manage'
-  },
-  [RESOURCE_TYPES.group]: { READ: 'join', DELETE: 'join', DESCRIBE: 'monitor' },
-  [RESOURCE_TYPES.cluster]: { CREATE: 'create', ALTER: 'admin' },
-  [RESOURCE_TYPES.transactionalId]: { WRITE: 'transact' }
+/** Kafka's numbers for what an ACL is about */
+export const RESOURCE_TYPES = {
+  topic: 2,
+  group: 3,
+  cluster: 4,
+  transactionalId: 5,
+  delegationToken: 6,
+  user: 7
+} as const
+
+/** Kafka's numbers for the operations of ACLs */
+export const OPERATIONS = {
+  ALL: 2,
+  READ: 3,
+  WRITE: 4,
+  CREATE: 5,
+  DELETE: 6,
+  ALTER: 7,
+  DESCRIBE: 8,
+  CLUSTER_ACTION: 9,
+  DESCRIBE_CONFIGS: 10,
+  ALTER_CONFIGS: 11,
+  IDEMPOTENT_WRITE: 12,
+  CREATE_TOKENS: 13,
+  DESCRIBE_TOKENS: 14,
+  TWO_PHASE_COMMIT: 15
+} as const
+export type OperationName = keyof typeof OPERATIONS
+
+/** the operations whose ALLOW also allows another operation. A DENY only denies its own operation */
+const IMPLIED_BY: Readonly<Record<number, readonly number[]>> = {
+  [OPERATIONS.DESCRIBE]: [OPERATIONS.READ, OPERATIONS.WRITE, OPERATIONS.DELETE, OPERATIONS.ALTER],
+  [OPERATIONS.DESCRIBE_CONFIGS]: [OPERATIONS.ALTER_CONFIGS]
 }
 
-/** Returns the rules that make up an ACL. */
-export function rulesOfAcl ({ user, pattern, resourceType, operation }: Acl): Array<Omit<Rule, 'by' | 'height'>> {
-  const given = Object.entries(RIGHTS[resourceType] ?? {})
-    .flatMap(([name, right]) => operation === ALL_OPERATIONS || name === OPERATIONS[operation] ? [right] : [])
-  const subject = resolveSubject(USER_PREFIX + user)
+/** Returns true if an ACL allows or denies an operation, provided that its user, host and name match. */
+export function isAbout (acl: Acl, { resourceType, operation }: AclOperation): boolean {
+  if (acl.resourceType !== resourceType) {
+    return false
+  }
 
-  return [...new Set<Rule['right']>(given.length === 0 ? [NO_RIGHT] : given)]
-    .map(right => ({ ...subject, right, pattern, acl: { resourceType, operation } }))
-}
-
-/** Returns the ACL that a rule was made from; undefined if the rule comes from a Catenary grant. */
-export function aclOf ({ user = ALL, pattern, acl }: Rule): Acl | undefined {
-  return acl == null ? undefined : { user, pattern, ...acl }
+  return acl.operation === operation || acl.operation === OPERATIONS.ALL ||
+    (acl.isDenial !== true && IMPLIED_BY[operation]?.includes(acl.operation) === true)
 }
 
 /** Returns a text that is the same for equal ACLs, and only for those. */
-export function aclKey ({ user, pattern, resourceType, operation }: Acl): string {
-  return JSON.stringify([resourceType, pattern, user, operation])
+export function aclKey ({ user, pattern, resourceType, operation, isDenial = false, host = '' }: Acl): string {
+  return JSON.stringify([resourceType, pattern, user, operation, isDenial, host])
 }
 
-/** Describes the operation and the kind of resource, as in `READ on a topic`. */
-export function aclInWords ({ resourceType, operation }: NonNullable<Rule['acl']>): string {
-  const [type] = Object.entries(RESOURCE_TYPES).find(([, number]) => number === resourceType)!
+/**
+ * Describes an operation and its resource, as in `READ on the topic orders`. Without a name, the result only has the
+ * kind of resource, as in `READ on a topic`.
+ */
+export function operationInWords ({ resourceType, operation }: AclOperation, name?: string): string {
+  const verb = nameOf(OPERATIONS, operation)
+  const kind = nameOf(RESOURCE_TYPES, resourceType).replace(/[A-Z]/, letter => ` ${letter.toLowerCase()}`)
+  if (resourceType === RESOURCE_TYPES.cluster) {
+    return `${verb} on the cluster`
+  }
 
-  return `${OPERATIONS[operation]} on a ${type.replace(/[A-Z]/, letter => ` ${letter.toLowerCase()}`)}`
+  return name == null ? `${verb} on a ${kind}` : `${verb} on the ${kind} ${name}`
+}
+
+/** Returns the words that limit an ACL to its hosts, with a leading space; an empty text if it applies to all hosts. */
+export function hostInWords ({ host }: Acl): string {
+  return host == null ? '' : ` from ${host}`
 }
 
 /** Returns why an ACL is invalid; undefined if it is valid. */
-export function whyNotAcl ({ user, pattern, resourceType, operation }: Acl): string | undefined {
-  if (
-    !Object.values<number>(RESOURCE_TYPES).includes(resourceType) || operation < ALL_OPERATIONS ||
-    operation >= OPERATIONS.length
-  ) {
+export function whyNotAcl ({ user, pattern, resourceType, operation, host }: Acl): string | undefined {
+  if (nameOf(RESOURCE_TYPES, resourceType) === '' || nameOf(OPERATIONS, operation) === '') {
     return 'An ACL needs one known type of resource, and one known operation'
   }
   if (!isUserName(user)) {
@@ -72,6 +89,9 @@ export function whyNotAcl ({ user, pattern, resourceType, operation }: Acl): str
   }
   if (pattern === '' || pattern.length > STREAM_NAME_BYTES_MAX || pattern.slice(0, -1).includes(ALL)) {
     return `The name of a resource has 1 to ${STREAM_NAME_BYTES_MAX} characters, and no ${ALL} unless that is all of it`
+  }
+  if (host != null && parseAddressRange(host) == null) {
+    return `The host of an ACL is ${ALL}, an IP address, or a range such as 10.0.0.0/8`
   }
 
   return resourceType === RESOURCE_TYPES.cluster && pattern !== ALL ? 'There is only one cluster' : undefined
@@ -85,23 +105,7 @@ export function scopeOf ({ resourceType, pattern }: Acl): string {
   return resourceType === RESOURCE_TYPES.topic || pattern.endsWith(ALL) ? pattern : pattern + ALL
 }
 
-/**
- * The stream patterns for which a peer may change ACLs. The peer must be an admin of the matching streams through a
- * rule that names the peer and never expires. A stream's own list of admins doesn't count.
- */
-export class AdminScope {
-  readonly #patterns: readonly string[]
-
-  constructor (rules: Rules, peer: string, at: Timestamp) {
-    this.#patterns = [...rulesFor(rules, peer, 'admin', undefined, { at, byName: true })]
-      .flatMap(({ pattern, byList, until }) => byList == null && until == null ? [pattern] : [])
-  }
-
-  get isEmpty (): boolean {
-    return this.#patterns.length === 0
-  }
-
-  covers (pattern: string): boolean {
-    return this.#patterns.some(own => covers(own, pattern))
-  }
+/** Returns the name of a number in a table; an empty text if the table lacks the number. */
+function nameOf (table: Readonly<Record<string, number>>, number: number): string {
+  return Object.keys(table).find(name => table[name] === number) ?? ''
 }

@@ -1,9 +1,13 @@
 /** Lists the individual rules that apply to a peer, to explain its permissions. */
-import { aclInWords } from './acls.js'
-import { ALL, covers, isMeant } from './rules.js'
-import { resolveSubject, USER_PREFIX } from './users.js'
+import { hostInWords, operationInWords } from './acls.js'
+import { ALL, covers, isMeant, rulesOfAcl } from './rules.js'
+import { isUserId, resolveSubject, USER_PREFIX, USERS } from './users.js'
+import type { StoredAcl } from './acl-set.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { Rules } from './rules.js'
+
+/** the grants that give a Kafka client the same as an ACL for a single operation */
+const LIKE_AN_ACL: readonly string[] = ['read', 'append', 'create']
 
 export interface Entry {
   readonly subject: string
@@ -16,7 +20,7 @@ export interface Entry {
   readonly quota?: Quota
   /** the stream whose list contains it */
   readonly stream?: StreamId
-  /** the ACL that it is part of, in words */
+  /** set for an ACL: its operation, its kind of resource and its host, in words */
   readonly acl?: string
   /** the Kafka client for which a node has granted it */
   readonly requester?: string
@@ -34,7 +38,7 @@ export function entriesOf (
       )
   )
   const granted = [...rules.rules.values()].map((
-    { subject, user, right, pattern, until, by, height, quota, acl, requester }
+    { subject, user, right, pattern, until, by, height, quota }
   ): Entry => ({
     subject: user == null ? subject : USER_PREFIX + user,
     right,
@@ -42,13 +46,48 @@ export function entriesOf (
     by,
     height,
     ...(until == null ? {} : { until }),
-    ...(quota == null ? {} : { quota }),
-    ...(acl == null ? {} : { acl: aclInWords(acl) }),
-    ...(requester == null ? {} : { requester })
+    ...(quota == null ? {} : { quota })
   }))
 
-  return [...granted, ...lists].filter(entry =>
-    (peer == null || isMeant(rules, resolveSubject(entry.subject).subject, peer)) &&
-    (covers(pattern, entry.pattern) || covers(entry.pattern, pattern))
+  const meant = [...granted, ...lists].filter(({ subject }) =>
+    peer == null || isMeant(rules, resolveSubject(subject).subject, peer)
   )
+  const overlaps = (entry: Pick<Entry, 'pattern'>): boolean =>
+    covers(pattern, entry.pattern) || covers(entry.pattern, pattern)
+
+  return [...meant.filter(overlaps), ...aclsOf(rules, peer).filter(overlaps).map(entryOfAcl)]
+}
+
+/** Returns the ACLs that apply to a peer, or all ACLs. */
+function aclsOf ({ acls }: Rules, peer: string | undefined): StoredAcl[] {
+  if (peer == null) {
+    return acls.all()
+  }
+  const indexes = isUserId(peer) ? [acls.denials, acls.allows] : [acls.denials]
+
+  return indexes.flatMap(index => [...index.find(acls.subjectOfPeer(peer)), ...index.find(USERS)])
+}
+
+function entryOfAcl (acl: StoredAcl): Entry {
+  const { user, pattern, origin: { by, height, requester } } = acl
+
+  return {
+    subject: user === ALL ? USERS : USER_PREFIX + user,
+    right: rightOfAcl(acl),
+    pattern,
+    by,
+    height,
+    acl: operationInWords(acl) + hostInWords(acl),
+    ...(requester == null ? {} : { requester })
+  }
+}
+
+/** Returns `deny` for a DENY. For an ALLOW, returns the grant that corresponds to it, or `allow` if none does. */
+function rightOfAcl (acl: StoredAcl): string {
+  if (acl.isDenial === true) {
+    return 'deny'
+  }
+  const [{ right = '' } = {}, ...more] = rulesOfAcl(acl)
+
+  return more.length === 0 && LIKE_AN_ACL.includes(right) ? right : 'allow'
 }

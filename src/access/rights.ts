@@ -2,7 +2,10 @@
 import type { SegmentId, StreamId } from '../chain/index.js'
 import type { GrantedRight } from './rules.js'
 
-export type Right =
+export type Right = NativeRight | KafkaRight
+
+/** The rights that grants give. */
+export type NativeRight =
   /** read the status of a node, and list the streams that the peer may find */
   | 'describe'
   /** read the cluster's catalog, the history of nodes and their log lines */
@@ -21,6 +24,8 @@ export type Right =
   | 'monitor'
   /** change or delete a topic as a Kafka client, for which a node uses its own key */
   | 'manage'
+  /** change the ACLs or users that a pattern covers; without a pattern, do so for at least one */
+  | 'delegate'
   /** use the transactional id with this name; without one, use the coordinators of transactions */
   | 'transact'
   /** list a stream's erasures, and request the nodes' statements about them */
@@ -41,6 +46,65 @@ export type Right =
   | 'command'
   /** calls between nodes of the cluster */
   | 'replicate'
+
+/** The rights for which Kafka has finer operations than the grants. `acl-needs.ts` says what gives them. */
+export type KafkaRight =
+  /** learn that no topic has this name, or create the topic by using it */
+  | 'lookUp'
+  | 'readConfigs'
+  /** read a topic's configs in the response to its creation */
+  | 'readNewConfigs'
+  | 'configure'
+  /** add partitions to a topic */
+  | 'grow'
+  /** delete a topic */
+  | 'remove'
+  /** delete a topic's oldest records */
+  | 'removeRecords'
+  | 'reassign'
+  /** see a topic in the lists of a node's replicas, and of the moves in progress */
+  | 'locate'
+  /** see a topic in the list of the resources that have configs */
+  | 'listConfigured'
+  /** delete the Kafka group with this name, or its offsets */
+  | 'removeGroup'
+  /** see a Kafka group in the list of all groups, even without `monitor` */
+  | 'listGroup'
+  | 'readGroupConfigs'
+  /** describe the transactional id with this name, and find its coordinator */
+  | 'describeId'
+  /** get an id for an idempotent producer */
+  | 'getProducerId'
+  /** list a node's replicas, and the moves in progress */
+  | 'describeNodes'
+  | 'readNodeConfigs'
+  /** ask for elections and reassignments */
+  | 'balance'
+  /** list the ACLs that a pattern covers. With the pattern `*`, list the users too */
+  | 'listAccess'
+  | 'listQuotas'
+  /** change the ACLs that a pattern covers. With the pattern `*`, change passwords too */
+  | 'changeAccess'
+  | 'changeQuotas'
+
+/** A Kafka client, whose ACLs may depend on its address. */
+export interface Caller {
+  readonly peer: string
+  /** the address of its connection */
+  readonly host: string
+  /** its name in errors, such as `User:billing` @default its peer id */
+  readonly principal?: string
+}
+
+/** The object of a request: a stream, a stream to create, or, without either, the cluster. */
+export interface Asked {
+  readonly stream?: StreamId
+  readonly name?: string
+  /** description for the error */
+  readonly what?: string
+  /** true if the caller has created the stream, which has no admins. The right to create it then includes `manage` */
+  readonly isOwn?: boolean
+}
 
 /** A right and its object: a stream, a stream to create, a segment, or, if none is named, the cluster. */
 export interface Need {
@@ -68,7 +132,7 @@ export interface Use {
 
 /** What has to be granted for each right, as errors name it; `byName`: to the peer itself, not to everyone. */
 export const NEEDED: Record<
-  Right,
+  NativeRight,
   { readonly words: string, readonly granted: readonly GrantedRight[], readonly byName?: boolean }
 > = {
   describe: { words: 'describe', granted: ['read', 'append', 'create', 'observe', 'erase'] },
@@ -81,6 +145,7 @@ export const NEEDED: Record<
   join: { words: 'use the Kafka group', granted: ['join'] },
   monitor: { words: 'describe the Kafka group', granted: ['monitor'] },
   manage: { words: 'administer', granted: ['manage'] },
+  delegate: { words: 'change the users or ACLs of', granted: ['admin'], byName: true },
   transact: { words: 'use the transactions of', granted: ['append', 'consume', 'transact'] },
   audit: { words: 'list the erasures of', granted: ['read', 'erase'] },
   // irreversible operations

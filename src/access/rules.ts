@@ -11,9 +11,14 @@ import {
   targetOfPipelineStream,
   wholePipelineName
 } from '../chain/index.js'
+import { OPERATIONS, RESOURCE_TYPES } from './acls.js'
+import { ALL, covers, SubjectIndex } from './subject-index.js'
 import { isUserId, USERS } from './users.js'
+import type { AclSet, StoredAcl } from './acl-set.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { AclOperation, UserQuota } from '../chain/pb/catalog.pb.js'
+
+export { ALL, covers }
 
 /**
  * The rights that can be granted. `consume` includes `read`; `admin` of a stream includes `append`, `consume` and,
@@ -37,21 +42,10 @@ export const GRANTED_RIGHTS = [
 ] as const
 export type GrantedRight = typeof GRANTED_RIGHTS[number]
 
-/** everyone, as a subject; all streams, as a pattern */
-export const ALL = '*'
 /** the built-in key group of the cluster's current nodes */
 export const NODES = '@nodes'
-/** the right of an ACL that is only stored */
-export const NO_RIGHT = 'none'
-/** Kafka's numbers for what an ACL is about */
-export const RESOURCE_TYPES = {
-  topic: 2,
-  group: 3,
-  cluster: 4,
-  transactionalId: 5,
-  delegationToken: 6,
-  user: 7
-} as const
+/** the right of an ACL's rule if no grant resembles the ACL */
+const NO_RIGHT = 'none'
 
 export interface Rule {
   /** a peer id, a group of keys as `@name`, or `*` */
@@ -73,7 +67,7 @@ export interface Rule {
    * its name, and lifts no quota
    */
   readonly byList?: StreamId
-  /** set if the rule is part of an ACL */
+  /** set if the rule stands for an ACL: see {@link rulesOfAcl} */
   readonly acl?: AclOperation
   /** the Kafka client for which a node has granted it: a peer id, or `User:` and a name */
   readonly requester?: string
@@ -91,9 +85,42 @@ export interface StreamLists {
   readonly partitionOf?: StreamId
 }
 
+/** The rules of grants by {@link ruleKey}, with an index by subject and name. */
+export class Grants extends Map<string, Rule> {
+  readonly #index = new SubjectIndex<Rule>()
+
+  constructor (rules: Iterable<Rule>) {
+    super()
+    for (const rule of rules) {
+      this.set(ruleKey(rule), rule)
+    }
+  }
+
+  override set (key: string, rule: Rule): this {
+    this.delete(key)
+    this.#index.add(rule)
+
+    return super.set(key, rule)
+  }
+
+  override delete (key: string): boolean {
+    const rule = this.get(key)
+    if (rule != null) {
+      this.#index.delete(rule)
+    }
+
+    return super.delete(key)
+  }
+
+  /** Returns a subject's rules that cover a name or a pattern. Without a name, returns all its rules. */
+  find (subject: string, name?: string): Rule[] {
+    return this.#index.find(subject, name)
+  }
+}
+
 export interface Rules {
-  /** by {@link ruleKey} */
-  readonly rules: Map<string, Rule>
+  readonly rules: Grants
+  readonly acls: AclSet
   readonly groups: Map<string, readonly string[]>
   readonly lists: Map<StreamId, StreamLists>
   /** the peers of {@link NODES}: a view of the catalog's members, which isn't stored */
@@ -120,8 +147,8 @@ export interface WhyOptions {
   readonly at: Timestamp
   /** ignores rules that apply to everyone @default false */
   readonly byName?: boolean
-  /** ignores the ACLs of topics, which give nothing for the cluster, groups or transactional ids @default false */
-  readonly isBeyondTopics?: boolean
+  /** ignores the rules that stand for ACLs @default false */
+  readonly withoutAcls?: boolean
 }
 
 /** the rights that include each right */
@@ -154,6 +181,46 @@ const LISTS = {
   operate: []
 } as const
 
+/** for each type of resource, the grants that are most similar to the operations of ACLs */
+const SIMILAR_RIGHTS: Readonly<Record<number, Readonly<Record<number, GrantedRight>>>> = {
+  [RESOURCE_TYPES.topic]: {
+    [OPERATIONS.READ]: 'read',
+    [OPERATIONS.WRITE]: 'append',
+    [OPERATIONS.CREATE]: 'create',
+    [OPERATIONS.DESCRIBE]: 'observe',
+    [OPERATIONS.DESCRIBE_CONFIGS]: 'observe',
+    [OPERATIONS.ALTER]: 'manage',
+    [OPERATIONS.ALTER_CONFIGS]: 'manage',
+    [OPERATIONS.DELETE]: 'manage'
+  },
+  [RESOURCE_TYPES.group]: { [OPERATIONS.READ]: 'join', [OPERATIONS.DELETE]: 'join', [OPERATIONS.DESCRIBE]: 'monitor' },
+  [RESOURCE_TYPES.cluster]: { [OPERATIONS.CREATE]: 'create', [OPERATIONS.ALTER]: 'admin' },
+  [RESOURCE_TYPES.transactionalId]: { [OPERATIONS.WRITE]: 'transact' }
+}
+
+/**
+ * Returns the rules that stand for an ALLOW in the catalog's own checks, in quotas, and in the snapshots of level 1.
+ * They are coarser than the ACL, and ignore its host. So they never decide a request: `Access` does that, before a node
+ * writes a command for a user.
+ */
+export function rulesOfAcl (
+  { subject, user, pattern, resourceType, operation, origin: { by, height, requester } }: StoredAcl
+): Rule[] {
+  const similar = SIMILAR_RIGHTS[resourceType] ?? {}
+  const rights = operation === OPERATIONS.ALL ? Object.values(similar) : [similar[operation] ?? []].flat()
+
+  return [...new Set<Rule['right']>(rights.length === 0 ? [NO_RIGHT] : rights)].map(right => ({
+    subject,
+    ...user === ALL ? {} : { user },
+    right,
+    pattern,
+    by,
+    height,
+    acl: { resourceType, operation },
+    ...requester == null ? {} : { requester }
+  }))
+}
+
 /** Grants by a stream's own admins, and ACLs, are separate from others. */
 export function ruleKey (
   { subject, right, pattern, byList, acl }: Pick<Rule, 'subject' | 'right' | 'pattern' | 'byList' | 'acl'>
@@ -169,11 +236,6 @@ export function isPattern (text: string): boolean {
 
 export function isGroupName (text: string): boolean {
   return /^@[a-z0-9][a-z0-9._-]{0,62}$/.test(text)
-}
-
-/** Returns true if `wider` includes everything that `pattern` matches. */
-export function covers (wider: string, pattern: string): boolean {
-  return wider.endsWith(ALL) ? pattern.startsWith(wider.slice(0, -1)) : wider === pattern
 }
 
 /** Returns the object whose permissions apply: for a partition the whole stream, for a pair the whole pipeline. */
@@ -253,7 +315,7 @@ export function findGrant (
 
 /** Returns true if `peer` is an operator of the whole cluster. */
 export function isOperator (rules: Rules, peer: string, at: Timestamp): boolean {
-  return findGrant(rules, peer, 'operate', { pattern: ALL }, { at }) != null
+  return findGrant(rules, peer, 'operate', { pattern: ALL }, { at, withoutAcls: true }) != null
 }
 
 /** Iterates over all rules that give `peer` the right on a pattern, or on anything if that is undefined. */
@@ -262,17 +324,27 @@ export function* rulesFor (
   peer: string,
   right: GrantedRight,
   pattern: string | undefined,
-  { at, byName = false, isBeyondTopics = false }: WhyOptions
+  { at, byName = false, withoutAcls = false }: WhyOptions
 ): Iterable<Rule> {
-  for (const rule of rules.rules.values()) {
-    if (
-      INCLUDED_IN[right].includes(rule.right) && (pattern == null || covers(rule.pattern, pattern)) &&
-      isOn(rules, rule, at) && isMeant(rules, rule.subject, peer, byName) &&
-      !(isBeyondTopics && rule.acl?.resourceType === RESOURCE_TYPES.topic)
-    ) {
-      yield rule
+  for (const subject of [peer, ALL, USERS, NODES, ...rules.groups.keys()]) {
+    const granted = rules.rules.find(subject, pattern)
+    const allowed = withoutAcls ? [] : rules.acls.allows.find(subject, pattern)
+    if (granted.length + allowed.length > 0 && isMeant(rules, subject, peer, byName)) {
+      const all = [...granted, ...allowed.flatMap(rulesOfAcl)]
+      yield* all.filter(rule => INCLUDED_IN[right].includes(rule.right) && isOn(rules, rule, at))
     }
   }
+}
+
+/**
+ * Returns true if a peer may change the ACLs or users that a pattern covers. The peer must be an admin of the matching
+ * streams through a rule that names the peer and never expires. A stream's own list of admins doesn't count.
+ *
+ * @param pattern - undefined asks whether that is true for at least one pattern
+ */
+export function mayDelegate (rules: Rules, peer: string, pattern: string | undefined, options: WhyOptions): boolean {
+  return [...rulesFor(rules, peer, 'admin', pattern, { ...options, byName: true })]
+    .some(({ byList, until }) => byList == null && until == null)
 }
 
 /** Returns false for a rule that has ended, or whose stream is gone. */

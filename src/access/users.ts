@@ -2,13 +2,20 @@
  * Named users of Kafka clients. A user is a peer id for which no key is known, so rules, key groups and quotas apply
  * to it as to any peer, and only a node's gateway can act for it.
  */
-import { concat, fromText, peerIdOfKey, sha256 } from '../chain/index.js'
+import { concat, fromHex, fromText, peerIdOfKey, sha256 } from '../chain/index.js'
 
 /** the built-in key group of all users, however they have logged in */
 export const USERS = '@users'
 /** the prefix of a user's name in the subject of a grant, as in Kafka's principals */
 export const USER_PREFIX = 'User:'
 export const USER_NAME_BYTES_MAX = 1024
+/**
+ * The peer id of Kafka clients that don't log in. Its private key consists of zeros and isn't secret, so these clients
+ * may only do what is granted to everyone.
+ */
+export const ANONYMOUS = peerIdOfKey(fromHex('3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29'))
+/** the user's name by which an ACL names these clients */
+export const ANONYMOUS_NAME = 'ANONYMOUS'
 
 /**
  * Every user's peer id is made from a public key that begins with these 12 bytes. Finding a private key for such a

@@ -3,8 +3,7 @@ import { CREDENTIALS_MAX } from '../../src/access/access.js'
 import { BusyError, NotAllowedError } from '../../src/base/errors.js'
 import { ManualClock } from '../manual-clock.js'
 import { accessTo, CLUSTER, rulesOf } from './open-access.js'
-import type { Asked } from '../../src/access/access.js'
-import type { Right } from '../../src/access/rights.js'
+import type { Asked, NativeRight, Right } from '../../src/access/rights.js'
 import type { Rule } from '../../src/access/rules.js'
 import type { Credential } from '../../src/chain/index.js'
 
@@ -34,7 +33,7 @@ describe('permissions', () => {
     'officer',
     'stranger'
   ]
-  const MAY: Record<Right, readonly string[]> = {
+  const MAY: Record<NativeRight, readonly string[]> = {
     describe: ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'consumer', 'observer', 'officer'],
     observe: ['node', 'keeper', 'observer'],
     find: ['node', 'writer', 'reader', 'admin', 'keeper', 'granted', 'consumer', 'observer', 'officer'],
@@ -42,9 +41,10 @@ describe('permissions', () => {
     append: ['writer', 'admin', 'keeper', 'granted'],
     read: ['node', 'reader', 'admin', 'keeper', 'consumer'],
     consume: ['node', 'admin', 'keeper', 'consumer'],
-    join: ['keeper'],
+    join: ['node', 'keeper'],
     monitor: ['node', 'keeper', 'observer'],
     manage: ['admin', 'keeper'],
+    delegate: ['keeper'],
     transact: ['keeper', 'granted'],
     audit: ['node', 'reader', 'admin', 'keeper', 'consumer', 'officer'],
     erase: ['admin', 'keeper', 'officer'],

@@ -1,10 +1,14 @@
 /** Permissions of a simulated cluster, for tests of the services that they protect. */
 import { Events } from '../../src/base/events.js'
 import { Access } from '../../src/access/access.js'
-import { ruleKey } from '../../src/access/rules.js'
+import { AclSet } from '../../src/access/acl-set.js'
+import { OPERATIONS, RESOURCE_TYPES } from '../../src/access/acls.js'
+import { Grants } from '../../src/access/rules.js'
 import { systemClock } from '../../src/base/clock.js'
 import type { AccessOptions } from '../../src/access/access.js'
 import type { GrantedRight, Rule, Rules, StreamLists } from '../../src/access/rules.js'
+import type { Acl } from '../../src/chain/pb/catalog.pb.js'
+import type { PlainAcl } from '../features/kafka/acl-client.js'
 
 export const CLUSTER = 'the cluster'
 
@@ -22,10 +26,32 @@ export function rulesOf (
   }))
 
   return {
-    rules: new Map(rules.map(rule => [ruleKey(rule), rule])),
+    rules: new Grants(rules),
+    acls: new AclSet(),
     groups: new Map(),
     lists: new Map([[CLUSTER, { name: 'catalog', writers: [], readers: [], admins: [] }], ...Object.entries(lists)])
   }
+}
+
+/** Returns an ACL as the catalog has it. */
+export function aclOf ({ user, operation, type = 'topic', pattern = '*', isDenial, host = '*' }: PlainAcl): Acl {
+  return {
+    user,
+    pattern,
+    resourceType: RESOURCE_TYPES[type],
+    operation: OPERATIONS[operation],
+    isDenial: isDenial === true ? true : undefined,
+    host: host === '*' ? undefined : host
+  }
+}
+
+/** Adds ACLs to rules, and returns the rules. */
+export function withAcls (rules: Rules, acls: readonly PlainAcl[]): Rules {
+  for (const acl of acls) {
+    rules.acls.add(aclOf(acl), { by: 'somebody', height: 0, isStoredAsRules: false })
+  }
+
+  return rules
 }
 
 export interface Circumstances {
@@ -36,6 +62,7 @@ export interface Circumstances {
   readonly catchUp: () => Promise<void>
   readonly removedAt: (peer: string) => number | undefined
   readonly quotaOwnerOf: (stream: string) => string | undefined
+  readonly hostsOf: (peer: string) => readonly string[]
   readonly clock: AccessOptions['clock']
 }
 
@@ -48,6 +75,7 @@ export function accessTo (
     catchUp = async () => {},
     removedAt = () => undefined,
     quotaOwnerOf = () => undefined,
+    hostsOf = () => [],
     clock = systemClock
   }: Partial<Circumstances> = {}
 ): Access {
@@ -66,6 +94,7 @@ export function accessTo (
       whyGone: () => undefined
     },
     catalogStream: { isRead: false, recheck: catchUp },
+    gate: { hostsOf },
     events: new Events(),
     clock
   })

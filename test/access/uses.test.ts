@@ -1,21 +1,15 @@
 /** Walks the declarations of all calls, streams of messages and APIs of Kafka. It finds new tables on its own. */
-import { readdirSync } from 'node:fs'
 import { expect } from 'chai'
-import { NotAllowedError } from '../../src/base/errors.js'
 import { companionName, groupStreamName, kindOf, parentOf, pipelineStreamName } from '../../src/chain/index.js'
 import { API_USES } from '../../src/features/kafka/server/api-uses.js'
 import { TRANSACTION_STREAMS } from '../../src/features/transactions/rules/coordinator-streams.js'
 import { guardOf } from '../../src/node/components/guard.js'
-import { localCalls } from '../../src/protocols/wire/calls.js'
-import { giveUpSignal } from '../patience.js'
+import { allCalls, passes } from './all-calls.js'
 import { accessTo, rulesOf } from './open-access.js'
 import type { Use } from '../../src/access/rights.js'
 import type { GuardOptions } from '../../src/node/components/guard.js'
-import type { Calls } from '../../src/protocols/wire/calls.js'
+import type { NativeCall } from './all-calls.js'
 
-type Table = Calls<Record<string, object>, Record<string, object>>
-
-const SOURCE = new URL('../../src/', import.meta.url)
 const ORDERS = 'the id of orders'
 /** has the fields from which any call takes its object */
 const REQUEST = { stream: ORDERS, source: ORDERS, id: 'orders', settings: { name: 'new' }, change: {}, start: true }
@@ -36,23 +30,16 @@ const access = accessTo(rulesOf(
 ))
 
 describe('the calls of all protocols', () => {
-  const tables = new Map<string, Table>()
-  const uses = new Map<string, Use>(Object.entries(API_USES))
+  const uses = new Map<string, NativeCall>(Object.entries(API_USES))
 
   /** Returns true if a peer's request gets past the node's checks. */
   async function isAllowed (peer: string, name: string): Promise<boolean> {
-    const table = tables.get(name)
+    const { table } = uses.get(name)!
     if (table == null) {
       return [{ stream: ORDERS }, { name: 'orders' }].some(asked => access.may(peer, uses.get(name)!.right, asked))
     }
-    const calls = localCalls(table, { [name]: async () => ({}) }, peer, guardOf({ access } as GuardOptions))
-    try {
-      await calls[name]!({ peerId: 'node', addresses: [] }, REQUEST, giveUpSignal())
-      return true
-    } catch (err) {
-      expect(err, name).to.be.instanceOf(NotAllowedError)
-      return false
-    }
+
+    return await passes(table, name, REQUEST, peer, guardOf({ access } as GuardOptions))
   }
   async function allowed (peer: string, isChosen: (use: Use) => boolean): Promise<string[]> {
     const names = [...uses].flatMap(([name, use]) => isChosen(use) ? name : [])
@@ -62,19 +49,8 @@ describe('the calls of all protocols', () => {
   }
 
   before(async () => {
-    const files = readdirSync(SOURCE, { recursive: true, encoding: 'utf8' })
-      .filter(file => /^(protocols|features)\b.*\bcalls\.js$/.test(file))
-    for (const file of files) {
-      for (const one of Object.values<Table | Use & { protocol?: string }>(await import(new URL(file, SOURCE).href))) {
-        if ('calls' in one) {
-          for (const [name, call] of Object.entries(one.calls)) {
-            uses.set(name, call)
-            tables.set(name, one)
-          }
-        } else if (one.protocol != null) {
-          uses.set(one.protocol, one)
-        }
-      }
+    for (const [name, call] of await allCalls()) {
+      uses.set(name, call)
     }
     expect([...uses.keys()]).to.include.members(['find', 'claimArchive', '/catenary/subscribe/1', 'Produce'])
   })

@@ -1,5 +1,4 @@
 import { expect } from 'chai'
-import { rulesOfAcl } from '../../src/access/acls.js'
 import { entriesOf } from '../../src/access/entries.js'
 import { isUserId, userId } from '../../src/access/users.js'
 import { isPeerId } from '../../src/chain/index.js'
@@ -28,18 +27,8 @@ import type { CatalogCommand } from '../../src/chain/index.js'
 import type { Acl, UserPassword, UserQuota } from '../../src/chain/pb/catalog.pb.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 
-const [TOPIC, GROUP, CLUSTER, ID, TOKEN] = [2, 3, 4, 5, 6]
-const [ALL, READ, WRITE, CREATE, DELETE, ALTER, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS] = [
-  2,
-  3,
-  4,
-  5,
-  6,
-  7,
-  8,
-  10,
-  11
-]
+const [TOPIC, GROUP, CLUSTER, ID] = [2, 3, 4, 5]
+const [ALL, READ, WRITE, ALTER] = [2, 3, 4, 7]
 const BILLING = userId('billing')
 
 describe('users and ACLs in the catalog', () => {
@@ -67,7 +56,7 @@ describe('users and ACLs in the catalog', () => {
     signed(author, { usersChanged: { passwords, quotas } })
   const results = (...commands: CatalogCommand[]): string[] => apply(state, ...commands).map(err => err?.name ?? 'ok')
   const rightsOf = (peer: string, name = 'orders'): Right[] =>
-    (['find', 'read', 'append', 'create', 'manage', 'alter', 'join', 'monitor', 'transact'] as const)
+    (['find', 'read', 'append', 'create', 'remove', 'alter', 'join', 'monitor', 'transact'] as const)
       .filter(right => accessTo(partOf(state, access)).may(peer, right, { name }))
 
   it('give a user a peer id that differs from those of keys', () => {
@@ -80,50 +69,20 @@ describe('users and ACLs in the catalog', () => {
     expect(userId('Billing')).not.to.equal(BILLING)
   })
 
-  it('turn each operation into its right', () => {
-    const rights = (type: number, ...operations: number[]): string[] =>
-      operations.map(operation => rulesOfAcl(acl(type, operation)).map(({ right }) => right).join())
-
-    expect(rights(TOPIC, READ, WRITE, CREATE, DESCRIBE, DESCRIBE_CONFIGS, ALTER, ALTER_CONFIGS, DELETE, ALL))
-      .to.deep.equal([
-        'read',
-        'append',
-        'create',
-        'observe',
-        'observe',
-        'manage',
-        'manage',
-        'manage',
-        'read,append,create,observe,manage'
-      ])
-    expect(rights(GROUP, READ, DELETE, DESCRIBE, WRITE, ALL)).to.deep.equal([
-      'join',
-      'join',
-      'monitor',
-      'none',
-      'join,monitor'
-    ])
-    expect(rights(ID, WRITE, DESCRIBE, ALL)).to.deep.equal(['transact', 'none', 'transact'])
-    expect(rights(CLUSTER, CREATE, ALTER, DESCRIBE, ALL)).to.deep.equal(['create', 'admin', 'none', 'create,admin'])
-    expect(rights(TOKEN, ALL)).to.deep.equal(['none'])
-  })
-
   it('keep topics, groups and transactional ids with the same name apart', () => {
     apply(
       state,
       add(OPERATOR, [
         acl(TOPIC, ALL, '*'),
         acl(GROUP, READ, 'orders', 'group'),
-        acl(ID, WRITE, 'ord*', 'id'),
-        acl(GROUP, WRITE, '*', 'none')
+        acl(ID, WRITE, 'ord*', 'id')
       ])
     )
 
-    expect(rightsOf(BILLING)).to.deep.equal(['find', 'read', 'append', 'create', 'manage'])
+    expect(rightsOf(BILLING)).to.deep.equal(['find', 'read', 'append', 'create', 'remove'])
     expect(rightsOf(userId('group'))).to.deep.equal(['join', 'monitor'])
     expect(rightsOf(userId('id'))).to.deep.equal(['transact'])
     expect(accessTo(partOf(state, access)).may(BILLING, 'observe')).to.equal(false)
-    expect(accessTo(partOf(state, access)).may(userId('none'), 'describe')).to.equal(false)
   })
 
   it('apply an ACL for all users to no key', () => {
@@ -185,7 +144,7 @@ describe('users and ACLs in the catalog', () => {
     apply(state, revoke(OPERATOR, 'User:billing', 'orders', 'append'))
     const left = (): string[] => entriesOf(partOf(state, access), { peer: BILLING }).map(({ right }) => right)
 
-    expect(left()).to.deep.equal(['read', 'none'])
+    expect(left()).to.deep.equal(['read', 'allow'])
     apply(state, revoke(OPERATOR, 'User:billing', '*'))
     expect(left()).to.deep.equal([])
   })
@@ -225,7 +184,7 @@ describe('users and ACLs in the catalog', () => {
       .equal(['NotAllowedError', 'ok'])
     const decoded = decodeState(encodeState(state))
     expect(partOf(decoded, users)).to.deep.equal(partOf(state, users))
-    expect(partOf(decoded, access).rules).to.deep.equal(partOf(state, access).rules)
+    expect(entriesOf(partOf(decoded, access), {})).to.have.deep.members(entriesOf(partOf(state, access), {}))
     expect(partOf(decoded, access).userQuotas!.get(BILLING)).to.deep.equal(quotas[1])
   })
 

@@ -386,22 +386,19 @@ describe('the users of Kafka clients', () => {
       { principal: 'bad' },
       { principal: 'Group:x' },
       { principal: 'User:ANONYMOUS' },
+      { principal: `User:${operator.peerId}` },
       { resourceName: '' },
       { resourceType: CLUSTER },
       { resourceType: ANY },
       { operation: ANY },
       { resourcePatternType: ANY },
       { resourcePatternType: MATCH },
-      { host: '192.0.2.1' },
+      { host: 'example.com' },
       { resourceName: 'ord*' },
       { resourceName: '*', resourcePatternType: PREFIXED }
     ]
 
     expect(await create(invalid.map(more => acl('bad', READ, 'orders', more)))).to.deep.equal(invalid.map(() => 42))
-    expect(await create([acl('bad', READ, '*'), acl('bad', READ, 'secret', { permissionType: 2 })])).to.deep.equal([
-      42,
-      42
-    ])
     expect(await list({ principalFilter: 'User:bad' })).to.deep.equal([])
   })
 
@@ -503,6 +500,7 @@ describe('the users of Kafka clients', () => {
   })
 
   it('keep their passwords, ACLs and quotas in a cluster that is restored from a backup', async () => {
+    expect(await create([acl('billing', READ, 'denied', { permissionType: 2, host: '::1' })])).to.deep.equal([0])
     const before = [await catenary('user list --json'), await list({})]
     await catenary(`backup ${join(folder, 'backup')}`)
     await cluster!.stop()

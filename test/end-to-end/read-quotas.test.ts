@@ -1,7 +1,7 @@
 /** Every way of reading counts against the reader's rate. One record of these tests uses it up for minutes. */
 import { expect } from 'chai'
 import { QuotaError } from '../../src/base/errors.js'
-import { ANONYMOUS } from '../../src/features/kafka/anonymous.js'
+import { ANONYMOUS } from '../../src/access/users.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'

@@ -1,7 +1,7 @@
 /** A hostile tenant on a real node: it harms only itself. Kafka's clients are anonymous here. */
 import { expect } from 'chai'
 import { BusyError, InvalidArgumentError, NotAllowedError, QuotaError } from '../../src/base/errors.js'
-import { ANONYMOUS } from '../../src/features/kafka/anonymous.js'
+import { ANONYMOUS } from '../../src/access/users.js'
 import { API_USES } from '../../src/features/kafka/server/api-uses.js'
 import { APIS } from '../../src/features/kafka/wire/apis.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'

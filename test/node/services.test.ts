@@ -224,7 +224,7 @@ describe('the quota of a client that appends', () => {
     const rules = rulesOf([['a client', 'append', '*']], {
       [stream]: { name: 'orders', writers: [], readers: [], admins: [] }
     })
-    for (const [key, rule] of rules.rules) {
+    for (const [key, rule] of [...rules.rules]) {
       rules.rules.set(key, { ...rule, quota: { bytesPerSecond: 1 } })
     }
     const access = accessTo(rules)

@@ -1,27 +1,33 @@
-/** The cluster's permissions: grants, key groups, and each stream's own lists. */
+/** The cluster's permissions: grants, ACLs, key groups, and each stream's own lists. */
 import { CatalogFullError, InvalidArgumentError, NotAllowedError } from '../../base/errors.js'
 import { hashToId, idToHash, isPeerId, PEERS_MAX } from '../../chain/index.js'
 import { AccessPart as PbAccessPart } from '../../chain/pb/catalog.pb.js'
-import { aclOf, AdminScope, rulesOfAcl, scopeOf, whyNotAcl } from '../../access/acls.js'
+import { AclSet } from '../../access/acl-set.js'
+import { ACLS_LEVEL, scopeOf, whyNotAcl } from '../../access/acls.js'
 import { MEASURED } from '../../access/quotas.js'
 import {
   ALL,
   covers,
   GRANTED_RIGHTS,
+  Grants,
   isGroupName,
   isMeant,
   isOperator,
   isPattern,
+  mayDelegate,
   NODES,
   ruleKey,
   rulesFor,
+  rulesOfAcl,
   findGrant,
   wholeOf
 } from '../../access/rules.js'
 import { isUserId, resolveSubject, USERS } from '../../access/users.js'
+import { aclsAsRules, aclsByCommand, checkRoomForAcls, restoreAcls } from './acls.js'
 import { sorted } from './catalog-module.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Granted, Height, StreamId } from '../../chain/index.js'
+import type { Acl, Revoked } from '../../chain/pb/catalog.pb.js'
 import type { GrantedRight, RightsObject, Rule, Rules, StreamLists } from '../../access/rules.js'
 import type { Measure } from '../../access/quotas.js'
 import type { CatalogModule, ApplyContext } from './catalog-module.js'
@@ -63,7 +69,8 @@ export const access: CatalogModule<Rules> = {
     ]
 
     return {
-      rules: new Map(rules.map(rule => [ruleKey(rule), rule])),
+      rules: new Grants(rules),
+      acls: new AclSet(),
       groups: new Map(),
       lists: new Map([[cluster, {
         name: settings.name,
@@ -125,13 +132,15 @@ export const access: CatalogModule<Rules> = {
       if (invalid != null || refused != null) {
         return refused ?? new InvalidArgumentError(invalid!)
       }
-      const rules = added.flatMap(rulesOfAcl)
-        .map((rule): Rule => ({ ...rule, by, height, ...requester == null ? {} : { requester } }))
+      const origin = { by, height, requester, isStoredAsRules: standing.level < ACLS_LEVEL }
+      const full = origin.isStoredAsRules
+        ? checkRoom(part, added.flatMap(acl => rulesOfAcl(part.acls.toStored(acl, origin))), standing)
+        : checkRoomForAcls(part.acls, added)
 
-      return checkRoom(part, rules, standing) ?? (() => {
+      return full ?? (() => {
         forgetEnded(part, standing)
-        removed.flatMap(rulesOfAcl).forEach(rule => part.rules.delete(ruleKey(rule)))
-        rules.forEach(rule => part.rules.set(ruleKey(rule), rule))
+        removed.forEach(acl => part.acls.delete(acl))
+        added.forEach(acl => part.acls.add(acl, origin))
       })
     },
 
@@ -147,11 +156,10 @@ export const access: CatalogModule<Rules> = {
       const rights = revoked.rights.length === 0 ? GRANTED_RIGHTS : revoked.rights as GrantedRight[]
       // an admin by the stream's list alone can only revoke grants of such admins
       const own = isByRule(part, pattern, standing) ? undefined : holderOf(pattern, standing)
-      const named = [...part.rules.values()].filter(rule =>
-        rule.subject === subject && (revoked.rights.length === 0 || revoked.rights.includes(rule.right)) &&
-        covers(pattern, rule.pattern) && (own == null || rule.byList === own)
+      const ended = part.rules.find(subject).filter(rule =>
+        isRevoked(rule, revoked) && (own == null || rule.byList === own)
       )
-      const ended = withWholeAcls(part, named, standing)
+      const acls = own == null ? revokedAcls(part, subject, revoked, standing) : []
       if (ended.some(rule => rule.right === 'operate')) {
         const left = [...part.rules.values()].filter(rule =>
           rule.right === 'operate' && rule.until == null && !ended.includes(rule) && hasPeers(part, rule.subject)
@@ -172,7 +180,7 @@ export const access: CatalogModule<Rules> = {
         .map(([stream, own]) => ({ stream, own, left: without(own, { subject, pattern, rights }) })).filter((
           { own, left }
         ) => own !== left)
-      if (ended.length + lists.length === 0) {
+      if (ended.length + acls.length + lists.length === 0) {
         return new InvalidArgumentError(
           `Nothing to revoke: ${revoked.subject} has no grant of ${rights.join(', ')} on exactly ${pattern}`
         )
@@ -181,6 +189,9 @@ export const access: CatalogModule<Rules> = {
       return () => {
         ended.forEach(rule => {
           part.rules.delete(ruleKey(rule))
+        })
+        acls.forEach(acl => {
+          part.acls.delete(acl)
         })
         lists.forEach(({ stream, left }) => {
           part.lists.set(stream, left)
@@ -233,8 +244,9 @@ export const access: CatalogModule<Rules> = {
     }
   },
 
-  encode: ({ rules, groups, lists }) => PbAccessPart.encode({
-    rules: sorted(rules).map(rule => ({
+  encode: ({ rules, acls, groups, lists }) => PbAccessPart.encode({
+    acls: aclsByCommand(acls),
+    rules: sorted(withAclRules(rules, acls)).map(rule => ({
       ...rule,
       byList: rule.byList == null ? new Uint8Array(0) : idToHash(rule.byList)
     })),
@@ -254,15 +266,15 @@ export const access: CatalogModule<Rules> = {
   }),
 
   decode: bytes => {
-    const { rules, groups, lists } = PbAccessPart.decode(bytes)
+    const { rules: stored, acls = [], groups, lists } = PbAccessPart.decode(bytes)
+    const rules = stored.map(({ byList, ...told }): Rule => ({
+      ...told as Rule,
+      ...(byList.length === 0 ? {} : { byList: hashToId(byList) })
+    }))
 
     return {
-      rules: new Map(
-        rules.map(({ byList, ...told }): Rule => ({
-          ...told as Rule,
-          ...(byList.length === 0 ? {} : { byList: hashToId(byList) })
-        })).map(rule => [ruleKey(rule), rule])
-      ),
+      rules: new Grants(rules.filter(({ acl }) => acl == null)),
+      acls: restoreAcls(rules, acls),
       groups: new Map(groups.map(({ name, peers }) => [name, peers])),
       lists: new Map(
         lists.map(({ streamId, gone, ...own }) => [hashToId(streamId), gone ? { ...own, isGone: gone } : own])
@@ -330,17 +342,23 @@ function checkGranted (
     : undefined)
 }
 
-/** Checks that the catalog has room for these rules. */
+/** Checks that the catalog has room for these rules. At level 1, the rules of ACLs take room too. */
 function checkRoom (
   part: Rules,
   added: readonly Rule[],
-  { author, timestamp }: ApplyContext
+  { author, timestamp, level }: ApplyContext
 ): CatenaryError | undefined {
   const most = isOperator(part, author, timestamp) ? RULES_MAX : OTHERS_RULES_MAX
-  const left = [...part.rules.values()].filter(({ until }) => until == null || timestamp < until).length
-  const keys = new Set(added.map(ruleKey).filter(key => !part.rules.has(key)))
+  const rules = level < ACLS_LEVEL ? withAclRules(part.rules, part.acls) : part.rules
+  const left = [...rules.values()].filter(({ until }) => until == null || timestamp < until).length
+  const keys = new Set(added.map(ruleKey).filter(key => !rules.has(key)))
 
   return added.length > 0 && left + keys.size > most ? new CatalogFullError('rules', most) : undefined
+}
+
+/** Returns the rules of all grants, and of the ACLs that were added at level 1, by their keys. */
+function withAclRules (grants: Grants, acls: AclSet): Map<string, Rule> {
+  return new Map([...grants, ...aclsAsRules(acls).map(rule => [ruleKey(rule), rule] as const)])
 }
 
 /** Checks that the author, and the Kafka client for which it signs, are admins of all patterns without an end. */
@@ -352,8 +370,12 @@ export function checkAdmins (
 ): CatenaryError | undefined {
   const peers = requester == null ? [author] : [requester, author]
   for (const peer of peers) {
-    const scope = new AdminScope(part, resolveSubject(peer).subject, timestamp)
-    const beyond = patterns.length === 0 && scope.isEmpty ? ALL : patterns.find(pattern => !scope.covers(pattern))
+    const { subject } = resolveSubject(peer)
+    const may = (pattern?: string): boolean => mayDelegate(part, subject, pattern, { at: timestamp })
+    if (may(ALL)) {
+      continue
+    }
+    const beyond = patterns.length === 0 && !may() ? ALL : patterns.find(pattern => !may(pattern))
     if (beyond != null) {
       return new NotAllowedError(peer, 'change the users or ACLs of', beyond, 'admin')
     }
@@ -362,19 +384,21 @@ export function checkAdmins (
   return undefined
 }
 
-/**
- * Returns the rules that a revocation ends. An ACL ends as a whole, so that Kafka's tools never list one that only
- * applies in part. The admin of a stream can't end that of a group with the same name.
- */
-function withWholeAcls (part: Rules, named: readonly Rule[], { author, timestamp }: ApplyContext): Rule[] {
-  const patterns = [...rulesFor(part, author, 'admin', undefined, { at: timestamp, byName: true })]
-  const acls = named.flatMap(rule => aclOf(rule) ?? [])
-    .filter(acl => patterns.some(({ pattern }) => covers(pattern, scopeOf(acl))))
+function isRevoked (rule: Rule, { rights, pattern }: Revoked): boolean {
+  return (rights.length === 0 || rights.includes(rule.right)) && covers(pattern, rule.pattern)
+}
 
-  return [
-    ...named.filter(({ acl }) => acl == null),
-    ...acls.flatMap(rulesOfAcl).flatMap(rule => part.rules.get(ruleKey(rule)) ?? [])
-  ]
+/**
+ * Returns the ALLOWs that a revocation ends. A DENY stays, because ending it would give access. The admin of a stream
+ * can't end the ACL of a group with the same name.
+ */
+function revokedAcls (part: Rules, subject: string, revoked: Revoked, { author, timestamp }: ApplyContext): Acl[] {
+  const patterns = [...rulesFor(part, author, 'admin', undefined, { at: timestamp, byName: true })]
+
+  return part.acls.allows.find(subject).filter(acl =>
+    rulesOfAcl(acl).some(rule => isRevoked(rule, revoked)) &&
+    patterns.some(({ pattern }) => covers(pattern, scopeOf(acl)))
+  )
 }
 
 /**

@@ -13,6 +13,7 @@ import {
 import { CATALOG_AHEAD_MAX_MS } from '../../base/peer-claims.js'
 import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
+import { ACLS_LEVEL } from '../../access/acls.js'
 import { isOperator } from '../../access/rules.js'
 import { access, restoreAccess } from './access.js'
 import { archive, detachArchive } from './archive.js'
@@ -28,6 +29,7 @@ import { users } from './users.js'
 import { whyAbove, withNeed } from '../../base/level.js'
 import { checkKnown, clusterLevel } from './level.js'
 import type {
+  CatalogChange,
   CatalogCommand,
   Frame,
   Genesis,
@@ -163,7 +165,7 @@ export function applyBlock (
   }
   const judgement = judge(state, command)
   if (command.signed != null) {
-    remember(state, command.signed)
+    remember(state, command.signed, command.change)
   }
   if (judgement instanceof CatenaryError) {
     return judgement
@@ -219,7 +221,7 @@ function judge (state: CatalogState, { change, signed }: CatalogCommand): Catena
     return new InvalidDescriptorError(`${name} is not signed`)
   }
 
-  const wrong = signed == null ? undefined : checkOnce(state, signed) ?? checkShare(state, signed.author)
+  const wrong = signed == null ? undefined : checkOnce(state, signed, change) ?? checkShare(state, signed, change)
   const judgeBy = module.commands[name] as (
     part: unknown,
     command: unknown,
@@ -246,8 +248,32 @@ function judge (state: CatalogState, { change, signed }: CatalogCommand): Catena
 
 type Signed = NonNullable<CatalogCommand['signed']>
 
+/** Returns true for a change of users or ACLs that is signed for a Kafka client. */
+export function isDelegated ({ aclsChanged, usersChanged }: CatalogChange): boolean {
+  return (aclsChanged ?? usersChanged)?.requester != null
+}
+
+/**
+ * Returns true if the catalog only keeps the time of the author's latest such command, instead of each nonce. An
+ * earlier command is then invalid. So a node can sign any number of changes for Kafka clients without using up its
+ * share of the nonces, provided that it submits them one after another.
+ */
+function isOrdered (state: CatalogState, { author }: Signed, change: CatalogChange): boolean {
+  return isDelegated(change) && levelOf(state) >= ACLS_LEVEL && partOf(state, members).members.has(author)
+}
+
+/** Returns the time of a node's latest ordered command; 0 if it has signed none recently. */
+export function lastOrderedAt ({ judged }: CatalogState, author: string): Timestamp {
+  return judged.get(orderKey(author)) ?? 0
+}
+
+function orderKey (author: string): string {
+  return `${author} ordered`
+}
+
 /** Rejects a command that was submitted before, or long after it was signed. */
-function checkOnce ({ judged, judgedAfter, timestamp }: CatalogState, signed: Signed): CatenaryError | undefined {
+function checkOnce (state: CatalogState, signed: Signed, change: CatalogChange): CatenaryError | undefined {
+  const { judged, judgedAfter, timestamp } = state
   const awayMicros = signed.issuedAt - timestamp
   if (Math.abs(awayMicros) > ISSUED_WITHIN_MICROS) {
     return new InvalidArgumentError(
@@ -256,7 +282,7 @@ function checkOnce ({ judged, judgedAfter, timestamp }: CatalogState, signed: Si
       } the cluster's time: check the clock of ${signed.author}`
     )
   }
-  if (signed.issuedAt <= judgedAfter) {
+  if (signed.issuedAt <= Math.max(judgedAfter, isDelegated(change) ? lastOrderedAt(state, signed.author) : 0)) {
     return new InvalidArgumentError(
       'The command was signed too long ago to tell whether it was already given: sign it again'
     )
@@ -274,9 +300,10 @@ function isPrivileged (state: CatalogState, author: string): boolean {
 }
 
 /** Rejects a command if there is no capacity to keep its nonce. */
-function checkShare (state: CatalogState, author: string): CatenaryError | undefined {
+function checkShare (state: CatalogState, signed: Signed, change: CatalogChange): CatenaryError | undefined {
   const { judged, timestamp, cluster } = state
-  if (judged.size < AUTHORS_JUDGED_MAX) {
+  const { author } = signed
+  if (judged.size < AUTHORS_JUDGED_MAX || isOrdered(state, signed, change)) {
     return undefined
   }
   const recent = [...judged.values()].filter(issuedAt => isRecent(issuedAt, timestamp))
@@ -307,7 +334,7 @@ function isRecent (issuedAt: Timestamp, at: Timestamp): boolean {
 /**
  * Keeps the nonce of a command, even of an invalid one: it must not become valid because another peer submits it again.
  */
-function remember (state: CatalogState, signed: Signed): void {
+function remember (state: CatalogState, signed: Signed, change: CatalogChange): void {
   const { judged, timestamp } = state
   for (const [key, issuedAt] of judged) {
     // a command from the future could be submitted again at that time
@@ -315,6 +342,10 @@ function remember (state: CatalogState, signed: Signed): void {
       judged.delete(key)
       state.judgedAfter = Math.max(state.judgedAfter, issuedAt)
     }
+  }
+  if (isOrdered(state, signed, change) && isRecent(signed.issuedAt, timestamp)) {
+    judged.set(orderKey(signed.author), Math.max(signed.issuedAt, lastOrderedAt(state, signed.author)))
+    return
   }
   const hasPlace = judged.size < OTHERS_JUDGED_MAX || (judged.size < JUDGED_MAX && isPrivileged(state, signed.author))
   if (isRecent(signed.issuedAt, timestamp) && hasPlace && !hasUsedShare(state, signed.author)) {
@@ -365,6 +396,11 @@ export function decodeState (bytes: Uint8Array): CatalogState {
       ? err
       : new InvalidDescriptorError(`not a state of the catalog: ${(err as Error).message}`)
   }
+}
+
+/** Returns the height at which an encoded state ends, without decoding its parts. */
+export function endOfState (bytes: Uint8Array): Height {
+  return PbSnapshot.decode(bytes).end
 }
 
 function emptyState (genesisBytes: Uint8Array): CatalogState {

@@ -1,12 +1,13 @@
 /** The passwords and quotas of named users. Their permissions are rules like all others (`access.ts`). */
+import { ACLS_LEVEL, OPERATIONS, RESOURCE_TYPES } from '../../access/acls.js'
 import { ALL } from '../../access/rules.js'
-import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, SCRAM, userId, USERS } from '../../access/users.js'
+import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, resolveSubject, SCRAM, userId, USERS } from '../../access/users.js'
 import { CatalogFullError, InvalidArgumentError } from '../../base/errors.js'
 import { UsersPart } from '../../chain/pb/catalog.pb.js'
 import { access, checkAdmins } from './access.js'
 import { sorted } from './catalog-module.js'
 import type { UserPassword, UserQuota } from '../../chain/pb/catalog.pb.js'
-import type { CatalogModule } from './catalog-module.js'
+import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
 /** maximum number of users with a password, and of users with a quota: every node keeps all of them in memory */
 export const USERS_MAX = 8192
@@ -30,7 +31,8 @@ export const users: CatalogModule<Users> = {
 
   commands: {
     usersChanged: (part, { passwords, quotas, requester }, standing) => {
-      const refused = checkAdmins(standing.part(access), [ALL], requester, standing)
+      const isForQuotas = passwords.length === 0 && requester != null && mayConfigureCluster(requester, standing)
+      const refused = checkAdmins(standing.part(access), [ALL], isForQuotas ? undefined : requester, standing)
       const invalid = [...passwords.map(whyNotPassword), ...quotas.map(whyNotQuota)].find(reason => reason != null)
       if (refused != null) {
         return refused
@@ -72,6 +74,14 @@ export const users: CatalogModule<Users> = {
       quotas: new Map(quotas.map(quota => [quotaKey(quota), quota]))
     }
   }
+}
+
+/** Returns true if an ACL allows a Kafka client to change quotas, from any host. */
+function mayConfigureCluster (requester: string, { level, part }: ApplyContext): boolean {
+  const client = { peer: resolveSubject(requester).subject, hosts: undefined }
+  const operation = { resourceType: RESOURCE_TYPES.cluster, operation: OPERATIONS.ALTER_CONFIGS }
+
+  return level >= ACLS_LEVEL && part(access).acls.isAllowed(client, operation, ALL)
 }
 
 export function passwordKey ({ user, mechanism }: Pick<UserPassword, 'user' | 'mechanism'>): string {

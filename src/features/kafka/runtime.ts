@@ -11,6 +11,7 @@ import type { Logger } from '../../base/log.js'
 import type { Members } from '../../base/members.js'
 import type { Meter } from '../../base/meter.js'
 import type { StreamId, VerifySignature } from '../../chain/index.js'
+import type { RejectionLog } from '../../base/rejection-log.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { CatalogActor, NamedStream } from '../../cluster/catalog.js'
@@ -36,10 +37,13 @@ export interface GatewayRuntime {
   readonly cluster: StreamId
   readonly members: Members
   readonly access: Access
+  /** logs a summary of the requests that lacked a permission */
+  readonly refusals: Pick<RejectionLog, 'count' | 'close'>
   readonly admission: Admission
   readonly catalog: Pick<
     CatalogActor,
     | 'end'
+    | 'level'
     | 'streams'
     | 'byName'
     | 'byStream'

@@ -1,8 +1,10 @@
+import PQueue from 'p-queue'
 import { SingleFlight } from '../../base/single-flight.js'
 import { NONCE_BYTES, signCommand, stampCommand } from '../../chain/index.js'
 import { installCatalogSnapshot } from '../../cluster/catalog-snapshot.js'
+import { isDelegated, lastOrderedAt } from '../../cluster/state/catalog-state.js'
 import type { Events } from '../../base/events.js'
-import type { Height, CatalogChange, Signer } from '../../chain/index.js'
+import type { Height, CatalogChange, Signer, Timestamp } from '../../chain/index.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { Partition } from '../../client/partition.js'
 import type { FollowedBlock } from '../../cluster/catalog-store.js'
@@ -18,7 +20,7 @@ export interface CatalogStreamOptions extends SnapshotOptions {
   readonly signer: Signer
   /** the node's own client */
   readonly client: CoreClient
-  readonly catalog: Pick<CatalogActor, 'reached'>
+  readonly catalog: Pick<CatalogActor, 'reached' | 'state'>
   readonly services: { readonly admin: Pick<AdminService, 'command'> }
   /** `catalog:read`: the catalog was read to its end for the first time in this run */
   readonly events: Events<{ 'catalog:read': Height | undefined }>
@@ -28,6 +30,8 @@ export interface CatalogStreamOptions extends SnapshotOptions {
 export class CatalogStream implements CatalogWriter {
   readonly #options: CatalogStreamOptions
   #isRead = false
+  /** the changes for Kafka clients, which the catalog only accepts in the order in which they were signed */
+  readonly #delegated = new PQueue({ concurrency: 1 })
   readonly #catchingUp = new SingleFlight(async () => {
     await this.#catchUp()
   })
@@ -61,13 +65,19 @@ export class CatalogStream implements CatalogWriter {
   }
 
   async submit (change: CatalogChange): Promise<Height> {
+    const { catalog, clock, signer } = this.#options
+    if (!isDelegated(change)) {
+      return await this.#submit(change, clock.nowMicros())
+    }
+
+    return await this.#delegated.add(async () =>
+      await this.#submit(change, Math.max(clock.nowMicros(), lastOrderedAt(catalog.state, signer.peerId) + 1))
+    )
+  }
+
+  async #submit (change: CatalogChange, issuedAt: Timestamp): Promise<Height> {
     const { clock, cluster, services, signer } = this.#options
-    const command = await signCommand(change, {
-      cluster,
-      signer,
-      nonce: clock.randomHex(NONCE_BYTES),
-      issuedAt: clock.nowMicros()
-    })
+    const command = await signCommand(change, { cluster, signer, nonce: clock.randomHex(NONCE_BYTES), issuedAt })
 
     return await services.admin.command(command, signer.peerId)
   }

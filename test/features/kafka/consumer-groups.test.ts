@@ -67,9 +67,11 @@ describe('groups of the consumer protocol', () => {
         isFollowed: true,
         may: (_: string, __: string, asked: { stream?: string, name?: string }) =>
           !unreadable.has(asked.name ?? wholeOf(asked.stream)),
-        check: async () => {}
+        check: async () => {},
+        refusal: () => new Error('Permission denied')
       },
       catalog: {
+        rules: { acls: { hasHosts: false } },
         get end () {
           return changes
         },

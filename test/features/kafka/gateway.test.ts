@@ -52,6 +52,13 @@ describe('the Kafka gateway', () => {
 
   beforeEach(() => {
     ;[isAllowed, scans, log] = [false, 0, memoryLog()]
+    const refusal = ({ peer }: Session, right: string, { name = 'the cluster' } = {}): Error =>
+      new NotAllowedError(peer, right, name)
+    const demand = (...asked: Parameters<typeof refusal>): void => {
+      if (!isAllowed) {
+        throw refusal(...asked)
+      }
+    }
     runtime = {
       clock: new ManualClock(),
       logger: () => log,
@@ -66,12 +73,11 @@ describe('the Kafka gateway', () => {
         isFollowed: true,
         may: () => isAllowed,
         rates: { over: () => undefined },
-        check: async (peer: string, right: string, { stream = 'the cluster' } = {}) => {
-          if (!isAllowed) {
-            throw new NotAllowedError(peer, right, stream)
-          }
-        }
+        refusal,
+        demand,
+        check: async (...asked: Parameters<typeof demand>) => demand(...asked)
       },
+      refusals: { count: () => {}, close: () => {} },
       catalog: {
         get streams () {
           scans++

@@ -53,7 +53,12 @@ describe('groups of Kafka clients', () => {
 
     const named = { stream: 'groups', name: 'orders', genesis: { descriptor: { settings: { name: 'orders' } } } }
     const runtime = {
-      access: { may: () => refusal == null, check: async () => await Promise.reject(refusal ?? new Error()) },
+      access: {
+        may: () => refusal == null,
+        check: async () => await Promise.reject(refusal ?? new Error()),
+        refusal: () => refusal
+      },
+      refusals: { count: () => {} },
       catalog: {
         byName: () => named,
         byStream: () => isLagging ? undefined : named,

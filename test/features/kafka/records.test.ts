@@ -1,7 +1,7 @@
 /** What producers and consumers rely on, on a real node. `npm run check -- kafka` compares much more with Kafka. */
 import { expect } from 'chai'
 import kafkajs from 'kafkajs'
-import { ANONYMOUS } from '../../../src/features/kafka/anonymous.js'
+import { ANONYMOUS } from '../../../src/access/users.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { freePorts } from '../../../src/node/start/free-ports.js'
 import { collect } from '../../client/support.js'

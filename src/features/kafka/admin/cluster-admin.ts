@@ -5,8 +5,9 @@
 import { isPlacedOn } from '../../../placement/holders.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { KAFKA } from '../wire/errors.js'
-import { allowedPartition } from '../topics/topic-access.js'
+import { allowedPartition, mayUseTopic } from '../topics/topic-access.js'
 import { allTopics } from '../topics/topics.js'
+import type { Right } from '../../../access/rights.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { Metadata } from '../topics/metadata.js'
 import type { GatewayRuntime } from '../runtime.js'
@@ -24,7 +25,8 @@ export class ClusterAdmin {
     | 'DescribeLogDirs'
     | 'ElectLeaders'
   > = {
-    DescribeLogDirs: async (request, session) => this.#refusal(session) ?? await this.#logDirs(request, session),
+    DescribeLogDirs: async (request, session) =>
+      this.#refusal(session, 'describeNodes') ?? await this.#logDirs(request, session),
     ElectLeaders: async (request, session) => await this.#elect(request, session)
   }
 
@@ -36,12 +38,12 @@ export class ClusterAdmin {
     this.#metadata = metadata
   }
 
-  #refusal ({ peer }: Session): { errorCode: number } | undefined {
-    return this.#runtime.access.may(peer, 'describe') ? undefined : { errorCode: KAFKA.clusterAuthorizationFailed }
+  #refusal (session: Session, right: Right): { errorCode: number } | undefined {
+    return this.#runtime.access.may(session, right) ? undefined : { errorCode: KAFKA.clusterAuthorizationFailed }
   }
 
   /** Reports the partitions whose newest segment has a replica on this node. */
-  async #logDirs ({ topics }: RequestOf<'DescribeLogDirs'>, { peer }: Session): Promise<ResponseOf<'DescribeLogDirs'>> {
+  async #logDirs ({ topics }: RequestOf<'DescribeLogDirs'>, session: Session): Promise<ResponseOf<'DescribeLogDirs'>> {
     const { catalog, shards, storage } = this.#runtime
     const unseen = distinctPartitions<number>(index => index)
     const asked = topics ?? allTopics(catalog).map(({ name, stream }) => ({
@@ -52,7 +54,7 @@ export class ClusterAdmin {
       name: topic,
       partitions: await Promise.all(
         unseen(topic, partitions).flatMap(partition => {
-          const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+          const named = allowedPartition(this.#runtime, session, 'locate', { topic, partition })
           const owner = typeof named === 'number' ? undefined : shards.tail(named.stream)
           return owner == null
             ? []
@@ -80,18 +82,22 @@ export class ClusterAdmin {
     { topicPartitions, electionType }: RequestOf<'ElectLeaders'>,
     session: Session
   ): Promise<ResponseOf<'ElectLeaders'>> {
-    const { access, catalog } = this.#runtime
-    const { peer } = session
+    const { catalog } = this.#runtime
+    const refusal = this.#refusal(session, 'balance')
+    const rightOn = (topic: string): Right =>
+      mayUseTopic(this.#runtime, session, 'reassign', topic) ? 'reassign' : 'find'
     const unseen = distinctPartitions<number>(index => index)
     // If a request is for all topics, Kafka leaves out the partitions that need no election. No election is ever held
     // here, so each topic is listed without partitions.
-    const asked = topicPartitions ?? allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream }))
+    const asked = topicPartitions ?? allTopics(catalog)
+      .filter(({ name }) => refusal == null && mayUseTopic(this.#runtime, session, rightOn(name), name))
       .map(({ name }) => ({ topic: name, partitions: [] }))
     const replicaElectionResults = await Promise.all(asked.map(async ({ topic, partitions }) => ({
       topic,
       partitionResult: await Promise.all(
         unseen(topic, partitions).map(async partition => {
-          const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+          const named = refusal?.errorCode ??
+            allowedPartition(this.#runtime, session, rightOn(topic), { topic, partition })
           if (typeof named === 'number') {
             return { partitionId: partition, errorCode: named }
           }
@@ -109,6 +115,6 @@ export class ClusterAdmin {
       )
     })))
 
-    return { ...this.#refusal(session), replicaElectionResults }
+    return { ...refusal, replicaElectionResults }
   }
 }

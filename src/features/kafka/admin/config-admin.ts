@@ -9,7 +9,7 @@ import { CONFIG_TYPE, itemsOf, RESOURCE, TOPIC_CONFIGS } from '../topics/config-
 import { distinct, repeatedKeys } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { isRecordResource } from './proof-configs.js'
-import { allowedPartition, awaitTopic, demandAdmin } from '../topics/topic-access.js'
+import { allowedPartition, awaitTopic, demandNodeAdmin } from '../topics/topic-access.js'
 import {
   checkConfigs,
   cleanupOf,
@@ -96,13 +96,13 @@ export class ConfigAdmin {
 
   #list (
     { resourceTypes }: RequestOf<'ListConfigResources'>,
-    { peer, version }: Session
+    session: Session
   ): ResponseOf<'ListConfigResources'> {
     const { access, catalog, members } = this.#runtime
     const known: readonly number[] = Object.values(RESOURCE)
     const asked = resourceTypes.length === 0 ? known : resourceTypes
-    const types = version === 0 ? [RESOURCE.clientMetrics] : asked
-    if (!access.may(peer, 'describe')) {
+    const types = session.version === 0 ? [RESOURCE.clientMetrics] : asked
+    if (!access.may(session, 'readNodeConfigs')) {
       return { errorCode: KAFKA.clusterAuthorizationFailed }
     }
     if (types.some(type => !known.includes(type))) {
@@ -115,7 +115,7 @@ export class ConfigAdmin {
       configResources: [
         ...nodes.flatMap(({ peerId }) => catalog.member(peerId)?.number ?? [])
           .map(id => ({ resourceType: RESOURCE.node, resourceName: `${id}` })),
-        ...topics.filter(({ stream }) => access.may(peer, 'find', { stream }))
+        ...topics.filter(({ stream }) => access.may(session, 'listConfigured', { stream }))
           .map(({ name }) => ({ resourceType: RESOURCE.topic, resourceName: name }))
       ]
     }
@@ -126,10 +126,9 @@ export class ConfigAdmin {
     session: Session
   ): Promise<ResponseOf<'DescribeConfigs'>> {
     const { access, catalogStream } = this.#runtime
-    const { peer } = session
     const asked = distinct(resources, keyOf)
     const others = asked.filter(resource => !isRecordResource(resource))
-    if (others.length > 0 && access.may(peer, 'describe')) {
+    if (others.length > 0 && access.may(session, 'describe')) {
       // The client may just have changed a config through another node. So this node catches up with the catalog first.
       await this.#withinLookupTime(catalogStream.catchUp())
     }
@@ -137,7 +136,7 @@ export class ConfigAdmin {
       others,
       CONCURRENCY,
       async ({ configurationKeys, ...resource }): Promise<DescribedResource> => {
-        const all = await this.#configsOf(resource, peer)
+        const all = await this.#configsOf(resource, session)
         if (typeof all === 'number') {
           const errorMessage = 'There are no configs for this resource, or the client may not read them'
           return { ...resource, errorCode: all, errorMessage }
@@ -157,11 +156,11 @@ export class ConfigAdmin {
   }
 
   /** Returns all configs of a resource, or the error code for the client. */
-  async #configsOf ({ resourceType, resourceName }: Resource, peer: string): Promise<DescribedConfig[] | number> {
+  async #configsOf ({ resourceType, resourceName }: Resource, session: Session): Promise<DescribedConfig[] | number> {
     const { access, catalog, members, self } = this.#runtime
     if (resourceType === RESOURCE.topic) {
       const whole = isTopicName(resourceName)
-        ? allowedPartition(this.#runtime, peer, 'find', { topic: resourceName, partition: 0 })
+        ? allowedPartition(this.#runtime, session, 'readConfigs', { topic: resourceName, partition: 0 })
         : KAFKA.invalidTopic
       if (typeof whole === 'number') {
         return whole
@@ -178,7 +177,10 @@ export class ConfigAdmin {
     if (!isGroup && (resourceType !== RESOURCE.node || !['', `${nodeId}`].includes(resourceName))) {
       return KAFKA.invalidRequest
     }
-    if (!access.may(peer, 'describe')) {
+    if (isGroup && !access.may(session, 'readGroupConfigs', { name: resourceName })) {
+      return KAFKA.groupAuthorizationFailed
+    }
+    if (!isGroup && !access.may(session, 'readNodeConfigs')) {
       return KAFKA.clusterAuthorizationFailed
     }
     const configs = isGroup
@@ -217,7 +219,7 @@ export class ConfigAdmin {
     }).catch(() => {/* the answer is what this node knows */})
   }
 
-  async #alter (request: AlterRequest, { peer }: Session): Promise<ResponseOf<'AlterConfigs'>> {
+  async #alter (request: AlterRequest, session: Session): Promise<ResponseOf<'AlterConfigs'>> {
     const repeated = repeatedKeys(request.resources, keyOf)
     const responses = await inParallel(
       request.resources,
@@ -237,10 +239,10 @@ export class ConfigAdmin {
             throw new KafkaError(KAFKA.invalidTopic, `${resource.resourceName} is not a valid name of a topic`)
           }
           await this.#alterTopic(
-            await awaitTopic(this.#runtime, peer, resource.resourceName),
+            await awaitTopic(this.#runtime, session, 'configure', resource.resourceName),
             configs,
             request,
-            peer
+            session.peer
           )
           return resource
         } catch (err) {
@@ -263,7 +265,7 @@ export class ConfigAdmin {
     peer: string
   ): Promise<void> {
     const { catalog, catalogStream, changeQuota, client } = this.#runtime
-    demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
+    demandNodeAdmin(this.#runtime, whole, KAFKA.policyViolation)
     const configs = changed(replacesAll ? new Map() : (await this.#currentOf(whole)).configs, changes)
     const named = changes.map(({ name }) => name)
     const stored = configsFrom(whole.kafkaConfigs)

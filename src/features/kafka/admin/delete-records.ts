@@ -7,7 +7,7 @@ import { SingleFlight } from '../../../base/single-flight.js'
 import { idToHash, PARTITIONS_MAX } from '../../../chain/index.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA } from '../wire/errors.js'
-import { allowedPartition, isAdminOf, isConfirmedLeader, startOf } from '../topics/topic-access.js'
+import { administeredPartition, isConfirmedLeader, startOf } from '../topics/topic-access.js'
 import { policyOf } from '../topics/topic-policy.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -58,17 +58,18 @@ export class DeleteRecords {
     this.#runtime = runtime
   }
 
-  async #delete ({ topics }: RequestOf<'DeleteRecords'>, { peer }: Session): Promise<ResponseOf<'DeleteRecords'>> {
+  async #delete ({ topics }: RequestOf<'DeleteRecords'>, session: Session): Promise<ResponseOf<'DeleteRecords'>> {
     const unseen = distinctPartitions<AskedPartition>(({ partitionIndex }) => partitionIndex)
     const moved: StreamId[] = []
     const results = await Promise.all(topics.map(async ({ name, partitions }) => ({
       name,
       partitions: await Promise.all(
         unseen(name, partitions).map(async ({ partitionIndex, offset }) => {
-          const named = allowedPartition(this.#runtime, peer, 'find', { topic: name, partition: partitionIndex })
+          const place = { topic: name, partition: partitionIndex }
+          const named = administeredPartition(this.#runtime, session, 'removeRecords', place)
           const result = typeof named === 'number'
             ? { errorCode: named }
-            : await this.#move(name, named.stream, offset, peer)
+            : await this.#move(name, named.stream, offset)
               .catch((err: unknown): Result => ({ errorCode: adminFailure(err, KAFKA.invalidRequest).errorCode }))
           if (typeof named !== 'number' && result.errorCode == null) {
             moved.push(named.stream)
@@ -90,16 +91,12 @@ export class DeleteRecords {
     return { topics: results }
   }
 
-  async #move (topic: string, stream: StreamId, offset: Height, peer: string): Promise<Result> {
+  async #move (topic: string, stream: StreamId, offset: Height): Promise<Result> {
     const { access, catalog, catalogStream, client, self, shards } = this.#runtime
-    const whole = catalog.byName(topic)!
-    if (!isAdminOf(this.#runtime, peer, whole) || !access.may(self, 'trim', { stream })) {
+    if (!access.may(self, 'trim', { stream })) {
       await catalogStream.recheck() // The permission may just have been granted through another node.
     }
     const owner = shards.tail(stream)
-    if (!isAdminOf(this.#runtime, peer, whole)) {
-      return { errorCode: KAFKA.topicAuthorizationFailed }
-    }
     if (
       shards.isLocked(stream) || !access.may(self, 'trim', { stream }) || !policyOf(catalog, topic).mayDeleteRecords
     ) {

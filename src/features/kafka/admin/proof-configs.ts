@@ -16,6 +16,7 @@ import type { RequestBudget } from '../server/request-budget.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Session } from '../session.js'
+import type { GrantsRuntime } from '../topics/topic-access.js'
 
 /** matches the name of a record's resource. No topic has `@` in its name, so such a name can't be a topic's */
 const RECORD_NAME = /^([\w.-]+)-(\d{1,9})@(\d{1,15})$/
@@ -34,7 +35,7 @@ export const PROOF_COST_BYTES = 256 * 1024
  */
 const CONCURRENCY = 8
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'segments'>
+type Runtime = GrantsRuntime & Pick<GatewayRuntime, 'client' | 'segments'>
 type Resource = ItemOf<RequestOf<'DescribeConfigs'>['resources']>
 type Described = ItemOf<ResponseOf<'DescribeConfigs'>['results']>
 
@@ -95,10 +96,10 @@ export class ProofConfigs {
     const height = Number(offset)
     const late = (): Error => new DeadlineError(`The proof of ${name} could not be made in time. Ask again`)
     this.#budget.charge(session, PROOF_COST_BYTES)
-    if (!await awaitPartitions(this.#runtime, peer, 'read', [place])) {
+    if (!await awaitPartitions(this.#runtime, session, 'read', [place])) {
       throw late()
     }
-    const named = allowedPartition(this.#runtime, peer, 'read', place)
+    const named = allowedPartition(this.#runtime, session, 'read', place)
     if (typeof named === 'number') {
       throw new KafkaError(named, `There is no partition ${topic}-${partition}, or the client may not read it`)
     }

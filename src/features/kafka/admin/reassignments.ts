@@ -11,7 +11,7 @@ import { covers } from '../../redundancy/count-copies.js'
 import { COMMAND_BYTES } from './config-admin.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
-import { allowedPartition, demandAdmin, isAdminOf } from '../topics/topic-access.js'
+import { administeredPartition, demandNodeAdmin, topicAsked } from '../topics/topic-access.js'
 import { allTopics, partitionOf, partitionsOf } from '../topics/topics.js'
 import type { Descriptor } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -87,6 +87,10 @@ export class Reassignments {
 
   async #alter (request: Request, session: Session): Promise<ResponseOf<'AlterPartitionReassignments'>> {
     const { topics, timeoutMs, allowReplicationFactorChange } = request
+    if (!this.#runtime.access.may(session, 'balance')) {
+      const { message: errorMessage } = this.#runtime.access.refusal(session, 'balance')
+      return { errorCode: KAFKA.clusterAuthorizationFailed, errorMessage }
+    }
     const unseen = distinctPartitions<Omit<Asked, 'topic'>>(({ partitionIndex }) => partitionIndex)
     const moved: NamedStream[] = []
     const responses = []
@@ -134,23 +138,27 @@ export class Reassignments {
   async #assign (
     { topic, partitionIndex: partition, replicas }: Asked,
     { allowReplicationFactorChange }: Request,
-    { peer, signal }: Session
+    session: Session
   ): Promise<NamedStream> {
+    const { peer, signal } = session
     const { access, catalog, changeQuota, client, self } = this.#runtime
-    const named = allowedPartition(this.#runtime, peer, 'find', { topic, partition })
+    const named = administeredPartition(this.#runtime, session, 'reassign', { topic, partition })
+    if (named === KAFKA.topicAuthorizationFailed) {
+      throw access.refusal(session, 'reassign', topicAsked(this.#runtime, session, topic))
+    }
     if (typeof named === 'number') {
-      throw new KafkaError(named, `${topic} has no partition ${partition}, or the client may not use it`)
+      throw new KafkaError(named, `${topic} has no partition ${partition}`)
     }
     const whole = partitionOf(catalog, topic, 0)!
     await this.#metadata.counts.recount([named.stream])
     const { all, move } = this.#metadata.replicasOf(named, await this.#metadata.leaderOf(named.stream))
     const isSame = this.#metadata.idsOf(all).join() === replicas?.join() && move == null
-    if (isSame && isAdminOf(this.#runtime, peer, whole) && !access.may(self, 'alter', { stream: whole.stream })) {
+    if (isSame && !access.may(self, 'alter', { stream: whole.stream })) {
       // Tools may send the current assignment again. That changes nothing, so this node needs no permission to alter
       // the topic.
       return named
     }
-    demandAdmin(this.#runtime, peer, whole, KAFKA.policyViolation)
+    demandNodeAdmin(this.#runtime, whole, KAFKA.policyViolation)
     const peers = replicas == null ? undefined : peersOf(this.#runtime, replicas)
     if (peers == null && move == null) {
       throw new KafkaError(KAFKA.noReassignmentInProgress, `Partition ${partition} of ${topic} is not being moved`)
@@ -249,13 +257,13 @@ export class Reassignments {
     session: Session
   ): Promise<ResponseOf<'ListPartitionReassignments'>> {
     const { access, catalog, catalogStream } = this.#runtime
-    if (!access.may(session.peer, 'describe')) {
+    if (!access.may(session, 'describeNodes')) {
       return { errorCode: KAFKA.clusterAuthorizationFailed }
     }
     await catalogStream.catchUp() // another node may just have accepted a move
     const asked = topics && new Map(topics.map(({ name, partitionIndexes }) => [name, new Set(partitionIndexes)]))
     const assigned = allTopics(catalog)
-      .filter(({ stream }) => access.may(session.peer, 'find', { stream }))
+      .filter(({ stream }) => access.may(session, 'locate', { stream }))
       .flatMap(({ name }) =>
         partitionsOf(catalog, name).map((named, partitionIndex) => ({ name, named, partitionIndex }))
       )

@@ -1,17 +1,16 @@
 /** Creates, extends and removes topics for clients. */
-import { isUserId } from '../../../access/users.js'
+import { ANONYMOUS, isUserId } from '../../../access/users.js'
 import { retry } from '../../../base/retry.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../../base/errors.js'
 import { LARGE_BLOCK_BYTES_MAX, SHARDS_MAX, whyNotPartitions } from '../../../chain/index.js'
 import { resolveSettings } from '../../../client/stream-settings.js'
 import { shardsWanted } from '../../../placement/holders.js'
-import { ANONYMOUS } from '../anonymous.js'
 import { checkArchiveConfigs, nonDefaultArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
 import { distinct, repeatedKeys } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { peersOf } from './reassignments.js'
-import { awaitTopic, demandAdmin, demandNodeAdmin } from '../topics/topic-access.js'
+import { awaitTopic, demandNodeAdmin } from '../topics/topic-access.js'
 import {
   checkConfigs,
   describeTopic,
@@ -20,6 +19,7 @@ import {
   storedConfigs
 } from '../topics/topic-configs.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from '../topics/topics.js'
+import type { Right } from '../../../access/rights.js'
 import type { Settings, StreamId } from '../../../chain/index.js'
 import type { Assignments } from '../../../node/services/stream-creator.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -57,11 +57,12 @@ export class TopicAdmin {
   }
 
   /** Creates a topic that a client has named in a request for metadata. */
-  async createNamed (name: string, { peer }: Session): Promise<void> {
+  async createNamed (name: string, session: Session): Promise<void> {
+    const { peer } = session
     const { access, catalog, clock } = this.#runtime
     const late = (): Error => new BusyError(`Topic ${name} is being created`)
     await withDeadline(clock, NAMED_TIMEOUT_MS, { late }, async () => {
-      await access.check(peer, 'create', { name })
+      await access.check(session, 'create', { name })
       const configs = new Map<string, string>()
       await this.#create(
         settingsOf(name, configs, REPLICATION_DEFAULT, peer),
@@ -96,7 +97,8 @@ export class TopicAdmin {
     }
   }
 
-  async #createTopic (topic: NewTopic, validateOnly: boolean, { peer }: Session): Promise<CreatedTopic> {
+  async #createTopic (topic: NewTopic, validateOnly: boolean, session: Session): Promise<CreatedTopic> {
+    const { peer } = session
     const { access, catalog, catalogStream, clock, members } = this.#runtime
     const { name } = topic
     if (!isTopicName(name) || isReserved(name)) {
@@ -107,7 +109,7 @@ export class TopicAdmin {
           : `${name} is not a valid name: use up to 249 letters, digits, dots, underscores and hyphens`
       )
     }
-    await access.check(peer, 'create', { name })
+    await access.check(session, 'create', { name })
     if (partitionsOf(catalog, name).length > 0) {
       await catalogStream.catchUp() // Another node may just have removed the topic.
     }
@@ -117,7 +119,7 @@ export class TopicAdmin {
     const twin = (/[._]/.test(name) ? allTopics(catalog) : []).find(other =>
       other.name.length === name.length && other.name !== name &&
       other.name.replaceAll('.', '_') === name.replaceAll('.', '_') &&
-      access.may(peer, 'find', { stream: other.stream })
+      access.may(session, 'find', { stream: other.stream })
     )
     if (twin != null) {
       throw new KafkaError(
@@ -138,8 +140,13 @@ export class TopicAdmin {
       await setArchiveConfigs(this.#runtime, stream, configs, archiving)
     }
 
+    const id = validateOnly ? clock.randomHex(NONCE_BYTES) : topicId(partitionsOf(catalog, name))
+    if (!access.may(session, 'readNewConfigs', { name })) {
+      return { topicId: id, topicConfigErrorCode: KAFKA.topicAuthorizationFailed }
+    }
+
     return {
-      topicId: validateOnly ? clock.randomHex(NONCE_BYTES) : topicId(partitionsOf(catalog, name)),
+      topicId: id,
       numPartitions: count,
       replicationFactor: Math.min(replication, members.all().length),
       configs: describeTopic(configs, settings).map(({ name, value, configSource }) => ({ name, value, configSource }))
@@ -252,11 +259,11 @@ export class TopicAdmin {
   async #addPartitions (
     { name, count, assignments }: ItemOf<RequestOf<'CreatePartitions'>['topics']>,
     validateOnly: boolean,
-    { peer }: Session
+    session: Session
   ): Promise<void> {
+    const { peer } = session
     const { catalog, client, creator, members } = this.#runtime
-    // This lookup doesn't check whether the client may add partitions. `checkAddPartitions` does that below.
-    const { stream } = await awaitTopic(this.#runtime, peer, name)
+    const { stream } = await awaitTopic(this.#runtime, session, 'grow', name)
     const added = count - catalog.partitionCount(stream)
     if (added === 0) {
       throw new KafkaError(KAFKA.invalidPartitions, `Topic ${name} already has ${count} partitions`)
@@ -285,10 +292,10 @@ export class TopicAdmin {
 
   async #deleteTopics (
     { topics, topicNames, timeoutMs }: RequestOf<'DeleteTopics'>,
-    { peer, version }: Session
+    session: Session
   ): Promise<ResponseOf<'DeleteTopics'>> {
     const { access, catalog } = this.#runtime
-    const asked = version >= 6 ? topics : topicNames.map(name => ({ name, topicId: '' }))
+    const asked = session.version >= 6 ? topics : topicNames.map(name => ({ name, topicId: '' }))
     const repeated = repeatedKeys(asked, ({ topicId, name }) => name ?? topicId)
 
     return {
@@ -296,7 +303,8 @@ export class TopicAdmin {
         distinct(asked, ({ topicId, name }) => name ?? topicId).map(
           async ({ name, topicId }): Promise<DeletedTopic> => {
             const first = name == null ? topicById(catalog, topicId) : undefined
-            const topic = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : name
+            const may = (right: Right): boolean => access.may(session, right, { stream: first?.stream })
+            const topic = first != null && (may('find') || may('remove')) ? first.name : name
             try {
               checkOnce(repeated, name ?? topicId)
               if ((name != null) === isTopicId(topicId)) {
@@ -307,7 +315,7 @@ export class TopicAdmin {
               }
               return {
                 name: topic,
-                topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, peer))
+                topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, session))
               }
             } catch (err) {
               return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest) }
@@ -323,13 +331,13 @@ export class TopicAdmin {
    *
    * @param id - the id that the topic must have; Kafka's zero id accepts any topic
    */
-  async #delete (topic: string, id: string, peer: string): Promise<string> {
+  async #delete (topic: string, id: string, session: Session): Promise<string> {
     const { catalogStream, client } = this.#runtime
-    const whole = await awaitTopic(this.#runtime, peer, topic)
+    const whole = await awaitTopic(this.#runtime, session, 'remove', topic)
     if (isTopicId(id) && id !== topicId([whole])) {
       throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
     }
-    demandAdmin(this.#runtime, peer, whole, KAFKA.topicDeletionDisabled)
+    demandNodeAdmin(this.#runtime, whole, KAFKA.topicDeletionDisabled)
     await (await client.openPartition(whole.stream)).remove()
     // Another node may have recorded the removal in the catalog, so this node may not know of it yet.
     await catalogStream.catchUp()

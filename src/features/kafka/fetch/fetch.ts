@@ -47,7 +47,10 @@ const WAIT_MS_MAX = 600_000
 const EMPTY_WAIT_MS = 500
 
 type Runtime =
-  Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'client' | 'clock'> &
+  Pick<
+    GatewayRuntime,
+    'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'client' | 'clock' | 'refusals'
+  > &
   {
     readonly services: Pick<GatewayRuntime['services'], 'read'>
   }
@@ -208,7 +211,7 @@ export class Fetch {
       this.#budget.charge(session, missing.length * MISSING_COST_BYTES)
     }
 
-    return await awaitPartitions(this.#runtime, session.peer, 'read', refused)
+    return await awaitPartitions(this.#runtime, session, 'read', refused)
   }
 
   #named (wanted: Wanted<Look>, { version }: Session): TopicPartition {

@@ -39,7 +39,7 @@ const FIRST_VERSIONS = new Map([
 
 type Runtime = Pick<
   GatewayRuntime,
-  'self' | 'catalog' | 'catalogStream' | 'access' | 'segments' | 'sealHistory' | 'sealedSegments' | 'clock'
+  'self' | 'catalog' | 'catalogStream' | 'access' | 'segments' | 'sealHistory' | 'sealedSegments' | 'clock' | 'refusals'
 >
 
 type ListPartition = ItemOf<ItemOf<RequestOf<'ListOffsets'>['topics']>['partitions']>
@@ -70,7 +70,7 @@ export class ListOffsets {
   async #list ({ topics }: RequestOf<'ListOffsets'>, session: Session): Promise<ResponseOf<'ListOffsets'>> {
     const unseen = distinctPartitions<ListPartition>(({ partitionIndex }) => partitionIndex)
     const repeated = repeatedKeys(partitionsIn(topics), ({ topic, partition }) => `${partition} ${topic}`)
-    const isReady = await awaitPartitions(this.#runtime, session.peer, 'find', partitionsIn(topics))
+    const isReady = await awaitPartitions(this.#runtime, session, 'find', partitionsIn(topics))
     // A replaced master may lack the last records, and a client that restores its state up to the reported end would
     // miss them. So this node first confirms that it is still the master.
     const isConfirmed = async ({ owner }: Served): Promise<boolean> => owner == null || await isConfirmedLeader(owner)
@@ -117,7 +117,7 @@ export class ListOffsets {
     const end = await this.#partitions.endOf(stream, owner)
     // For a client that may not read the stream, the node searches with its own permissions. The client only gets an
     // offset and a time.
-    const peer = this.#runtime.access.may(session.peer, 'read', { stream }) ? session.peer : this.#runtime.self
+    const peer = this.#runtime.access.may(session, 'read', { stream }) ? session.peer : this.#runtime.self
     const partition: Searched = {
       stream,
       hasOwnTimes: format.content === 'records' && !format.hasAppendTime,

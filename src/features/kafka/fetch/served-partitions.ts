@@ -50,9 +50,9 @@ export class ServedPartitions {
    * Returns the partition, or the error code for the client. The code isn't thrown, because an exception costs much
    * more time.
    */
-  find (partition: TopicPartition, { peer }: Session, right: 'read' | 'find' = 'read'): Served | number {
+  find (partition: TopicPartition, session: Session, right: 'read' | 'find' = 'read'): Served | number {
     const { catalog, shards } = this.#runtime
-    const named = allowedPartition(this.#runtime, peer, right, partition)
+    const named = allowedPartition(this.#runtime, session, right, partition)
     if (typeof named === 'number') {
       return named
     }
@@ -64,7 +64,7 @@ export class ServedPartitions {
 
     return !isLocked && owner?.role !== 'master'
       ? KAFKA.notLeader
-      : { peer, stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
+      : { peer: session.peer, stream, owner: isLocked ? undefined : owner, format: { content, hasAppendTime } }
   }
 
   /** Returns the height after the last record, or undefined if only `endOf` can find it. */

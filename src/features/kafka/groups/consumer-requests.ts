@@ -1,16 +1,15 @@
 /** Converts requests of Kafka's consumer protocol into calls of a `ConsumerGroup`, and the results into responses. */
 import { KAFKA, KafkaError } from '../wire/errors.js'
-import { allowedPartition, awaitPartitions } from '../topics/topic-access.js'
+import { awaitPartitions, mayUseTopic, topicAsked } from '../topics/topic-access.js'
 import { isTopicName } from '../topics/topics.js'
 import { ASSIGNORS, isAssignorName, partitionId } from './assignors.js'
 import { AWAY, JOIN } from './consumer.js'
 import { byTopic } from './consumer-codec.js'
 import { HEARTBEAT_EVERY_MS } from '../topics/config-definitions.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
-import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Session } from '../session.js'
-import type { TopicPartition } from '../topics/topic-access.js'
+import type { GrantsRuntime } from '../topics/topic-access.js'
 import type { Partition } from './assignors.js'
 import type { ConsumerGroup, Heartbeat, HeartbeatAnswer } from './consumer.js'
 import type { SubscribedTopics } from './subscribed-topics.js'
@@ -32,7 +31,6 @@ const MESSAGES: Readonly<Record<number, string>> = {
   [KAFKA.groupMaxSizeReached]: 'The group has too many members'
 }
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
 type Request = RequestOf<'ConsumerGroupHeartbeat'>
 export type DescribedConsumerGroup = ItemOf<ResponseOf<'ConsumerGroupDescribe'>['groups']>
 type DescribedMember = ItemOf<DescribedConsumerGroup['members']>
@@ -42,7 +40,7 @@ type DescribedMember = ItemOf<DescribedConsumerGroup['members']>
  *
  * @throws {KafkaError} if it is invalid, or names a topic that the client may not read
  */
-export async function heartbeatOf (runtime: Runtime, request: Request, session: Session): Promise<Heartbeat> {
+export async function heartbeatOf (runtime: GrantsRuntime, request: Request, session: Session): Promise<Heartbeat> {
   const { memberEpoch: epoch, rebalanceTimeoutMs, serverAssignor, subscribedTopicNames, topicPartitions } = request
   const { peer, version, clientId, host } = session
   // In version 0 of the request, the coordinator chooses the id of a new member.
@@ -61,19 +59,8 @@ export async function heartbeatOf (runtime: Runtime, request: Request, session: 
     ? undefined
     : [...new Set(subscribedTopicNames)].filter(isTopicName).sort()
   if (topics != null && epoch >= JOIN) {
-    const forbidden = (): TopicPartition[] =>
-      topics.map(topic => ({ topic, partition: 0 }))
-        .filter(first => allowedPartition(runtime, peer, 'read', first) === KAFKA.topicAuthorizationFailed)
-    if (!await awaitPartitions(runtime, peer, 'read', forbidden())) {
-      throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
-    }
-    const denied = forbidden()[0]?.topic
-    if (denied != null) {
-      throw new KafkaError(
-        KAFKA.topicAuthorizationFailed,
-        `${peer} may not read ${denied}. Grant it read on this topic`
-      )
-    }
+    await demandTopics(runtime, session, 'read', topics)
+    await demandTopics(runtime, session, 'find', topics) // Kafka checks DESCRIBE, which a DENY can take from a reader.
   }
 
   return {
@@ -90,6 +77,24 @@ export async function heartbeatOf (runtime: Runtime, request: Request, session: 
     owned: topicPartitions == null ? undefined : new Set(
       topicPartitions.flatMap(({ topicId, partitions }) => partitions.map(index => partitionId(topicId, index)))
     )
+  }
+}
+
+/** @throws {KafkaError} unless the client has a right on all topics */
+async function demandTopics (
+  runtime: GrantsRuntime,
+  session: Session,
+  right: 'read' | 'find',
+  topics: readonly string[]
+): Promise<void> {
+  const forbidden = (): string[] => topics.filter(topic => !mayUseTopic(runtime, session, right, topic))
+  if (!await awaitPartitions(runtime, session, right, forbidden().map(topic => ({ topic, partition: 0 })))) {
+    throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
+  }
+  const [denied] = forbidden()
+  if (denied != null) {
+    const { message } = runtime.access.refusal(session, right, topicAsked(runtime, session, denied))
+    throw new KafkaError(KAFKA.topicAuthorizationFailed, message)
   }
 }
 
@@ -122,18 +127,21 @@ export function heartbeatResponse (
   }
 }
 
-/** @throws {KafkaError} if the group has partitions of a topic that the peer may not know of */
+/** @throws {KafkaError} if the group has partitions of a topic that the client may not know of */
 export function describeConsumers (
-  { access }: Runtime,
+  { access }: Pick<GrantsRuntime, 'access'>,
   { snapshot: { byId } }: SubscribedTopics,
   group: ConsumerGroup,
-  peer: string
+  session: Session
 ): DescribedConsumerGroup {
   const assignmentOf = (partitions: Iterable<Partition>): DescribedMember['assignment'] => ({
     topicPartitions: byTopic(partitions).flatMap(topic => {
       const first = byId.get(topic.topicId)
-      if (first != null && !access.may(peer, 'find', { stream: first.stream })) {
-        throw new KafkaError(KAFKA.topicAuthorizationFailed, `The group reads a topic that ${peer} may not describe`)
+      if (first != null && !access.may(session, 'find', { stream: first.stream })) {
+        throw new KafkaError(
+          KAFKA.topicAuthorizationFailed,
+          `The group reads a topic on which ${session.principal} lacks DESCRIBE`
+        )
       }
       return first == null ? [] : [{ ...topic, topicName: first.name }]
     })

@@ -87,7 +87,7 @@ export interface Surroundings {
   /** a value that changes whenever `topicsOf` may return a different result */
   readonly version: unknown
   /** Returns the existing topics that a member subscribes to and may read. */
-  topicsOf(member: Pick<LiveMember, 'subscription' | 'isLoggedIn'>): readonly Topic[]
+  topicsOf(member: Pick<LiveMember, 'subscription' | 'isLoggedIn' | 'host'>): readonly Topic[]
   /** Returns true if a transaction is about to commit an offset in the partition. */
   isPending(partition: Partition): boolean
 }
@@ -283,7 +283,7 @@ export class ConsumerGroup {
     const rebalanceMs = Math.min(request.rebalanceMs ?? member.rebalanceMs, SESSION_MS_MAX)
     const isSame = peer === before.peer && pattern === before.pattern &&
       (topics === before.topics || topics.join() === before.topics.join())
-    if (!isSame || !member.isLoggedIn) {
+    if (!isSame || !member.isLoggedIn || request.host !== member.host) {
       member.subscription = isSame ? before : { peer, topics, pattern }
       this.#version = undefined
     }
@@ -291,7 +291,7 @@ export class ConsumerGroup {
       this.#isTargetStale ||= assignor !== member.assignor
       this.#changed.add(member.id)
     }
-    Object.assign(member, { assignor, rebalanceMs, isLoggedIn: true })
+    Object.assign(member, { assignor, rebalanceMs, host: request.host, isLoggedIn: true })
   }
 
   #release (member: LiveMember, partitions: readonly Partition[]): void {

@@ -1,5 +1,4 @@
 /** Finds the coordinator for a request about a group, after checking that the client may use the group. */
-import { ALL } from '../../../access/rules.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { NotMasterError } from '../../../base/errors.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
@@ -30,7 +29,7 @@ export type GroupsRuntime =
   & IdsRuntime
   & Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'client' | 'clock' | 'logger' | 'self' | 'shards'>
 
-type GroupRight = 'join' | 'monitor'
+type GroupRight = 'join' | 'monitor' | 'removeGroup'
 
 export class GroupLookup {
   readonly #runtime: GroupsRuntime
@@ -41,10 +40,8 @@ export class GroupLookup {
     this.#coordinators = coordinators
   }
 
-  may (group: string, { peer }: Session, right: GroupRight): boolean {
-    const { access } = this.#runtime
-
-    return access.may(peer, right, { name: group }) || access.may(peer, 'consume', { name: ALL })
+  may (group: string, session: Session, right: GroupRight | 'listGroup'): boolean {
+    return this.#runtime.access.may(session, right, { name: group })
   }
 
   /** @throws {KafkaError} if the name is invalid, or the client may not use the group */
@@ -52,14 +49,12 @@ export class GroupLookup {
     if (group.length > NAME_LENGTH_MAX || group.includes('\0')) {
       throw new KafkaError(KAFKA.invalidGroupId, 'The name of the group is invalid')
     }
-    if (!this.may(group, session, right) && !await knowsGrants(this.#runtime, session.peer, right, group)) {
+    if (!this.may(group, session, right) && !await knowsGrants(this.#runtime, session, right, { name: group })) {
       throw new KafkaError(KAFKA.coordinatorNotAvailable, "This node can't read the catalog")
     }
     if (!this.may(group, session, right)) {
-      throw new KafkaError(
-        KAFKA.groupAuthorizationFailed,
-        `${session.peer} may not use group ${group}. Grant it ${right} on this name`
-      )
+      const { message } = this.#runtime.access.refusal(session, right, { name: group })
+      throw new KafkaError(KAFKA.groupAuthorizationFailed, message)
     }
   }
 
@@ -85,7 +80,8 @@ export class GroupLookup {
 
   /** Returns true if a group has no stream yet, and the client may only monitor it. @throws {KafkaError} as `check` */
   async #isMissingForMonitor (group: string, session: Session): Promise<boolean> {
-    const isMissing = (): boolean => this.#streamOf(group) == null && !this.may(group, session, 'join')
+    const mayChange = (): boolean => this.may(group, session, 'join') || this.may(group, session, 'removeGroup')
+    const isMissing = (): boolean => this.#streamOf(group) == null && !mayChange()
     await this.check(group, session, 'monitor')
     if (isMissing()) {
       await this.#runtime.catalogStream.catchUp().catch(() => {
@@ -126,9 +122,10 @@ export class GroupLookup {
     group: string,
     session: Session,
     ask: (coordinator: Coordinator) => T | Promise<T>,
-    isRefusal: (answer: T) => boolean = () => false
+    isRefusal: (answer: T) => boolean = () => false,
+    right: GroupRight = 'join'
   ): Promise<T> {
-    const coordinator = await this.coordinator(group, session)
+    const coordinator = await this.coordinator(group, session, right)
     let isRefused = true
     try {
       const answer = await ask(coordinator)

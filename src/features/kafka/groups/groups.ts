@@ -1,6 +1,6 @@
 /**
  * Serves consumer groups. A group's state is in one of 16 streams, and the master of that stream is its coordinator. To
- * use a group, a client needs the right `join` on the group's name, or `consume` on all streams.
+ * use a group, a client needs a right on the group's name.
  */
 import { NotMasterError } from '../../../base/errors.js'
 import { KeyedLog } from '../../../cluster/keyed-log.js'
@@ -174,7 +174,7 @@ export class Groups {
         }
         const stream = keyType === GROUP
           ? await this.#lookup.allowedStream(key, session)
-          : await allowedCoordinator(this.#runtime, key, session.peer)
+          : await allowedCoordinator(this.#runtime, key, session, 'describeId')
         const leader = stream == null ? this.#runtime.self : await this.#metadata.leaderOf(stream, session)
         const node = leader == null ? undefined : this.#metadata.nodes(session.listener).get(leader)
         if (node == null) {
@@ -287,7 +287,9 @@ export class Groups {
         await this.#lookup.load(named).then(listedBy, () => [])
       )
     )
-    const groups = here.flat().filter(({ groupId }) => this.#lookup.may(groupId, session, 'monitor'))
+    const groups = here.flat().filter(({ groupId }) =>
+      this.#lookup.may(groupId, session, 'monitor') || this.#lookup.may(groupId, session, 'listGroup')
+    )
     const [states, types] = [statesFilter, typesFilter].map(all => new Set(all.map(one => one.trim().toLowerCase())))
     const isIn = (wanted: ReadonlySet<string>, one: string): boolean =>
       wanted.size === 0 || wanted.has(one.toLowerCase())
@@ -364,7 +366,7 @@ export class Groups {
             await this.#lookup.confirm(groupId, coordinator)
             throw new KafkaError(KAFKA.groupIdNotFound, `Group ${groupId} not found, or it is a classic group.`)
           }
-          return { groupId, ...describeConsumers(this.#runtime, this.#topics, group, session.peer), ...allowed }
+          return { groupId, ...describeConsumers(this.#runtime, this.#topics, group, session), ...allowed }
         } catch (err) {
           return { groupId, errorCode: this.#lookup.codeOf(err), errorMessage: messageOf(err) }
         }
@@ -376,10 +378,8 @@ export class Groups {
     return {
       results: await Promise.all([...new Set(groupsNames)].map(async groupId => {
         try {
-          return {
-            groupId,
-            errorCode: await this.#lookup.ask(groupId, session, async one => await one.delete(groupId), isError)
-          }
+          const remove = async (coordinator: Coordinator): Promise<number> => await coordinator.delete(groupId)
+          return { groupId, errorCode: await this.#lookup.ask(groupId, session, remove, isError, 'removeGroup') }
         } catch (err) {
           return { groupId, errorCode: this.#lookup.codeOf(err) }
         }
@@ -388,7 +388,7 @@ export class Groups {
   }
 
   #operations (group: string, session: Session): { authorizedOperations: number } {
-    return { authorizedOperations: groupOperations(this.#lookup.may(group, session, 'join')) }
+    return { authorizedOperations: groupOperations(this.#runtime, session, group) }
   }
 }
 

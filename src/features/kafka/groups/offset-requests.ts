@@ -78,7 +78,7 @@ export class OffsetRequests {
 
     return await this.#store(topics, session, async offsets => {
       const coordinator = await this.#lookup.coordinator(groupId, session)
-      const found = await allowedCoordinator(this.#runtime, id, session.peer).then(async () => await this.inquire(id))
+      const found = await allowedCoordinator(this.#runtime, id, session).then(async () => await this.inquire(id))
         .catch((err: unknown) => {
           throw err instanceof KafkaError ? err : new KafkaError(KAFKA.coordinatorNotAvailable, (err as Error).message)
         })
@@ -107,13 +107,13 @@ export class OffsetRequests {
    */
   async #store (
     topics: RequestOf<'TxnOffsetCommit'>['topics'],
-    { peer }: Session,
+    session: Session,
     store: (offsets: ReadonlyMap<StreamId, Pick<Offset, 'offset' | 'metadata'>>) => Promise<number>
   ): Promise<ResponseOf<'OffsetCommit'>> {
     const offsets = new Map<StreamId, Pick<Offset, 'offset' | 'metadata'>>()
     const errors = topics.map(({ name, partitions }) => {
       return partitions.map(({ partitionIndex, committedOffset: offset, committedMetadata: metadata }) => {
-        const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+        const named = allowedPartition(this.#runtime, session, 'read', { topic: name, partition: partitionIndex })
         if (typeof named === 'number') {
           return named
         }
@@ -165,7 +165,7 @@ export class OffsetRequests {
   ): Promise<ResponseOf<'OffsetDelete'>> {
     const found = topics.map(({ name: topic, partitions }) =>
       partitions.map(({ partitionIndex: partition }) =>
-        allowedPartition(this.#runtime, session.peer, 'read', { topic, partition })
+        allowedPartition(this.#runtime, session, 'read', { topic, partition })
       )
     )
     try {
@@ -173,7 +173,9 @@ export class OffsetRequests {
       const kept = await this.#lookup.ask(
         groupId,
         session,
-        async coordinator => await coordinator.deleteOffsets(groupId, streams)
+        async coordinator => await coordinator.deleteOffsets(groupId, streams),
+        () => false,
+        'removeGroup'
       )
       const errorOf = (named: NamedStream | number): number => {
         if (typeof named === 'number') {
@@ -244,14 +246,14 @@ export class OffsetRequests {
       readonly unstable: ReadonlySet<StreamId>,
       readonly reported: (stream: StreamId, offset: number) => number
     },
-    { peer }: Session
+    session: Session
   ): GroupOffsets['topics'] {
     const unseen = distinctPartitions<number>(index => index)
 
     return topics.map(({ name, partitionIndexes }) => ({
       name,
       partitions: unseen(name, partitionIndexes).map((partitionIndex): PartitionOffset => {
-        const named = allowedPartition(this.#runtime, peer, 'find', { topic: name, partition: partitionIndex })
+        const named = allowedPartition(this.#runtime, session, 'find', { topic: name, partition: partitionIndex })
         if (typeof named === 'number') {
           const errorCode = named === KAFKA.unknownTopicOrPartition ? KAFKA.none : named
           return { partitionIndex, ...NO_OFFSET, errorCode }
@@ -266,11 +268,11 @@ export class OffsetRequests {
   }
 
   /** Returns the topics and partitions of these streams. Leaves out those that the client may not see. */
-  #topicsWith (streams: Iterable<StreamId>, { peer }: Session): OffsetsTopic[] {
+  #topicsWith (streams: Iterable<StreamId>, session: Session): OffsetsTopic[] {
     const topics = new Map<string, number[]>()
     for (const stream of streams) {
       const found = topicOf(this.#runtime.catalog, stream)
-      if (found != null && this.#runtime.access.may(peer, 'find', { stream })) {
+      if (found != null && this.#runtime.access.may(session, 'find', { stream })) {
         topics.set(found.topic, [...topics.get(found.topic) ?? [], found.partition])
       }
     }

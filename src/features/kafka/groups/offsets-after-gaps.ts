@@ -21,7 +21,7 @@ type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'client' | 'clock'>
 export async function offsetsAfterGaps (
   { access, catalog, client, clock }: Runtime,
   committed: ReadonlyMap<StreamId, { readonly offset: number }>,
-  { peer, signal }: Session
+  session: Session
 ): Promise<(stream: StreamId, offset: number) => number> {
   const moved = new Map<string, number>()
   const early = [...committed].filter(([stream, { offset }]) =>
@@ -30,13 +30,13 @@ export async function offsetsAfterGaps (
   await withTimeout(
     clock,
     LOOKUP_MS,
-    signal,
+    session.signal,
     async signal =>
       await inParallel(early, CONCURRENCY, async ([stream, { offset }]) => {
         try {
           const partition = await client.openPartition(stream, { signal })
           const recoveries = await partition.recoveries({ signal })
-          const mayRead = access.may(peer, 'read', { stream })
+          const mayRead = access.may(session, 'read', { stream })
           const last = mayRead ? undefined : (await partition.tail({ signal })).height
           for await (const { height } of partition.stream({ from: offset, limit: 1, horizon: ANY_HORIZON, signal })) {
             moved.set(`${stream} ${offset}`, reportedOffset(recoveries, { offset, next: height, last }))

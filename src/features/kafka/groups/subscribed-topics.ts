@@ -88,13 +88,17 @@ export class SubscribedTopics {
     const { access, catalog } = this.#runtime
     const resolved = new Map<string, readonly Topic[]>()
 
-    return ({ subscription: { peer, topics, pattern }, isLoggedIn }) => {
-      const key = [isLoggedIn ? peer : '', topics.join(), pattern].join('\n')
+    return ({ subscription: { peer, topics, pattern }, isLoggedIn, host }) => {
+      // As in Kafka, a member's host begins with a slash. The host only matters if an ACL names one.
+      const caller = { peer, host: catalog.rules.acls.hasHosts ? host.slice(1) : '' }
+      const mayRead = ({ stream }: NamedStream): boolean =>
+        access.may(caller, 'find', { stream }) && access.may(caller, 'read', { stream })
+      const key = [isLoggedIn ? `${peer} ${caller.host}` : '', topics.join(), pattern].join('\n')
       if (!resolved.has(key)) {
         const { byName } = this.snapshot
         const found = [...new Set([...topics, ...matches.get(pattern)?.names ?? []])].sort()
           .flatMap(name => byName.get(name) ?? [])
-          .filter(({ stream }) => !isLoggedIn || access.may(peer, 'read', { stream }))
+          .filter(first => !isLoggedIn || mayRead(first))
           .map(first => ({ id: topicId([first]), partitions: catalog.partitionCount(first.stream) }))
         resolved.set(key, found.filter(({ partitions }) => partitions > 0))
       }

@@ -25,7 +25,7 @@ import { KAFKA, KafkaError, produceCode } from '../wire/errors.js'
 import { Producers } from './producers.js'
 import { quotaWaitMs } from '../server/quota-wait.js'
 import { RequestDeadline } from './request-deadline.js'
-import { allowedPartition, awaitPartitions, startOf } from '../topics/topic-access.js'
+import { allowedPartition, awaitPartitions, knowsGrants, topicAsked, startOf } from '../topics/topic-access.js'
 import { nameOfId } from '../topics/topic-ids.js'
 import { checkLargeRecords, checkRecords, policyOf, RecordError } from '../topics/topic-policy.js'
 import { partitionOf } from '../topics/topics.js'
@@ -88,7 +88,7 @@ const RETRIED: readonly number[] = [
 
 type Runtime =
   Pick<GatewayRuntime, 'catalog' | 'catalogStream' | 'access' | 'admission' | 'shards' | 'segments' | 'clock'> &
-  Pick<GatewayRuntime, 'evictedProducers'> &
+  Pick<GatewayRuntime, 'evictedProducers' | 'refusals'> &
   {
     readonly services: Pick<GatewayRuntime['services'], 'append'>
   }
@@ -171,23 +171,31 @@ export class Produce {
    * valid.
    */
   async #init (request: RequestOf<'InitProducerId'>, session: Session): Promise<ResponseOf<'InitProducerId'>> {
-    if (request.transactionalId == null && (request.producerId === -1) !== (request.producerEpoch === -1)) {
+    const { access, clock } = this.#runtime
+    if (request.transactionalId != null) {
+      return await this.#options.transactional.init(request.transactionalId, request, session)
+    }
+    if (!await knowsGrants(this.#runtime, session, 'getProducerId')) {
+      return { errorCode: KAFKA.coordinatorLoadInProgress, producerEpoch: -1 }
+    }
+    if (!access.may(session, 'getProducerId')) {
+      return { errorCode: KAFKA.clusterAuthorizationFailed, producerEpoch: -1 }
+    }
+    if ((request.producerId === -1) !== (request.producerEpoch === -1)) {
       return { errorCode: KAFKA.invalidRequest, producerEpoch: -1 }
     }
 
-    return request.transactionalId != null
-      ? await this.#options.transactional.init(request.transactionalId, request, session)
-      : { producerId: Number.parseInt(this.#runtime.clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
+    return { producerId: Number.parseInt(clock.randomHex(PRODUCER_ID_BYTES), 16), producerEpoch: 0 }
   }
 
   async #describe (
     { topics }: RequestOf<'DescribeProducers'>,
-    { peer, signal }: Session
+    session: Session
   ): Promise<ResponseOf<'DescribeProducers'>> {
     // Flink aborts the transactions that this response lists. So if the list would be incomplete, the client gets an
     // error instead.
-    const unfinished = this.#runtime.access.may(peer, 'describe')
-      ? await this.#options.staging.unfinished(signal).catch(() => undefined)
+    const unfinished = this.#runtime.access.may(session, 'describe')
+      ? await this.#options.staging.unfinished(session.signal).catch(() => undefined)
       : []
     const unseen = distinctPartitions<number>(index => index)
     const byStream = this.#producers.byStream()
@@ -196,7 +204,7 @@ export class Produce {
       topics: topics.map(({ name, partitionIndexes }) => ({
         name,
         partitions: unseen(name, partitionIndexes).map(partitionIndex => {
-          const named = allowedPartition(this.#runtime, peer, 'read', { topic: name, partition: partitionIndex })
+          const named = allowedPartition(this.#runtime, session, 'read', { topic: name, partition: partitionIndex })
           const owner = typeof named === 'number' ? undefined : this.#runtime.shards.tail(named.stream)
           if (typeof named === 'number' || owner?.role !== 'master' || unfinished == null) {
             return { partitionIndex, errorCode: typeof named === 'number' ? named : KAFKA.notLeader }
@@ -295,7 +303,7 @@ export class Produce {
     const awaitCatalog = async (): Promise<boolean> => {
       granted ??= awaitPartitions(
         this.#runtime,
-        session.peer,
+        session,
         'append',
         topicData.flatMap(({ name: topic, partitionData }) =>
           partitionData.map(({ index }) => ({ topic, partition: index }))
@@ -351,15 +359,21 @@ export class Produce {
   }
 
   async #write (place: Place, records: Uint8Array, request: Writing): Promise<PartitionResponse> {
-    const named = allowedPartition(this.#runtime, place.peer, 'append', place)
+    const { session } = request
+    const named = allowedPartition(this.#runtime, session, 'append', place)
     if (typeof named === 'number') {
-      if (!await request.awaitCatalog() || allowedPartition(this.#runtime, place.peer, 'append', place) !== named) {
+      if (!await request.awaitCatalog() || allowedPartition(this.#runtime, session, 'append', place) !== named) {
         // Later batches may have overtaken this batch during the wait, so it isn't written now. The client has to send
         // it again.
         this.#refused(place, records, KAFKA.notEnoughReplicas)
-        throw new BusyError(`Topic ${place.topic}, or the permission of ${place.peer} for it, is still propagating`)
+        throw new BusyError(
+          `Topic ${place.topic}, or the permission of ${session.principal} for it, is still propagating`
+        )
       }
       this.#refused(place, records, named)
+      if (named === KAFKA.topicAuthorizationFailed) {
+        throw this.#runtime.access.refusal(session, 'append', topicAsked(this.#runtime, session, place.topic))
+      }
       return { index: place.partition, errorCode: named, baseOffset: -1 }
     }
     try {

@@ -91,6 +91,8 @@ export interface ConnectionOptions {
   readonly delaysMs: { readonly [Name in ApiName]?: (request: RequestOf<Name>, session: Session) => number }
   /** returns true if the peer has any permission */
   readonly hasAnyRight: (peer: string) => boolean
+  /** returns the name of the client in errors @default its peer id */
+  readonly principalOf?: (client: Pick<Session, 'connection' | 'peer'>) => string
   readonly onLogin?: (peer: string) => void
   readonly admission: Pick<Admission, 'pass' | 'run'>
   /** returns true while Produce requests should begin in rounds (see `Rounds`) @default never */
@@ -460,6 +462,7 @@ export class Connection {
       : decodeRequest(api, header.version, bytes)
     const session: Session = {
       peer: this.#peer,
+      principal: this.#options.principalOf?.({ connection: this, peer: this.#peer }) ?? this.#peer,
       clientId: header.clientId,
       version: header.version,
       listener,

@@ -4,7 +4,7 @@
  * is four times as large. Costs are measured in bytes, so that they don't depend on the machine.
  */
 import { RateLimiter } from '../../../base/rate-limiter.js'
-import { ANONYMOUS } from '../anonymous.js'
+import { ANONYMOUS } from '../../../access/users.js'
 import { API_USES } from './api-uses.js'
 import type { ApiName } from '../wire/apis.js'
 import type { Clock } from '../../../base/clock.js'

@@ -1,5 +1,6 @@
 /** Reports the cluster's nodes, topics, and which node is the leader of each partition. */
 import PQueue from 'p-queue'
+import { ALL } from '../../../access/rules.js'
 import { isStreamName } from '../../../chain/index.js'
 import { addWithin } from '../../../base/add-within.js'
 import { withDeadline } from '../../../base/deadline.js'
@@ -9,7 +10,7 @@ import { KAFKA } from '../wire/errors.js'
 import { RecentCounts } from './recent-counts.js'
 import { replicasOf } from './replicas.js'
 import { splitAddress } from '../../../node/start/listener.js'
-import { awaitPartitions, clusterOperations, partitionsIn, topicOperations } from './topic-access.js'
+import { awaitPartitions, clusterOperations, mayUseTopic, partitionsIn, topicOperations } from './topic-access.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from './topics.js'
 import type { Shard, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -53,6 +54,7 @@ type Runtime = Pick<
   | 'findMaster'
   | 'hub'
   | 'logger'
+  | 'refusals'
 >
 
 export interface MetadataOptions {
@@ -179,23 +181,22 @@ export class Metadata {
     const { topics, allowAutoTopicCreation, includeClusterAuthorizedOperations, includeTopicAuthorizedOperations } =
       request
     const { self, cluster, catalog, access } = this.#runtime
-    const { peer } = session
     const isAll = topics == null || (topics.length === 0 && session.version === 0)
     // A peer without permissions sees no topics. It may just have been granted a permission, so this node catches up
     // with the catalog first.
-    const asked = partitionsIn(isAll && !access.may(peer, 'describe') ? [{}] : topics)
-    const isCurrent = await awaitPartitions(this.#runtime, peer, 'find', asked)
+    const asked = partitionsIn(isAll && !access.may(session, 'describe') ? [{ name: ALL }] : topics)
+    const isCurrent = await awaitPartitions(this.#runtime, session, 'find', asked)
     if (!access.isFollowed) {
       // This closes the connection, because this node knows neither the topics nor the other nodes.
       throw new BusyError('This node has not read the catalog of its cluster yet')
     }
     const denial = (code: number): number => isCurrent || code === KAFKA.invalidTopic ? code : KAFKA.leaderNotAvailable
     const listed = isAll
-      ? this.#visibleTopics(peer).map(name => ({ topicId: '', name }))
+      ? this.#visibleTopics(session).map(name => ({ topicId: '', name }))
       : distinct(topics, ({ topicId, name }) => isTopicId(topicId) ? topicId : name ?? '')
     const found = await Promise.all(listed.map(async ({ topicId: id, name }): Promise<FoundTopic | TopicResponse> => {
       const first = isTopicId(id) ? topicById(catalog, id) : undefined
-      const byId = first != null && access.may(peer, 'find', { stream: first.stream }) ? first.name : undefined
+      const byId = first != null && access.may(session, 'find', { stream: first.stream }) ? first.name : undefined
       const topic = isTopicId(id) ? byId : name
       if (topic == null) {
         return { errorCode: denial(KAFKA.unknownTopicId), topicId: id }
@@ -220,7 +221,7 @@ export class Metadata {
         topicId: topicId(topic.all),
         partitions: await this.#partitions(topic, nodes, session),
         topicAuthorizedOperations: includeTopicAuthorizedOperations
-          ? topicOperations(this.#runtime, peer, topic.all[0]!)
+          ? topicOperations(this.#runtime, session, topic.all[0]!)
           : undefined
       }
     }))
@@ -231,14 +232,14 @@ export class Metadata {
       controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
       topics: answers,
       clusterAuthorizedOperations: includeClusterAuthorizedOperations
-        ? clusterOperations(this.#runtime, peer)
+        ? clusterOperations(this.#runtime, session)
         : undefined
     }
   }
 
   #describeCluster (
     { endpointType, includeClusterAuthorizedOperations }: RequestOf<'DescribeCluster'>,
-    { listener, peer }: Session
+    session: Session
   ): ResponseOf<'DescribeCluster'> {
     const { self, cluster } = this.#runtime
     if (endpointType !== BROKERS) {
@@ -247,14 +248,14 @@ export class Metadata {
         errorMessage: 'All nodes are brokers'
       }
     }
-    const nodes = this.nodes(listener)
+    const nodes = this.nodes(session.listener)
 
     return {
       clusterId: cluster,
       controllerId: nodes.get(self)?.nodeId ?? NO_LEADER,
       brokers: [...nodes.values()].map(({ nodeId, ...address }) => ({ brokerId: nodeId, ...address })),
       clusterAuthorizedOperations: includeClusterAuthorizedOperations
-        ? clusterOperations(this.#runtime, peer)
+        ? clusterOperations(this.#runtime, session)
         : undefined
     }
   }
@@ -263,7 +264,7 @@ export class Metadata {
     { topics, responsePartitionLimit, cursor }: RequestOf<'DescribeTopicPartitions'>,
     session: Session
   ): Promise<ResponseOf<'DescribeTopicPartitions'>> {
-    const names = topics.length === 0 ? this.#visibleTopics(session.peer) : [...new Set(topics.map(({ name }) => name))]
+    const names = topics.length === 0 ? this.#visibleTopics(session) : [...new Set(topics.map(({ name }) => name))]
     if (cursor != null && (cursor.partitionIndex < 0 || (topics.length > 0 && !names.includes(cursor.topicName)))) {
       return { topics: names.map(name => ({ errorCode: KAFKA.invalidRequest, name })) }
     }
@@ -303,7 +304,7 @@ export class Metadata {
           eligibleLeaderReplicas: [],
           lastKnownElr: []
         })),
-        topicAuthorizedOperations: topicOperations(this.#runtime, session.peer, topic.all[0]!)
+        topicAuthorizedOperations: topicOperations(this.#runtime, session, topic.all[0]!)
       }
     }))
 
@@ -325,10 +326,10 @@ export class Metadata {
     )
   }
 
-  #visibleTopics (peer: string): string[] {
-    const { access, catalog } = this.#runtime
+  #visibleTopics (session: Session): string[] {
+    const names = allTopics(this.#runtime.catalog).map(({ name }) => name)
 
-    return allTopics(catalog).filter(({ stream }) => access.may(peer, 'find', { stream })).map(({ name }) => name)
+    return names.filter(name => mayUseTopic(this.#runtime, session, 'find', name))
   }
 
   /** Returns a topic's partitions, or the error that the client gets. */
@@ -338,7 +339,8 @@ export class Metadata {
       return KAFKA.invalidTopic
     }
     const whole = catalog.byName(topic)
-    if (whole != null && !access.may(session.peer, 'find', { stream: whole.stream })) {
+    // Clients that may not use a topic don't learn whether it exists.
+    if (!mayUseTopic(this.#runtime, session, whole == null ? 'lookUp' : 'find', topic)) {
       return KAFKA.topicAuthorizationFailed
     }
     const existing = (): readonly NamedStream[] | number => {
@@ -348,17 +350,13 @@ export class Metadata {
     if (whole != null) {
       return existing()
     }
-    const isAllowed = isStreamName(topic) && access.may(session.peer, 'create', { name: topic })
-    if (mayCreate && isAllowed && !isReserved(topic)) {
+    if (mayCreate && isStreamName(topic) && !isReserved(topic) && access.may(session, 'create', { name: topic })) {
       // A failure can be ignored, because clients ask again while the topic is unknown.
       await this.#options.create(topic, session).catch(() => {})
       return existing()
     }
 
-    // clients that may not use a topic don't learn whether it exists
-    return isAllowed || access.may(session.peer, 'find', { name: topic })
-      ? KAFKA.unknownTopicOrPartition
-      : KAFKA.topicAuthorizationFailed
+    return KAFKA.unknownTopicOrPartition
   }
 
   async #partition (

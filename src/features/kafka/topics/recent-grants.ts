@@ -7,16 +7,13 @@ import { RESOURCE } from './config-definitions.js'
 import { awaitPartitions, knowsGrants, partitionsIn } from './topic-access.js'
 import type { Right } from '../../../access/rights.js'
 import type { ApiName, RequestOf } from '../wire/apis.js'
-import type { GatewayRuntime } from '../runtime.js'
 import type { Handler, Handlers } from '../session.js'
-import type { AskedTopic } from './topic-access.js'
-
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
+import type { AskedTopic, GrantsRuntime } from './topic-access.js'
 
 /** Returns the right that a request needs, and the topics on which it needs it. */
 type Needs<Name extends ApiName> = (request: RequestOf<Name>) => readonly [Right, readonly AskedTopic[] | null]
 
-const onCluster = () => ['describe', null] as const
+const noTopics = () => ['describe', null] as const
 
 /**
  * The APIs that need `withRecentGrants`. The handlers of the other APIs wait for the catalog themselves, and have an
@@ -25,24 +22,33 @@ const onCluster = () => ['describe', null] as const
 const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
   DescribeTopicPartitions: ({ topics }) => ['find', topics],
   DescribeConfigs: ({ resources }) => [
-    'find',
+    'readConfigs',
     resources.flatMap(({ resourceType, resourceName: name }) => resourceType === RESOURCE.topic ? { name } : [])
   ],
-  DescribeLogDirs: ({ topics }) => ['find', topics],
+  DescribeLogDirs: ({ topics }) => ['locate', topics],
   ElectLeaders: ({ topicPartitions }) => ['find', topicPartitions],
-  AlterPartitionReassignments: ({ topics }) => ['find', topics],
+  AlterPartitionReassignments: ({ topics }) => ['reassign', topics],
   DeleteTopics: ({ topics }) => ['find', topics],
-  DeleteRecords: ({ topics }) => ['find', topics],
+  DeleteRecords: ({ topics }) => ['removeRecords', topics],
   DescribeProducers: ({ topics }) => ['read', topics],
   OffsetCommit: ({ topics }) => ['read', topics],
   TxnOffsetCommit: ({ topics }) => ['read', topics],
   AddPartitionsToTxn: ({ topics }) => ['append', topics],
   OffsetDelete: ({ topics }) => ['read', topics],
   OffsetFetch: ({ topics, groups }) => ['find', [{ topics }, ...groups].flatMap(({ topics }) => topics ?? [])],
-  ListGroups: onCluster,
-  ListTransactions: onCluster,
-  ListConfigResources: onCluster,
-  ListPartitionReassignments: onCluster
+  ListGroups: noTopics,
+  ListTransactions: noTopics,
+  ListConfigResources: noTopics,
+  ListPartitionReassignments: noTopics
+}
+
+/** the rights that some of these APIs need on the cluster, in addition */
+const ON_CLUSTER: { readonly [Name in ApiName]?: Right } = {
+  DescribeLogDirs: 'describeNodes',
+  ElectLeaders: 'balance',
+  AlterPartitionReassignments: 'balance',
+  ListConfigResources: 'readNodeConfigs',
+  ListPartitionReassignments: 'describeNodes'
 }
 
 /**
@@ -50,12 +56,13 @@ const NEEDS: { readonly [Name in ApiName]?: Needs<Name> } = {
  * catching up fails, they throw a {@link BusyError}. This error closes the connection, and the client tries another
  * node.
  */
-export function withRecentGrants (runtime: Runtime, handlers: Handlers): Handlers {
+export function withRecentGrants (runtime: GrantsRuntime, handlers: Handlers): Handlers {
   const waiting = <Name extends ApiName>(name: Name): Handler<Name> => async (request, session) => {
     const [right, topics] = NEEDS[name]!(request)
     const partitions = partitionsIn(topics)
-    const isKnown = await awaitPartitions(runtime, session.peer, right, partitions) &&
-      (partitions.length > 0 || await knowsGrants(runtime, session.peer, 'describe'))
+    const onCluster = ON_CLUSTER[name] ?? (partitions.length === 0 ? 'describe' : undefined)
+    const isKnown = await awaitPartitions(runtime, session, right, partitions) &&
+      (onCluster == null || await knowsGrants(runtime, session, onCluster))
     if (!isKnown) {
       throw new BusyError("This node can't read the catalog of its cluster")
     }

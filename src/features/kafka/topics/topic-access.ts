@@ -1,11 +1,13 @@
 /** Finds partitions for a client, without revealing whether a topic exists that the client may not use. */
+import { OPERATIONS } from '../../../access/acls.js'
 import { ALL, NODES } from '../../../access/rules.js'
+import { ANONYMOUS } from '../../../access/users.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, NotAllowedError } from '../../../base/errors.js'
-import { ANONYMOUS } from '../anonymous.js'
-import { KAFKA, KafkaError } from '../wire/errors.js'
+import { KAFKA, KafkaError, messageOf } from '../wire/errors.js'
 import { isTopicName, partitionOf } from './topics.js'
-import type { Right } from '../../../access/rights.js'
+import type { OperationName } from '../../../access/acls.js'
+import type { Asked, Caller, Right } from '../../../access/rights.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
@@ -31,63 +33,81 @@ export interface AskedTopic {
   readonly partitionIndexes?: readonly number[]
 }
 
-/** the bits of Kafka's authorized operations */
-const OPERATION = {
-  read: 1 << 3,
-  write: 1 << 4,
-  create: 1 << 5,
-  remove: 1 << 6,
-  alter: 1 << 7,
-  describe: 1 << 8,
-  describeConfigs: 1 << 10,
-  alterConfigs: 1 << 11,
-  idempotentWrite: 1 << 12
-} as const
+type Deciding = Pick<GatewayRuntime, 'access' | 'catalog'>
+/** The parts of a node with which a request waits for recent grants and topics. */
+export type GrantsRuntime = Deciding & Pick<GatewayRuntime, 'catalogStream' | 'clock' | 'refusals'>
 
-/** Returns what a client that may describe a group can do with it, as the bits of Kafka's operations. */
-export function groupOperations (mayJoin: boolean): number {
-  return OPERATION.describe | (mayJoin ? OPERATION.read | OPERATION.remove : 0)
+/** Returns the object of a permission check for a topic, which may not exist. */
+export function topicAsked ({ catalog }: Pick<Deciding, 'catalog'>, { peer }: Caller, topic: string): Asked {
+  const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
+  if (whole == null) {
+    return { name: topic }
+  }
+  const { stream, genesis } = whole
+  // A topic that an anonymous client has created has no admins. Anonymous clients count as its admins for as long as
+  // they may create a topic of that name.
+  const isOwn = peer === ANONYMOUS && genesis.creator === peer && catalog.rules.lists.get(stream)?.admins.length === 0
+
+  return { stream, name: topic, isOwn }
+}
+
+/** Returns true if a client has a right on a topic. For a missing topic, that is the right on its name. */
+export function mayUseTopic (runtime: Deciding, caller: Caller, right: Right, topic: string): boolean {
+  return runtime.access.may(caller, right, topicAsked(runtime, caller, topic))
 }
 
 /**
- * Returns a partition on which the peer has a right, or else Kafka's error code. A missing topic is only reported as
- * such if the peer would have the right on its name.
+ * Returns a partition on which the client has a right, or else Kafka's error code. A missing topic is only reported as
+ * such if the client would have the right on its name.
  */
 export function allowedPartition (
-  { access, catalog }: Pick<GatewayRuntime, 'access' | 'catalog'>,
-  peer: string,
+  runtime: Deciding,
+  caller: Caller,
   right: Right,
   { topic, partition }: TopicPartition
 ): NamedStream | typeof KAFKA.unknownTopicOrPartition | typeof KAFKA.topicAuthorizationFailed {
-  const named = partitionOf(catalog, topic, partition)
-  const stream = (named ?? partitionOf(catalog, topic, 0))?.stream
-  if (!access.may(peer, right, stream == null ? { name: topic } : { stream })) {
+  if (!mayUseTopic(runtime, caller, right, topic)) {
     return KAFKA.topicAuthorizationFailed
   }
 
-  return named ?? KAFKA.unknownTopicOrPartition
+  return partitionOf(runtime.catalog, topic, partition) ?? KAFKA.unknownTopicOrPartition
 }
 
 /**
- * Catches up with the catalog if one of a request's partitions is unknown here or forbidden to the peer, or if this
+ * Works like `allowedPartition`, but also reports a missing partition to a client that may only find the topic. A key
+ * that was the admin of a deleted topic has no rights on its name.
+ */
+export function administeredPartition (
+  runtime: Deciding,
+  caller: Caller,
+  right: Right,
+  partition: TopicPartition
+): ReturnType<typeof allowedPartition> {
+  const found = allowedPartition(runtime, caller, 'find', partition)
+
+  return found === KAFKA.unknownTopicOrPartition ? found : allowedPartition(runtime, caller, right, partition)
+}
+
+/**
+ * Catches up with the catalog if one of a request's partitions is unknown here or forbidden to the client, or if this
  * node has never read the catalog. Returns false if catching up fails. The caller must then report neither "unknown"
  * nor "forbidden", because the client would drop the records that it is producing, or lose its position as a consumer.
  */
 export async function awaitPartitions (
-  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>,
-  peer: string,
+  runtime: GrantsRuntime,
+  caller: Caller,
   right: Right,
   partitions: readonly TopicPartition[]
 ): Promise<boolean> {
-  const refused = partitions.find(one => typeof allowedPartition(runtime, peer, right, one) === 'number')
+  const refused = partitions.find(one => typeof allowedPartition(runtime, caller, right, one) === 'number')
   if (refused == null && runtime.access.isFollowed) {
     return true
   }
-  // A peer without the right goes through `knowsGrants`, which limits how often such a peer can make this node catch
-  // up.
-  const knowing = refused == null || runtime.access.may(peer, right, { name: refused.topic })
+  // A client without the right goes through `knowsGrants`, which limits how often such a client can make this node
+  // catch up.
+  const knowing = refused == null || mayUseTopic(runtime, caller, right, refused.topic)
     ? runtime.catalogStream.catchUp().then(() => true)
-    : knowsGrants(runtime, peer, right, refused.topic)
+    : knowsGrants(runtime, caller, right, topicAsked(runtime, caller, refused.topic))
   const late = (): Error => new BusyError('This node is still reading the catalog')
 
   return await withDeadline(runtime.clock, CATALOG_WAIT_MS, { late }, async () => await knowing).catch(() => false)
@@ -104,34 +124,50 @@ export function partitionsIn (topics: readonly AskedTopic[] | null): TopicPartit
 }
 
 /**
- * Waits until this node knows of recent grants for a name, or for the cluster. Returns false if the node can't read the
- * catalog. The caller must then not report a missing permission, because clients never repeat a request after that
+ * Waits until this node knows of recent grants for an object, or for the cluster. Returns false if the node can't read
+ * the catalog. The caller must then not report a missing permission, because clients never repeat a request after that
  * error.
+ *
+ * If the permission is still missing, that is logged, because most of Kafka's responses have no room for a message.
  */
 export async function knowsGrants (
-  { access }: Pick<GatewayRuntime, 'access'>,
-  peer: string,
+  { access, refusals }: Pick<GatewayRuntime, 'access' | 'refusals'>,
+  caller: Caller,
   right: Right,
-  name?: string
+  asked?: Asked
 ): Promise<boolean> {
-  return await access.check(peer, right, { name }).then(() => true, (err: unknown) => !(err instanceof BusyError))
+  try {
+    await access.check(caller, right, asked)
+    return true
+  } catch (err) {
+    if (err instanceof NotAllowedError) {
+      refusals.count('requests of Kafka clients that lacked a permission', JSON.stringify(messageOf(err)))
+    }
+    return !(err instanceof BusyError)
+  }
 }
 
 /**
- * Returns partition 0 of a topic that the peer may find. Catches up with the catalog first, because another node may
- * just have created the topic.
+ * Returns partition 0 of a topic on which the client has a right. Catches up with the catalog first, because another
+ * node may just have created the topic.
+ *
+ * @throws {NotAllowedError} if the client lacks the right; {@link KafkaError} if the topic doesn't exist
  */
 export async function awaitTopic (
-  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream'>,
-  peer: string,
+  runtime: Deciding & Pick<GatewayRuntime, 'catalogStream'>,
+  caller: Caller,
+  right: Right,
   topic: string
 ): Promise<NamedStream> {
   const { access, catalog, catalogStream } = runtime
-  await access.check(peer, 'describe') // This comes first, so that a client without permissions causes no further work.
-  await catalogStream.catchUp()
+  if (access.may(caller, 'describe')) {
+    await catalogStream.catchUp()
+  } else {
+    await access.check(caller, right, { name: topic }) // This limits the work for a client without permissions.
+  }
   const whole = isTopicName(topic) ? catalog.byName(topic) : undefined
-  if (!access.may(peer, 'find', whole == null ? { name: topic } : { stream: whole.stream })) {
-    throw new NotAllowedError(peer, 'look for', topic, 'read')
+  if (whole != null || !mayUseTopic(runtime, caller, 'find', topic)) {
+    access.demand(caller, right, topicAsked(runtime, caller, topic))
   }
   if (whole == null) {
     throw new KafkaError(KAFKA.unknownTopicOrPartition, `Topic ${topic} does not exist`)
@@ -141,40 +177,11 @@ export async function awaitTopic (
 }
 
 /**
- * Returns true if a client is an admin of a topic, which is given as its partition 0. A topic that an anonymous client
- * has created has no admins. Anonymous clients count as its admins for as long as they may create a topic of that name.
- */
-export function isAdminOf (
-  { access, catalog }: Pick<GatewayRuntime, 'access' | 'catalog'>,
-  peer: string,
-  { stream, name, genesis }: NamedStream
-): boolean {
-  return access.may(peer, 'manage', { stream }) ||
-    (peer === ANONYMOUS && genesis.creator === peer && catalog.rules.lists.get(stream)?.admins.length === 0 &&
-      access.may(peer, 'create', { name }))
-}
-
-/**
- * Checks that a client may alter, purge and delete a topic, and that this node may do so on the client's behalf. The
- * node uses its own key, because it doesn't have the client's.
+ * Checks that this node may alter, purge and delete a topic on a client's behalf. The node uses its own key, because it
+ * doesn't have the client's. The topic may not exist yet.
  *
- * @throws {NotAllowedError} if the client lacks the permission
- * @throws {KafkaError} with the given code if the node lacks the permission. The message names the command that grants
- * it
+ * @throws {KafkaError} with the given code. The message names the command that grants the permission
  */
-export function demandAdmin (
-  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'self'>,
-  peer: string,
-  whole: NamedStream,
-  code: number
-): void {
-  if (!isAdminOf(runtime, peer, whole)) {
-    throw new NotAllowedError(peer, 'administer', whole.name, 'admin')
-  }
-  demandNodeAdmin(runtime, whole, code)
-}
-
-/** @throws {KafkaError} with the given code unless this node may administer a topic, which may not exist yet */
 export function demandNodeAdmin (
   { access, self }: Pick<GatewayRuntime, 'access' | 'self'>,
   { stream, name: topic }: { readonly name: string, readonly stream?: StreamId },
@@ -190,26 +197,54 @@ export function demandNodeAdmin (
 
 /** Returns what a client may do with a topic, as the bits of Kafka's operations. */
 export function topicOperations (
-  runtime: Pick<GatewayRuntime, 'access' | 'catalog' | 'self'>,
-  peer: string,
-  whole: NamedStream
+  runtime: Deciding & Pick<GatewayRuntime, 'self'>,
+  caller: Caller,
+  { stream, name }: NamedStream
 ): number {
   const { access, self } = runtime
-  const { stream, name } = whole
-  const { read, write, create, remove, alter, describe, describeConfigs, alterConfigs } = OPERATION
-  const isAdmin = isAdminOf(runtime, peer, whole)
+  const may = (right: Right): boolean => mayUseTopic(runtime, caller, right, name)
+  const isAdministered = access.may(self, 'trim', { stream })
 
-  return describe | describeConfigs | (access.may(peer, 'read', { stream }) ? read : 0) |
-    (access.may(peer, 'append', { stream }) ? write : 0) | (access.may(peer, 'create', { name }) ? create : 0) |
-    (isAdmin ? alter : 0) | (isAdmin && access.may(self, 'trim', { stream }) ? remove | alterConfigs : 0)
+  return operationBits({
+    READ: may('read'),
+    WRITE: may('append'),
+    CREATE: access.may(caller, 'create', { name }),
+    DELETE: may('removeRecords') && isAdministered,
+    ALTER: may('grow'),
+    DESCRIBE: may('find'),
+    DESCRIBE_CONFIGS: may('readConfigs'),
+    ALTER_CONFIGS: may('configure') && isAdministered
+  })
 }
 
-/** Returns what a client may do with the cluster, as the bits of Kafka's operations. */
-export function clusterOperations ({ access }: Pick<GatewayRuntime, 'access'>, peer: string): number {
-  const { create, describe, describeConfigs, idempotentWrite } = OPERATION
+/** Returns what a client may do with a group, as the bits of Kafka's operations. */
+export function groupOperations ({ access }: Pick<Deciding, 'access'>, caller: Caller, name: string): number {
+  const may = (right: Right): boolean => access.may(caller, right, { name })
 
-  return (access.may(peer, 'describe') ? describe | describeConfigs | idempotentWrite : 0) |
-    (access.may(peer, 'create', { name: ALL }) ? create : 0)
+  return operationBits({ READ: may('join'), DELETE: may('removeGroup'), DESCRIBE: may('monitor') })
+}
+
+/** Returns what a client may do with the cluster, as the bits of Kafka's operations. That needs DESCRIBE itself. */
+export function clusterOperations ({ access }: Pick<Deciding, 'access'>, caller: Caller): number {
+  const may = (right: Right): boolean => access.may(caller, right, { name: ALL })
+  if (!may('describeNodes')) {
+    return 0
+  }
+
+  return operationBits({
+    CREATE: may('create'),
+    ALTER: may('changeAccess'),
+    DESCRIBE: true,
+    DESCRIBE_CONFIGS: may('readNodeConfigs'),
+    ALTER_CONFIGS: may('changeQuotas'),
+    IDEMPOTENT_WRITE: access.may(caller, 'getProducerId')
+  })
+}
+
+function operationBits (allowed: { readonly [Name in OperationName]?: boolean }): number {
+  const names = Object.keys(allowed) as OperationName[]
+
+  return names.filter(name => allowed[name]).reduce((bits, name) => bits | 1 << OPERATIONS[name], 0)
 }
 
 /**

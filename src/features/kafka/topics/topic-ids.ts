@@ -2,19 +2,18 @@
 import { KAFKA } from '../wire/errors.js'
 import { awaitPartitions } from './topic-access.js'
 import { partitionOf, topicById, topicId } from './topics.js'
-import type { GatewayRuntime } from '../runtime.js'
 import type { Handlers, Session } from '../session.js'
+import type { GrantsRuntime } from './topic-access.js'
 
 /** the first version of each API that has ids instead of names */
 export const IDS_FROM = { Produce: 13, Fetch: 13, OffsetCommit: 10, OffsetFetch: 10 } as const
 /** the prefix of the placeholder name for an unknown id. No topic can have such a name */
 const UNKNOWN = '#'
 
-type Runtime = Pick<GatewayRuntime, 'access' | 'catalog' | 'catalogStream' | 'clock'>
 type Identified = { readonly topicId: string }
 
 /** Returns the name of the topic with an id. For an unknown id, returns a placeholder that `isUnknownId` recognizes. */
-export function nameOfId (catalog: Runtime['catalog'], id: string): string {
+export function nameOfId (catalog: GrantsRuntime['catalog'], id: string): string {
   return topicById(catalog, id)?.name ?? UNKNOWN + id
 }
 
@@ -23,17 +22,17 @@ export function isUnknownId (name: string): boolean {
 }
 
 /** Returns handlers that accept ids. Fetch resolves ids itself, because a fetch session can outlive a topic. */
-export function withTopicIds (runtime: Runtime, handlers: Handlers): Handlers {
+export function withTopicIds (runtime: GrantsRuntime, handlers: Handlers): Handlers {
   const { catalog } = runtime
   const named = <T extends Identified>(topics: readonly T[]): Array<T & { name: string }> =>
     topics.map(topic => ({ ...topic, name: nameOfId(catalog, topic.topicId) }))
   const results = <P>(name: string, partitions: readonly P[] = []): readonly P[] =>
     isUnknownId(name) ? partitions.map(one => ({ ...one, errorCode: KAFKA.unknownTopicId })) : partitions
   // Another node may just have created a topic, so an unknown id makes this node catch up with the catalog.
-  const awaitIds = async (topics: readonly Identified[], { peer }: Session): Promise<boolean> =>
+  const awaitIds = async (topics: readonly Identified[], session: Session): Promise<boolean> =>
     await awaitPartitions(
       runtime,
-      peer,
+      session,
       'read',
       named(topics).flatMap(({ name }) => isUnknownId(name) ? { topic: name, partition: 0 } : [])
     )

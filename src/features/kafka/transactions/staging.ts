@@ -43,7 +43,7 @@ export interface TransactionalBatch {
 
 interface Waiting extends PromiseWithResolvers<StageResult> {
   readonly id: string
-  readonly peer: string
+  readonly session: Session
   readonly batch: StagedRecords
 }
 
@@ -64,8 +64,9 @@ export class Staging {
    */
   async stage (
     { id, producer, target, end, frames, mayOverdraw }: TransactionalBatch,
-    { peer, connection, version }: Session
+    session: Session
   ): Promise<Height> {
+    const { peer, connection, version } = session
     const { rates } = this.#runtime.access
     if (!Number.isSafeInteger(producer.id) || producer.epoch < 0 || producer.sequence < 0) {
       throw new KafkaError(KAFKA.invalidRecord, 'A transactional batch has an invalid producer, epoch or sequence')
@@ -80,7 +81,7 @@ export class Staging {
     let { sequence } = producer
     const staging = frames.map(async ({ bytes, count, codec }) => {
       const batch = { target, producer: { id: producer.id, epoch: producer.epoch }, sequence, frame: bytes, codec }
-      const waiting = { id, peer, batch, ...Promise.withResolvers<StageResult>() }
+      const waiting = { id, session, batch, ...Promise.withResolvers<StageResult>() }
       sequence = (sequence + count) % SEQUENCES
       rates.count(peer, 'append', target, { bytes: bytes.length, blocks: count })
       queue.push(waiting)
@@ -126,16 +127,17 @@ export class Staging {
   async #sendAll (connection: Session['connection'], queue: Waiting[]): Promise<void> {
     await nextTurn(this.#runtime.clock) // This lets the other batches of the same request join the call.
     while (queue.length > 0) {
-      const { id, peer } = queue[0]!
+      const { id, session } = queue[0]!
       let bytes = 0
       const count = queue.findIndex((next, index) => {
-        const isOver = index === TRANSACTION_STAGED_MAX || bytes >= CALL_BYTES || next.id !== id || next.peer !== peer
+        const isOver = index === TRANSACTION_STAGED_MAX || bytes >= CALL_BYTES || next.id !== id ||
+          next.session.peer !== session.peer
         bytes += next.batch.frame.length + BATCH_EXTRA_BYTES
         return isOver
       })
       const sent = queue.splice(0, count === -1 ? queue.length : count)
       try {
-        const results = await this.#call(id, peer, sent.map(({ batch }) => batch))
+        const results = await this.#call(id, session, sent.map(({ batch }) => batch))
         sent.forEach(({ resolve }, index) => {
           resolve(results[index]!)
         })
@@ -152,9 +154,9 @@ export class Staging {
     this.#waiting.delete(connection)
   }
 
-  async #call (id: string, peer: string, batches: readonly StagedRecords[]): Promise<readonly StageResult[]> {
+  async #call (id: string, session: Session, batches: readonly StagedRecords[]): Promise<readonly StageResult[]> {
     const { client, clock } = this.#runtime
-    const coordinator = await allowedCoordinator(this.#runtime, id, peer)
+    const coordinator = await allowedCoordinator(this.#runtime, id, session)
 
     return await withTimeout(
       new TransferAwareClock(clock),

@@ -13,7 +13,7 @@ import { compile } from '../wire/regular-expression.js'
 import { allowedPartition } from '../topics/topic-access.js'
 import { topicOf } from '../topics/topics.js'
 import { ConnectionRule } from './connection-rule.js'
-import { allowedCoordinator, mayUseId, transactionCode } from './transactional-ids.js'
+import { allowedCoordinator, transactionCode } from './transactional-ids.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { OffsetsGroup, StoredId } from '../../transactions/rules/pb/transaction-state.pb.js'
 import type { Coordinating } from '../../transactions/rules/ports.js'
@@ -22,7 +22,7 @@ import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
-import type { IdsRuntime } from './transactional-ids.js'
+import type { IdRight, IdsRuntime } from './transactional-ids.js'
 
 /**
  * How long EndTxn waits for the records to be written, in ms. After that, it reports success anyway, because the commit
@@ -114,7 +114,7 @@ export class TransactionalProducers {
     session: Session
   ): Promise<ResponseOf<'AddPartitionsToTxn'>> {
     const found = request.topics.map(({ name: topic, partitions }) =>
-      partitions.map(partition => allowedPartition(this.#runtime, session.peer, 'append', { topic, partition }))
+      partitions.map(partition => allowedPartition(this.#runtime, session, 'append', { topic, partition }))
     )
     const streams = found.flat().flatMap(named => typeof named === 'number' ? [] : named.stream)
     // As in Kafka, either all partitions are added to the transaction, or none.
@@ -189,7 +189,7 @@ export class TransactionalProducers {
   async #denial (stored: StoredId | undefined, session: Session): Promise<KafkaError | undefined> {
     try {
       for (const stream of stored?.targets ?? []) {
-        await this.#runtime.access.check(session.peer, 'append', { stream }).catch((err: unknown) => {
+        await this.#runtime.access.check(session, 'append', { stream }).catch((err: unknown) => {
           // A removed stream is no reason to refuse the commit. Its records are dropped.
           if (!(err instanceof StreamRemovedError)) {
             throw err instanceof NotAllowedError ? new KafkaError(KAFKA.topicAuthorizationFailed, err.message) : err
@@ -221,12 +221,13 @@ export class TransactionalProducers {
   async #describe (id: string, session: Session): Promise<Described> {
     const { access, catalog } = this.#runtime
     try {
-      const stored = await (await this.#coordinator(id, session)).answer(state => state.get(kafkaKey(id)))
+      const coordinator = await this.#coordinator(id, session, 'describeId')
+      const stored = await coordinator.answer(state => state.get(kafkaKey(id)))
       if (stored == null) {
         return { transactionalId: id, errorCode: KAFKA.transactionalIdNotFound }
       }
       const topics = new Map<string, number[]>()
-      for (const stream of stored.targets.filter(stream => access.may(session.peer, 'find', { stream }))) {
+      for (const stream of stored.targets.filter(stream => access.may(session, 'find', { stream }))) {
         const found = topicOf(catalog, stream)
         if (found != null) {
           topics.set(found.topic, [...topics.get(found.topic) ?? [], found.partition])
@@ -247,21 +248,21 @@ export class TransactionalProducers {
   }
 
   /**
-   * Lists the transactional ids that this node coordinates and that the client may use. Clients ask each node for its
-   * ids.
+   * Lists the transactional ids that this node coordinates and that the client may describe. Clients ask each node
+   * for its ids.
    */
   async #list (
     { stateFilters, producerIdFilters, durationFilter, transactionalIdPattern }: RequestOf<'ListTransactions'>,
-    { peer }: Session
+    session: Session
   ): Promise<ResponseOf<'ListTransactions'>> {
-    const { catalog, shards, services, self } = this.#runtime
+    const { access, catalog, shards, services, self } = this.#runtime
     const states = new Set(stateFilters)
     const producers = new Set(producerIdFilters)
     const here = TRANSACTION_STREAMS.flatMap(name => catalog.byName(name)?.stream ?? [])
       .filter(stream => shards.tail(stream)?.role === 'master')
     try {
       // A client without any permission sees no ids, so it must not make the node compile an expression.
-      const pattern = (transactionalIdPattern ?? '') !== '' && this.#runtime.access.may(peer, 'describe')
+      const pattern = (transactionalIdPattern ?? '') !== '' && access.may(session, 'describe')
         ? compile(transactionalIdPattern!)
         : undefined
       const lists = await Promise.all(here.map(async stream => {
@@ -272,7 +273,7 @@ export class TransactionalProducers {
             (states.size === 0 || states.has(stateOf(stored))) &&
             (producers.size === 0 || producers.has(stored.producer!.id)) &&
             (durationFilter < 0 || (stored.phase !== 'idle' && wallMs - stored.beganMs > durationFilter)) &&
-            mayUseId(this.#runtime, idOfKey(key), peer) && pattern?.testExact(idOfKey(key)) !== false
+            access.may(session, 'describeId', { name: idOfKey(key) }) && pattern?.testExact(idOfKey(key)) !== false
           )
         )
       }))
@@ -289,10 +290,10 @@ export class TransactionalProducers {
     }
   }
 
-  async #coordinator (id: string, { peer }: Session): Promise<Coordinating> {
-    const stream = await allowedCoordinator(this.#runtime, id, peer)
+  async #coordinator (id: string, session: Session, right?: IdRight): Promise<Coordinating> {
+    const stream = await allowedCoordinator(this.#runtime, id, session, right)
 
-    return await this.#runtime.services.transaction.coordinator(stream, peer)
+    return await this.#runtime.services.transaction.coordinator(stream, session.peer)
   }
 
   #ruleOf (coordinator: Coordinating): ConnectionRule {

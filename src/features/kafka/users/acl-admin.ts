@@ -1,19 +1,18 @@
-/**
- * Creates, lists and deletes ACLs. ACLs are stored as rules in the catalog. These requests don't see the catalog's
- * native grants.
- */
-import { aclKey, aclOf, scopeOf, whyNotAcl } from '../../../access/acls.js'
-import { ALL, covers, RESOURCE_TYPES } from '../../../access/rules.js'
-import { USER_PREFIX, userNameIn } from '../../../access/users.js'
+/** Creates, lists and deletes ACLs. These requests don't see the catalog's native grants. */
+import { ACLS_LEVEL, RESOURCE_TYPES, scopeOf, whyNotAcl } from '../../../access/acls.js'
+import { ALL, covers } from '../../../access/rules.js'
+import { ANONYMOUS_NAME, USER_PREFIX, userNameIn } from '../../../access/users.js'
+import { nextTurn } from '../../../base/clock.js'
 import { groupBy } from '../../../base/group-by.js'
+import { isPeerId } from '../../../chain/index.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { Delegation } from './delegation.js'
+import type { StoredAcl } from '../../../access/acl-set.js'
 import type { Acl } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Handlers } from '../session.js'
 import type { DelegationRuntime } from './delegation.js'
-import type { Logins } from './logins.js'
 
 /** Kafka's number for "any", which is the same in all parts of a filter. 0 means unknown */
 const ANY = 1
@@ -22,40 +21,41 @@ const PATTERN = { match: 2, literal: 3, prefixed: 4 } as const
 const DENY = 2
 const ALLOW = 3
 const CLUSTER_NAME = 'kafka-cluster'
-/** the maximum number of filters of a request, each of which is compared with every ACL */
-const FILTERS_MAX = 256
+/** how long the filters of a request may be matched before other work gets a turn, in ms */
+const SLICE_MS = 5
 
 type Filter = RequestOf<'DescribeAcls'>
 type Creation = ItemOf<RequestOf<'CreateAcls'>['creations']>
 type Binding = Omit<Creation, 'resourcePatternType'> & { readonly patternType: number }
-interface Listed {
-  readonly acl: Acl
-  readonly binding: Binding
-}
 
 export class AclAdmin {
   readonly handlers: Handlers<'DescribeAcls' | 'CreateAcls' | 'DeleteAcls'>
   readonly #runtime: DelegationRuntime
 
-  constructor (runtime: DelegationRuntime, logins: Pick<Logins, 'principalOf'>) {
+  constructor (runtime: DelegationRuntime) {
     this.#runtime = runtime
     this.handlers = {
-      DescribeAcls: async (request, session) => this.#describe(request, await Delegation.of(runtime, logins, session)),
-      CreateAcls: async (request, session) => await create(request, await Delegation.of(runtime, logins, session)),
-      DeleteAcls: async (request, session) => await this.#delete(request, await Delegation.of(runtime, logins, session))
+      DescribeAcls: async (request, session) =>
+        this.#describe(request, await Delegation.of(runtime, session, 'listAccess')),
+      CreateAcls: async (request, session) =>
+        await this.#create(request, await Delegation.of(runtime, session, 'changeAccess')),
+      DeleteAcls: async (request, session) =>
+        await this.#delete(request, await Delegation.of(runtime, session, 'changeAccess'))
     }
   }
 
   #describe (filter: Filter, delegation: Delegation): ResponseOf<'DescribeAcls'> {
     try {
-      if (!delegation.maySee()) {
+      if (!delegation.may()) {
         throw delegation.refusal()
       }
-      const found = matching(filter, this.#all()).filter(({ acl }) => delegation.maySee(scopeOf(acl)))
+      checkFilter(filter)
+      const found = this.#matching(filter, delegation)
       return {
-        resources: Array.from(groupBy(found, ({ acl }) => `${acl.resourceType} ${acl.pattern}`).values(), listed => {
-          const { resourceType, resourceName, patternType } = listed[0]!.binding
-          const acls = listed.map(({ binding: { principal, host, operation, permissionType } }) => ({
+        resources: Array.from(groupBy(found, acl => `${acl.resourceType} ${acl.pattern}`).values(), same => {
+          const bindings = same.map(bindingOf)
+          const { resourceType, resourceName, patternType } = bindings[0]!
+          const acls = bindings.map(({ principal, host, operation, permissionType }) => ({
             principal,
             host,
             operation,
@@ -69,30 +69,50 @@ export class AclAdmin {
     }
   }
 
+  async #create ({ creations }: RequestOf<'CreateAcls'>, delegation: Delegation): Promise<ResponseOf<'CreateAcls'>> {
+    const { catalog } = this.#runtime
+    const allowed = (creation: Creation): Acl => {
+      if (!delegation.may()) {
+        throw delegation.refusal()
+      }
+      const acl = aclFrom(creation, catalog.level)
+      delegation.demand(scopeOf(acl))
+      return acl
+    }
+    const refusedDenial = firstFailure(creations.filter(({ permissionType }) => permissionType === DENY), allowed)
+
+    return {
+      results: await delegation.apply(creations, {
+        check: creation => {
+          const acl = allowed(creation)
+          if (refusedDenial != null && acl.isDenial !== true) {
+            throw invalid(`This ALLOW could allow too much, because a DENY of its request failed: ${refusedDenial}`)
+          }
+          return catalog.rules.acls.has(acl) ? [] : [acl]
+        },
+        invalid: KAFKA.invalidRequest,
+        commandOf: (added, requester) => ({ aclsChanged: { added, removed: [], requester } })
+      })
+    }
+  }
+
   /**
    * Deletes ACLs. A filter only matches ACLs that the client may change. Each deleted ACL is reported for the first
    * filter that matches it.
    */
   async #delete ({ filters }: RequestOf<'DeleteAcls'>, delegation: Delegation): Promise<ResponseOf<'DeleteAcls'>> {
-    const left = new Set(
-      delegation.mayChange() ? this.#all().filter(({ acl }) => delegation.mayChange(scopeOf(acl))) : []
-    )
-    const matched = new Map<Filter, Listed[]>()
-    const results = await delegation.apply(filters, {
-      check: filter => {
-        if (!delegation.mayChange()) {
+    const matched = delegation.may() ? await this.#matchEach(filters, delegation) : []
+    const results = await delegation.apply([...filters.keys()], {
+      check: index => {
+        if (!delegation.may()) {
           throw delegation.refusal()
         }
-        if (filters.length > FILTERS_MAX) {
-          throw invalid(`A request has at most ${FILTERS_MAX} filters`)
-        }
-        const found = matching(filter, [...left])
-        found.forEach(({ acl }) => {
+        checkFilter(filters[index]!)
+        const found = matched[index] ?? []
+        found.forEach(acl => {
           delegation.demand(scopeOf(acl))
         })
-        found.forEach(listed => left.delete(listed))
-        matched.set(filter, found)
-        return found.map(({ acl }) => acl)
+        return found
       },
       invalid: KAFKA.invalidRequest,
       commandOf: (removed, requester) => ({ aclsChanged: { added: [], removed, requester } })
@@ -100,60 +120,81 @@ export class AclAdmin {
 
     return {
       filterResults: results.map((result, index) =>
-        result.errorCode == null
-          ? { matchingAcls: matched.get(filters[index]!)!.map(({ binding }) => binding) }
-          : result
+        result.errorCode == null ? { matchingAcls: matched[index]?.map(bindingOf) } : result
       )
     }
   }
 
-  #all (): Listed[] {
-    const acls = [...this.#runtime.catalog.rules.rules.values()].flatMap(rule => aclOf(rule) ?? [])
+  /** Returns for each filter the ACLs that it matches, and that no earlier filter has matched. */
+  async #matchEach (filters: readonly Filter[], delegation: Delegation): Promise<StoredAcl[][]> {
+    const { clock } = this.#runtime
+    const taken = new Set<StoredAcl>()
+    const matched = []
+    let sliceMs = clock.nowMs()
+    for (const filter of filters) {
+      const found = this.#matching(filter, delegation).filter(acl => !taken.has(acl))
+      found.forEach(acl => taken.add(acl))
+      matched.push(found)
+      if (clock.nowMs() - sliceMs >= SLICE_MS) {
+        await nextTurn(clock)
+        sliceMs = clock.nowMs()
+      }
+    }
 
-    return Array.from(new Map(acls.map(acl => [aclKey(acl), acl])).values(), acl => ({ acl, binding: bindingOf(acl) }))
+    return matched
+  }
+
+  /** Returns the ACLs that match a filter, and for which the client has the right. */
+  #matching (filter: Filter, delegation: Delegation): StoredAcl[] {
+    const found = this.#candidates(filter).filter(acl => matches(filter, acl))
+
+    return delegation.may(ALL) ? found : found.filter(acl => delegation.may(scopeOf(acl)))
+  }
+
+  /** Returns ACLs that include all matches of a filter. Uses the index if the filter names a user. */
+  #candidates ({ principalFilter, resourceNameFilter }: Filter): StoredAcl[] {
+    const { acls } = this.#runtime.catalog.rules
+    if (principalFilter == null) {
+      return acls.all()
+    }
+    const subject = acls.subjectOf(userNameIn(principalFilter) ?? '')
+
+    // Whether an ACL has this name as a literal, as a prefix, or is for the cluster, its pattern covers the name.
+    return [acls.allows, acls.denials].flatMap(index => index.find(subject, resourceNameFilter ?? undefined))
   }
 }
 
-async function create (
-  { creations }: RequestOf<'CreateAcls'>,
-  delegation: Delegation
-): Promise<ResponseOf<'CreateAcls'>> {
-  const hasDeny = creations.some(({ permissionType }) => permissionType === DENY)
-
-  return {
-    results: await delegation.apply(creations, {
-      check: creation => {
-        if (!delegation.mayChange()) {
-          throw delegation.refusal()
-        }
-        // A request with a DENY is refused as a whole. Without the DENY, an ALLOW of the same request would allow more
-        // than was meant.
-        if (hasDeny) {
-          throw invalid('DENY is not supported, so no ACL of this request was created. Allow narrower prefixes instead')
-        }
-        const acl = aclFrom(creation)
-        delegation.demand(scopeOf(acl))
-        return [acl]
-      },
-      invalid: KAFKA.invalidRequest,
-      commandOf: (added, requester) => ({ aclsChanged: { added, removed: [], requester } })
-    })
+/** Returns the message of the first error that `check` throws for an item; undefined if it throws none. */
+function firstFailure<Item> (items: readonly Item[], check: (item: Item) => unknown): string | undefined {
+  try {
+    items.forEach(check)
+    return undefined
+  } catch (err) {
+    return (err as Error).message
   }
 }
 
 /** @throws {KafkaError} unless the ACL would have the effect that it has in Kafka */
-function aclFrom (creation: Creation): Acl {
-  const { resourceType, resourceName: name, resourcePatternType: type, operation } = creation
+function aclFrom (creation: Creation, level: number): Acl {
+  const { resourceType, resourceName: name, resourcePatternType: type, operation, permissionType, host } = creation
   const user = userNameIn(creation.principal)
   const isCluster = resourceType === RESOURCE_TYPES.cluster
   if (user == null) {
     throw invalid(`A principal is ${USER_PREFIX} and a name of 1 to 1,024 bytes`)
   }
-  if (user === 'ANONYMOUS') {
+  if (permissionType !== ALLOW && permissionType !== DENY) {
+    throw invalid('An ACL must be an ALLOW or a DENY')
+  }
+  if (permissionType === ALLOW && user === ANONYMOUS_NAME) {
     throw invalid("Clients that don't log in have the permissions of everyone. Use: catenary grant '*' RIGHTS PATTERN")
   }
-  if (creation.host !== ALL || creation.permissionType !== ALLOW) {
-    throw invalid(`An ACL must be an ALLOW for the host ${ALL}. Limit addresses with a firewall`)
+  if (permissionType === ALLOW && isPeerId(user)) {
+    throw invalid(`An ALLOW doesn't apply to a key. Use: catenary grant ${user} RIGHTS PATTERN`)
+  }
+  if (level < ACLS_LEVEL && (permissionType === DENY || host !== ALL)) {
+    throw invalid(
+      `An ACL with a DENY or a host needs level ${ACLS_LEVEL}, and the cluster has level ${level}. Upgrade all nodes, and run catenary cluster upgrade`
+    )
   }
   if (type !== PATTERN.literal && (type !== PATTERN.prefixed || isCluster)) {
     throw invalid('The pattern of an ACL must be LITERAL, or PREFIXED unless it is for the cluster')
@@ -170,7 +211,14 @@ function aclFrom (creation: Creation): Acl {
     )
   }
   const pattern = type === PATTERN.prefixed ? name + ALL : name
-  const acl = { user, resourceType, operation, pattern: isCluster ? ALL : pattern }
+  const acl: Acl = {
+    user,
+    resourceType,
+    operation,
+    pattern: isCluster ? ALL : pattern,
+    isDenial: permissionType === DENY ? true : undefined,
+    host: host === ALL ? undefined : host
+  }
   const reason = whyNotAcl(acl)
   if (reason != null) {
     throw invalid(reason)
@@ -179,7 +227,7 @@ function aclFrom (creation: Creation): Acl {
   return acl
 }
 
-function bindingOf ({ user, pattern, resourceType, operation }: Acl): Binding {
+function bindingOf ({ user, pattern, resourceType, operation, isDenial, host = ALL }: Acl): Binding {
   const isPrefix = pattern !== ALL && pattern.endsWith(ALL)
   const name = isPrefix ? pattern.slice(0, -1) : pattern
 
@@ -188,27 +236,30 @@ function bindingOf ({ user, pattern, resourceType, operation }: Acl): Binding {
     resourceName: resourceType === RESOURCE_TYPES.cluster ? CLUSTER_NAME : name,
     patternType: isPrefix ? PATTERN.prefixed : PATTERN.literal,
     principal: USER_PREFIX + user,
-    host: ALL,
+    host,
     operation,
-    permissionType: ALLOW
+    permissionType: isDenial === true ? DENY : ALLOW
   }
 }
 
 /** @throws {KafkaError} if the filter is invalid */
-function matching (filter: Filter, all: readonly Listed[]): Listed[] {
-  const { resourceTypeFilter, resourceNameFilter: name, patternTypeFilter: type, operation, permissionType } = filter
-  if ([resourceTypeFilter, type, operation, permissionType].some(number => number < ANY)) {
+function checkFilter ({ resourceTypeFilter, patternTypeFilter, operation, permissionType }: Filter): void {
+  if ([resourceTypeFilter, patternTypeFilter, operation, permissionType].some(number => number < ANY)) {
     throw invalid('The filter has an unknown type or operation')
   }
-  const is = <T>(wanted: T | null, value: T): boolean => wanted == null || wanted === ANY || wanted === value
+}
 
-  return all.filter(({ acl, binding }) =>
-    is(resourceTypeFilter, acl.resourceType) && is(operation, acl.operation) && is(permissionType, ALLOW) &&
-    is(filter.principalFilter, binding.principal) && is(filter.hostFilter, ALL) &&
+function matches (filter: Filter, acl: Acl): boolean {
+  const { resourceTypeFilter, resourceNameFilter: name, patternTypeFilter: type, operation, permissionType } = filter
+  const is = <T>(wanted: T | null, value: T): boolean => wanted == null || wanted === ANY || wanted === value
+  const binding = bindingOf(acl)
+
+  return is(resourceTypeFilter, acl.resourceType) && is(operation, acl.operation) &&
+    is(permissionType, binding.permissionType) && is(filter.principalFilter, binding.principal) &&
+    is(filter.hostFilter, binding.host) &&
     (type === PATTERN.match
       ? name == null || covers(acl.resourceType === RESOURCE_TYPES.cluster ? CLUSTER_NAME : acl.pattern, name)
       : is(type, binding.patternType) && is(name, binding.resourceName))
-  )
 }
 
 function invalid (message: string): KafkaError {

@@ -2,20 +2,20 @@
  * Changes users and ACLs on behalf of a Kafka client. The node signs the commands with its own key, because it doesn't
  * have the client's key.
  */
-import { AdminScope } from '../../../access/acls.js'
+import { ACLS_LEVEL } from '../../../access/acls.js'
 import { ALL, NODES } from '../../../access/rules.js'
 import { NotAllowedError } from '../../../base/errors.js'
 import { COMMAND_BYTES_MAX } from '../../../chain/index.js'
 import { Command } from '../../../chain/pb/catalog.pb.js'
+import { takesAccessAway } from '../../../node/services/command-access.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import type { CatalogChange } from '../../../chain/index.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
-import type { Logins } from './logins.js'
 
 /**
- * A change counts as at least this many bytes against the client's quota. The catalog limits how many commands each
- * node may submit, and one client must not use up that limit with small changes.
+ * At level 1, a change counts as at least this many bytes against the client's quota. The catalog then limits how many
+ * such commands each node may submit, and one client must not use up that limit with small changes.
  */
 const CHANGE_BYTES_MIN = 2_560
 /** an upper bound for the bytes that the node's signature and peer id add to a command */
@@ -33,69 +33,66 @@ export interface ItemResult {
   readonly errorMessage?: string
 }
 
+export type DelegatedRight = 'listAccess' | 'listQuotas' | 'changeAccess' | 'changeQuotas'
+
+/** How a request's items become commands. */
+interface Changing<Item, Part> {
+  /** returns the changes that an item needs, which may be none. It throws the reason why the item is refused */
+  readonly check: (item: Item) => readonly Part[]
+  /** Kafka's error code for invalid input */
+  readonly invalid: number
+  readonly commandOf: (parts: Part[], requester: string) => CatalogChange
+}
+
 /** Decides what one request may change, and applies its changes. */
 export class Delegation {
   readonly #runtime: DelegationRuntime
-  readonly #peer: string
-  readonly #principal: string
-  readonly #ofClient: AdminScope
-  readonly #ofNode: AdminScope
+  readonly #session: Session
+  readonly #right: DelegatedRight
 
   /**
-   * Catches up with the catalog, and returns the delegation for a request. Throws if the catalog is unavailable, which
-   * closes the connection and makes the client retry.
+   * Catches up with the catalog, and returns the delegation for a request that needs a right. Throws if the catalog is
+   * unavailable, which closes the connection and makes the client retry.
    */
-  static async of (
-    runtime: DelegationRuntime,
-    logins: Pick<Logins, 'principalOf'>,
-    session: Session
-  ): Promise<Delegation> {
+  static async of (runtime: DelegationRuntime, session: Session, right: DelegatedRight): Promise<Delegation> {
     const { access, catalogStream } = runtime
-    await (access.may(session.peer, 'describe') ? catalogStream.catchUp() : catalogStream.recheck())
+    if (access.may(session, 'describe')) {
+      await catalogStream.catchUp()
+    } else {
+      await catalogStream.recheck()
+    }
     session.signal.throwIfAborted() // The connection may have been closed meanwhile because its user was deleted.
 
-    return new Delegation(runtime, session.peer, logins.principalOf(session))
+    return new Delegation(runtime, session, right)
   }
 
-  private constructor (runtime: DelegationRuntime, peer: string, principal: string) {
-    const { catalog: { rules }, clock, self } = runtime
+  private constructor (runtime: DelegationRuntime, session: Session, right: DelegatedRight) {
     this.#runtime = runtime
-    this.#peer = peer
-    this.#principal = principal
-    this.#ofClient = new AdminScope(rules, peer, clock.nowMicros())
-    this.#ofNode = new AdminScope(rules, self, clock.nowMicros())
+    this.#session = session
+    this.#right = right
   }
 
   /**
-   * Returns true if the client may change the ACLs or users that a pattern covers. Without a pattern, returns true if
-   * the client may do so for at least one pattern.
+   * Returns true if the client has the right for the ACLs or users that a pattern covers. Without a pattern, returns
+   * true if the client has the right for at least one pattern.
    */
-  mayChange (pattern?: string): boolean {
-    return pattern == null ? !this.#ofClient.isEmpty : this.#ofClient.covers(pattern)
+  may (pattern?: string): boolean {
+    return this.#has(this.#session, this.#right, pattern)
   }
 
-  /**
-   * Works like `mayChange`, but for listing ACLs and users. An observer may list everything, because observers can read
-   * the catalog anyway.
-   */
-  maySee (pattern?: string): boolean {
-    return this.mayChange(pattern) || this.#runtime.access.may(this.#peer, 'observe')
-  }
-
-  /** Returns the error for a client that lacks the permission `admin` on a pattern of names. */
+  /** Returns the error for a client that lacks the right on a pattern of names. */
   refusal (pattern = ALL): KafkaError {
-    return new KafkaError(
-      KAFKA.clusterAuthorizationFailed,
-      `${this.#principal} needs admin on ${pattern}, granted by its name and without an end`
-    )
+    const { message } = this.#runtime.access.refusal(this.#session, this.#right, { name: pattern })
+
+    return new KafkaError(KAFKA.clusterAuthorizationFailed, message)
   }
 
   /** @throws {KafkaError} unless both the client and this node may change the ACLs or users that a pattern covers */
   demand (pattern: string): void {
-    if (!this.mayChange(pattern)) {
+    if (!this.may(pattern)) {
       throw this.refusal(pattern)
     }
-    if (!this.#ofNode.covers(pattern)) {
+    if (!this.#has(this.#runtime.self, 'changeAccess', pattern)) {
       throw new KafkaError(
         KAFKA.policyViolation,
         `The nodes may not change users or ACLs for Kafka clients. An admin allows it with: catenary grant ${NODES} admin '${pattern}'`
@@ -104,20 +101,12 @@ export class Delegation {
   }
 
   /**
-   * Applies the valid items of a request with one command to the catalog, and returns the result of each item.
-   *
-   * @param check - returns an item's part of the command, or throws the reason why the item is refused
-   * @param invalid - Kafka's error code for invalid input
-   * @param commandOf - builds the command from the parts. It returns undefined if there is nothing to change
+   * Applies the valid items of a request, and returns the result of each item. The changes that take access away come
+   * first, and no quota refuses them. After a failure, nothing more is changed, so an ALLOW is never added without the
+   * DENY that came with it.
    */
-  async apply<Item, Part> (
-    items: readonly Item[],
-    { check, invalid, commandOf }: {
-      readonly check: (item: Item) => readonly Part[],
-      readonly invalid: number,
-      readonly commandOf: (parts: Part[], requester: string) => CatalogChange | undefined
-    }
-  ): Promise<ItemResult[]> {
+  async apply<Item, Part> (items: readonly Item[], changing: Changing<Item, Part>): Promise<ItemResult[]> {
+    const { check, invalid, commandOf } = changing
     const checked = items.map((item): { parts: readonly Part[], failure?: ItemResult } => {
       try {
         return { parts: check(item) }
@@ -125,26 +114,67 @@ export class Delegation {
         return { parts: [], failure: adminFailure(err, invalid) }
       }
     })
-    const parts = checked.flatMap(({ parts }) => parts)
-    const command = parts.length === 0 ? undefined : commandOf(parts, this.#principal)
-    const result = command == null ? {} : await this.#submit(command).then(() => ({}), failureOf)
+    const commandFor = (parts: Part[]): CatalogChange => commandOf(parts, this.#session.principal)
+    const pending = new Set(checked.flatMap(({ parts }) => parts))
+    const submit = async (batches: readonly Part[][]): Promise<void> => {
+      for (const batch of batches) {
+        await this.#runtime.catalogStream.submit(commandFor(batch))
+        batch.forEach(part => pending.delete(part))
+      }
+    }
+    let result: ItemResult = {}
+    try {
+      const takingAway = [...pending].filter(part => takesAccessAway(this.#runtime.catalog, commandFor([part])))
+      await submit(this.#inBatches(takingAway, commandFor))
+      const others = this.#inBatches([...pending], commandFor)
+      this.#count(others.map(commandFor))
+      await submit(others)
+    } catch (err) {
+      result = failureOf(err)
+    }
 
-    return checked.map(({ parts, failure }) => failure ?? (parts.length === 0 ? {} : result))
+    return checked.map(({ parts, failure }) => failure ?? (parts.some(part => pending.has(part)) ? result : {}))
   }
 
-  async #submit (command: CatalogChange): Promise<void> {
-    const { catalogStream, changeQuota } = this.#runtime
-    const bytes = Command.encode({ ...command, cluster: this.#runtime.cluster, nonce: NO_NONCE, issuedAt: 0 }).length
-    if (bytes > COMMAND_BYTES_MAX - SIGNED_BYTES) {
-      throw new KafkaError(
-        KAFKA.invalidRequest,
-        `The changes of one request may have ${
-          COMMAND_BYTES_MAX - SIGNED_BYTES
-        } bytes, not ${bytes}. Send fewer at a time`
-      )
+  #has (caller: Session | string, right: DelegatedRight, pattern: string | undefined): boolean {
+    const { access } = this.#runtime
+
+    // The answer for all names comes first, because it is cached for all ACLs of a request.
+    return access.may(caller, right, { name: ALL }) || access.may(caller, right, { name: pattern })
+  }
+
+  /** Splits parts into batches, each of which fits into one command. */
+  #inBatches<Part> (parts: Part[], commandFor: (parts: Part[]) => CatalogChange): Part[][] {
+    if (parts.length === 0) {
+      return []
     }
-    changeQuota.count(this.#peer, undefined, ALL, Math.max(bytes, CHANGE_BYTES_MIN))
-    await catalogStream.submit(command)
+    const count = Math.ceil(this.#bytesOf(commandFor(parts)) / (COMMAND_BYTES_MAX - SIGNED_BYTES))
+    if (count === 1 || parts.length === 1) {
+      return [parts]
+    }
+    const size = Math.ceil(parts.length / count)
+    const slices = Array.from({ length: count }, (_, index) => parts.slice(index * size, (index + 1) * size))
+
+    return slices.flatMap(slice => this.#inBatches(slice, commandFor))
+  }
+
+  #bytesOf (change: CatalogChange): number {
+    return Command.encode({ ...change, cluster: this.#runtime.cluster, nonce: NO_NONCE, issuedAt: 0 }).length
+  }
+
+  /**
+   * Counts the commands of one request against the client's quota. From level 2 on, a client that manages the whole
+   * cluster has no such quota: tools send all users again every few minutes, and this client could do worse anyway.
+   *
+   * @throws {QuotaError}
+   */
+  #count (changes: readonly CatalogChange[]): void {
+    const { catalog, changeQuota } = this.#runtime
+    const isFirstLevel = catalog.level < ACLS_LEVEL
+    if (changes.length > 0 && (isFirstLevel || !this.#has(this.#session, 'changeAccess', ALL))) {
+      const bytes = changes.reduce((sum, change) => sum + this.#bytesOf(change), 0)
+      changeQuota.count(this.#session.peer, undefined, ALL, isFirstLevel ? Math.max(bytes, CHANGE_BYTES_MIN) : bytes)
+    }
   }
 }
 

@@ -96,7 +96,7 @@ export class Logins {
   }
 
   /** Returns `User:` and the name of the client that has sent a request, or its peer id if it isn't a user. */
-  principalOf ({ connection, peer }: Session): string {
+  principalOf ({ connection, peer }: Pick<Session, 'connection' | 'peer'>): string {
     const { identity, certified } = this.#states.get(connection) ?? {}
 
     return [identity, certified].find(known => known?.peer === peer)?.principal ?? peer

@@ -1,4 +1,5 @@
 /** Changes and lists the passwords and quotas of users. */
+import { isDeepStrictEqual } from 'node:util'
 import { ALL } from '../../../access/rules.js'
 import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
 import { passwordKey, whyNotQuota } from '../../../cluster/state/users.js'
@@ -9,8 +10,7 @@ import type { UserPassword, UserQuota } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { ItemOf } from '../wire/schema.js'
 import type { Handlers, Session } from '../session.js'
-import type { DelegationRuntime } from './delegation.js'
-import type { Logins } from './logins.js'
+import type { DelegatedRight, DelegationRuntime } from './delegation.js'
 
 const RATES = new Map([['producer_byte_rate', 'producerByteRate'], ['consumer_byte_rate', 'consumerByteRate']] as const)
 const USER = 'user'
@@ -31,14 +31,17 @@ export class UserAdmin {
 
   readonly #runtime: DelegationRuntime
 
-  constructor (runtime: DelegationRuntime, logins: Pick<Logins, 'principalOf'>) {
-    const of = async (session: Session): Promise<Delegation> => await Delegation.of(runtime, logins, session)
+  constructor (runtime: DelegationRuntime) {
+    const of = async (session: Session, right: DelegatedRight): Promise<Delegation> =>
+      await Delegation.of(runtime, session, right)
     this.#runtime = runtime
     this.handlers = {
-      DescribeUserScramCredentials: async (request, session) => this.#describePasswords(request, await of(session)),
-      AlterUserScramCredentials: async (request, session) => await this.#alterPasswords(request, await of(session)),
-      DescribeClientQuotas: async (request, session) => this.#describeQuotas(request, await of(session)),
-      AlterClientQuotas: async (request, session) => await alterQuotas(request, await of(session))
+      DescribeUserScramCredentials: async (request, session) =>
+        this.#describePasswords(request, await of(session, 'listAccess')),
+      AlterUserScramCredentials: async (request, session) =>
+        await this.#alterPasswords(request, await of(session, 'changeAccess')),
+      DescribeClientQuotas: async (request, session) => this.#describeQuotas(request, await of(session, 'listQuotas')),
+      AlterClientQuotas: async (request, session) => await alterQuotas(request, await of(session, 'changeQuotas'))
     }
   }
 
@@ -48,7 +51,7 @@ export class UserAdmin {
   ): ResponseOf<'DescribeUserScramCredentials'> {
     const { passwords } = this.#runtime.catalog.users
     const asked = (users ?? []).map(({ name }) => name)
-    if (!delegation.maySee(ALL)) {
+    if (!delegation.may(ALL)) {
       const failure = adminFailure(delegation.refusal(), KAFKA.invalidRequest)
       return { ...failure, results: asked.map(user => ({ user, errorCode: failure.errorCode })) }
     }
@@ -87,13 +90,23 @@ export class UserAdmin {
         if (repeated.has(change.name)) {
           throw new KafkaError(KAFKA.duplicateResource, 'A request can change only one password of each user')
         }
-        return [this.#passwordOf(change)]
+        const password = this.#passwordOf(change)
+        return this.#isStored(password) ? [] : [password]
       },
       invalid: KAFKA.unacceptableCredential,
       commandOf: (passwords, requester) => ({ usersChanged: { passwords, quotas: [], requester } })
     })
 
     return { results: changes.map(({ name }, index) => ({ user: name, ...results[index] })) }
+  }
+
+  /** Returns true if the catalog already has a password, with the same salt. */
+  #isStored (password: UserPassword): boolean {
+    const { catalog, vault } = this.#runtime
+    const stored = catalog.users.passwords.get(passwordKey(password))
+
+    return stored != null && password.encrypted.length > 0 &&
+      isDeepStrictEqual(vault.decrypt(stored), vault.decrypt(password))
   }
 
   #passwordOf (change: ItemOf<PasswordChanges['deletions'] | PasswordChanges['upsertions']>): UserPassword {
@@ -126,7 +139,7 @@ export class UserAdmin {
     delegation: Delegation
   ): ResponseOf<'DescribeClientQuotas'> {
     const types = new Set(components.map(({ entityType }) => entityType))
-    if (!delegation.maySee(ALL)) {
+    if (!delegation.may(ALL)) {
       return adminFailure(delegation.refusal(), KAFKA.invalidRequest)
     }
     if ([...types].some(type => !ENTITY_TYPES.includes(type))) {
@@ -172,10 +185,11 @@ async function alterQuotas (
       if (repeated.has(keyOf(change)) || repeatedKeys(change.ops, ({ key }) => key).size > 0) {
         throw new KafkaError(KAFKA.invalidRequest, 'The request names this user, or one of its quotas, more than once')
       }
-      return [quotaOf(change)]
+      const quota = quotaOf(change)
+      return validateOnly ? [] : [quota]
     },
     invalid: KAFKA.invalidRequest,
-    commandOf: (quotas, requester) => validateOnly ? undefined : { usersChanged: { passwords: [], quotas, requester } }
+    commandOf: (quotas, requester) => ({ usersChanged: { passwords: [], quotas, requester } })
   })
 
   return { entries: changes.map(({ entity }, index) => ({ entity, ...results[index] })) }

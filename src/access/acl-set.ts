@@ -1,0 +1,159 @@
+/**
+ * The cluster's ACLs, indexed by user and name. An ALLOW only applies to users who log in by name. A DENY also applies
+ * to keys: it names a key as `User:` and its peer id, and `User:*` includes all keys.
+ */
+import { isInRange, parseAddressRange } from '../base/address-range.js'
+import { lruCache } from '../base/lru-cache.js'
+import { aclKey, isAbout } from './acls.js'
+import { ALL, covers, SubjectIndex } from './subject-index.js'
+import { ANONYMOUS, ANONYMOUS_NAME, isUserId, userId, USERS } from './users.js'
+import type { AddressRange } from '../base/address-range.js'
+import type { Height } from '../chain/index.js'
+import type { Acl, AclOperation } from '../chain/pb/catalog.pb.js'
+
+/** the maximum number of names whose peer ids are cached. Computing a peer id takes longer than a decision */
+const IDS_KNOWN_MAX = 4_096
+
+/** The command that has added an ACL. */
+export interface AclOrigin {
+  /** peer id of the signer */
+  readonly by: string
+  /** height of the command in the catalog */
+  readonly height: Height
+  /** the Kafka client for which a node has signed: a peer id, or `User:` and a name */
+  readonly requester?: string | undefined
+  /** true if the cluster had level 1. A snapshot then has the ACL as rules, which older nodes can read */
+  readonly isStoredAsRules: boolean
+}
+
+export interface StoredAcl extends Acl {
+  /** the peer id of the ACL's user, or {@link USERS} */
+  readonly subject: string
+  /** the addresses of the ACL's host; undefined for all addresses */
+  readonly range: AddressRange | undefined
+  readonly origin: AclOrigin
+}
+
+/** A peer, and the addresses from which it is connected. */
+export interface ConnectedPeer {
+  readonly peer: string
+  /** undefined if the Kafka gateway has already checked the address: an ALLOW for any host then applies */
+  readonly hosts: readonly string[] | undefined
+}
+
+export class AclSet {
+  readonly allows = new SubjectIndex<StoredAcl>()
+  readonly denials = new SubjectIndex<StoredAcl>()
+  readonly #byKey = new Map<string, StoredAcl>()
+  readonly #ids = lruCache<string, string>(IDS_KNOWN_MAX)
+  #withHost = 0
+
+  /** true if any ACL is limited to a host */
+  get hasHosts (): boolean {
+    return this.#withHost > 0
+  }
+
+  /** Iterates over all ACLs with their keys. */
+  entries (): Iterable<[string, StoredAcl]> {
+    return this.#byKey.entries()
+  }
+
+  all (): StoredAcl[] {
+    return [...this.#byKey.values()]
+  }
+
+  has (acl: Acl): boolean {
+    return this.#byKey.has(aclKey(acl))
+  }
+
+  /** Returns a valid ACL in the form that the set stores, without adding it. */
+  toStored ({ user, pattern, resourceType, operation, isDenial, host }: Acl, origin: AclOrigin): StoredAcl {
+    const range = host == null ? undefined : parseAddressRange(host)
+
+    return { user, pattern, resourceType, operation, isDenial, host, subject: this.subjectOf(user), range, origin }
+  }
+
+  /** Adds a valid ACL, or replaces the origin of an equal one. */
+  add (acl: Acl, origin: AclOrigin): void {
+    const stored = this.toStored(acl, origin)
+    this.delete(acl)
+    this.#byKey.set(aclKey(acl), stored)
+    this.#indexOf(stored).add(stored)
+    this.#withHost += Number(acl.host != null)
+  }
+
+  delete (acl: Acl): void {
+    const key = aclKey(acl)
+    const stored = this.#byKey.get(key)
+    if (stored != null) {
+      this.#byKey.delete(key)
+      this.#indexOf(stored).delete(stored)
+      this.#withHost -= Number(stored.host != null)
+    }
+  }
+
+  /** Returns the subject under which the ACLs with this user's name are indexed. */
+  subjectOf (user: string): string {
+    if (user === ALL) {
+      return USERS
+    }
+    const id = this.#ids.get(user) ?? userId(user)
+    this.#ids.set(user, id)
+
+    return id
+  }
+
+  /** Returns the subject under which the ACLs that name a peer are indexed. The peer may be a user or a key. */
+  subjectOfPeer (peer: string): string {
+    if (isUserId(peer)) {
+      return peer
+    }
+
+    return this.subjectOf(peer === ANONYMOUS ? ANONYMOUS_NAME : peer)
+  }
+
+  /** Returns true if the peer has an ALLOW for anything, from any host. */
+  allowsAnything (peer: string): boolean {
+    return isUserId(peer) && (this.allows.has(peer) || this.allows.has(USERS))
+  }
+
+  /**
+   * Returns true if an ALLOW gives an operation on a name. The caller still has to look for a DENY.
+   *
+   * @param name - undefined asks whether the operation is allowed, and not denied, on at least one name
+   */
+  isAllowed (client: ConnectedPeer, operation: AclOperation, name: string | undefined): boolean {
+    const { peer, hosts } = client
+    const applies = (acl: StoredAcl): boolean =>
+      isAbout(acl, operation) && (hosts == null || isFrom(acl, hosts)) &&
+      (name != null || this.findDenial(client, operation, acl.pattern) == null)
+
+    return isUserId(peer) && (this.allows.find(peer, name).some(applies) || this.allows.find(USERS, name).some(applies))
+  }
+
+  /** Returns a DENY of an operation on a name, or on all names of a pattern; undefined if there is none. */
+  findDenial ({ peer, hosts = [] }: ConnectedPeer, operation: AclOperation, name: string): StoredAcl | undefined {
+    if (this.denials.size === 0) {
+      return undefined
+    }
+    const applies = (acl: StoredAcl): boolean => isAbout(acl, operation) && isFrom(acl, hosts)
+
+    return this.denials.find(this.subjectOfPeer(peer), name).find(applies) ??
+      this.denials.find(USERS, name).find(applies)
+  }
+
+  /** Returns a DENY that names the peer itself, for any operation and host, and for at least one name of a pattern. */
+  findOwnDenial (peer: string, resourceType: number, pattern: string): StoredAcl | undefined {
+    return this.denials.find(this.subjectOfPeer(peer)).find(acl =>
+      acl.resourceType === resourceType && (covers(acl.pattern, pattern) || covers(pattern, acl.pattern))
+    )
+  }
+
+  #indexOf ({ isDenial }: Acl): SubjectIndex<StoredAcl> {
+    return isDenial === true ? this.denials : this.allows
+  }
+}
+
+function isFrom ({ range }: StoredAcl, hosts: readonly string[]): boolean {
+  return range == null || hosts.some(host => isInRange(range, host))
+}

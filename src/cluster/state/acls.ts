@@ -1,0 +1,63 @@
+/** The ACLs in the catalog's part `access`: their limits, and their form in a snapshot. */
+import { AclSet } from '../../access/acl-set.js'
+import { aclKey } from '../../access/acls.js'
+import { ALL, rulesOfAcl } from '../../access/rules.js'
+import { CatalogFullError } from '../../base/errors.js'
+import { groupBy } from '../../base/group-by.js'
+import { sorted } from './catalog-module.js'
+import type { Rule } from '../../access/rules.js'
+import type { CatenaryError } from '../../base/errors.js'
+import type { Acl, AclsAdded } from '../../chain/pb/catalog.pb.js'
+
+/**
+ * The maximum number of ALLOWs, which every node keeps in memory. DENYs have a separate limit of the same size, so that
+ * access can still be taken away when there is no room for another ALLOW.
+ */
+export const ACLS_MAX = 131_072
+
+/** Checks that the catalog has room for these ACLs, from level 2 on. */
+export function checkRoomForAcls (acls: AclSet, added: readonly Acl[]): CatenaryError | undefined {
+  const fresh = [...new Map(added.filter(acl => !acls.has(acl)).map(acl => [aclKey(acl), acl])).values()]
+  const denials = fresh.filter(({ isDenial }) => isDenial === true).length
+  if (acls.denials.size + denials > ACLS_MAX) {
+    return new CatalogFullError('ACLs that deny', ACLS_MAX)
+  }
+
+  return acls.allows.size + fresh.length - denials > ACLS_MAX
+    ? new CatalogFullError('ACLs that allow', ACLS_MAX)
+    : undefined
+}
+
+/** Returns the rules by which a snapshot represents the ACLs that were added at level 1. */
+export function aclsAsRules (acls: AclSet): Rule[] {
+  return acls.all().filter(({ origin }) => origin.isStoredAsRules).flatMap(rulesOfAcl)
+}
+
+/** Returns the other ACLs of a snapshot, in an order that doesn't depend on the history of the set. */
+export function aclsByCommand (acls: AclSet): AclsAdded[] {
+  const later = [...acls.entries()].filter(([, { origin }]) => !origin.isStoredAsRules)
+  const commands = [...groupBy(later, ([, { origin }]) => origin.height)].sort(([a], [b]) => a - b)
+
+  return commands.map(([height, entries]) => {
+    const { by, requester } = entries[0]![1].origin
+    return { acls: sorted(entries), by, height, requester }
+  })
+}
+
+/** Returns the ACLs of a snapshot. */
+export function restoreAcls (rules: readonly Rule[], commands: readonly AclsAdded[]): AclSet {
+  const set = new AclSet()
+  for (const { user = ALL, pattern, acl, by, height, requester } of rules) {
+    if (acl != null) {
+      set.add({ user, pattern, ...acl }, { by, height, requester, isStoredAsRules: true })
+    }
+  }
+  for (const { acls, by, height, requester } of commands) {
+    const origin = { by, height, requester, isStoredAsRules: false }
+    acls.forEach(acl => {
+      set.add(acl, origin)
+    })
+  }
+
+  return set
+}

@@ -1,0 +1,87 @@
+import { expect } from 'chai'
+import { entriesOf } from '../../src/access/entries.js'
+import { withNeed } from '../../src/base/level.js'
+import { AccessPart, AclsChanged } from '../../src/chain/pb/catalog.pb.js'
+import { access } from '../../src/cluster/state/access.js'
+import {
+  AUTHORS_JUDGED_MAX,
+  decodeState,
+  encodeState,
+  foundCatalog,
+  partOf
+} from '../../src/cluster/state/catalog-state.js'
+import { members } from '../../src/cluster/state/members.js'
+import { aclOf } from '../access/open-access.js'
+import { apply, catalogGenesis, grant, OPERATOR, revoke, signed, START } from './commands.js'
+import type { CatalogCommand } from '../../src/chain/index.js'
+import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
+import type { PlainAcl } from '../features/kafka/acl-client.js'
+
+const READ: PlainAcl = { user: 'billing', operation: 'READ', pattern: 'ord*' }
+const DENY: PlainAcl = { ...READ, pattern: 'orders.secret', isDenial: true, host: '10.0.0.0/8' }
+
+function catalogAt (level: number): CatalogState {
+  return foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level }))
+}
+
+function add (...acls: PlainAcl[]): CatalogCommand {
+  return signed(OPERATOR, { aclsChanged: { added: acls.map(aclOf), removed: [] } })
+}
+
+function listed (state: CatalogState): string[] {
+  return entriesOf(partOf(state, access), {}).flatMap(({ right, acl }) => acl == null ? [] : `${right} ${acl}`)
+}
+
+describe('the ACLs in the catalog', () => {
+  it('need level 2 for a DENY or a host', () => {
+    const levelOf = (acl: PlainAcl): number | undefined =>
+      withNeed(() => AclsChanged.decode(AclsChanged.encode({ added: [aclOf(acl)], removed: [] })))[1]?.level
+
+    expect([READ, { ...READ, isDenial: true }, { ...READ, host: '::1' }].map(levelOf)).to.deep.equal([undefined, 2, 2])
+  })
+
+  it('are rules in a snapshot of level 1, which older nodes can read', () => {
+    const state = catalogAt(1)
+    apply(state, add({ ...READ, operation: 'ALL', type: 'group' }))
+    const { rules, acls } = AccessPart.decode(access.encode(partOf(state, access)))
+
+    expect([rules.map(({ right }) => right).sort(), acls]).to.deep.equal([['join', 'monitor', 'operate'], undefined])
+    expect(listed(decodeState(encodeState(state)))).to.deep.equal(['allow ALL on a group'])
+  })
+
+  it('have the same snapshot after they were restored from one', () => {
+    const state = catalogAt(2)
+    apply(state, add({ ...READ, user: 'z' }, DENY), add(READ), add({ ...READ, user: 'z' }))
+    const restored = decodeState(encodeState(state))
+
+    expect(encodeState(restored)).to.deep.equal(encodeState(state))
+    expect(listed(restored)).to.deep.equal([
+      'deny READ on a topic from 10.0.0.0/8',
+      'read READ on a topic',
+      'read READ on a topic'
+    ])
+  })
+
+  it('keep a DENY when everything is revoked', () => {
+    const state = catalogAt(2)
+    apply(state, add(READ, DENY), revoke(OPERATOR, 'User:billing', '*'))
+
+    expect(listed(state)).to.deep.equal(['deny READ on a topic from 10.0.0.0/8'])
+  })
+
+  it('can be changed by a node any number of times, but never by a repeated or an earlier command', () => {
+    const state = catalogAt(2)
+    const [node] = partOf(state, members).members.keys()
+    apply(state, grant(OPERATOR, '@nodes', 'admin', '*'), grant(OPERATOR, 'User:admin', 'admin', '*'))
+    const commands = Array.from(
+      { length: AUTHORS_JUDGED_MAX + 2 },
+      (_, index) =>
+        signed(node!, { aclsChanged: { added: [aclOf(READ)], removed: [], requester: 'User:admin' } }, START + index)
+    )
+    const [skipped, ...others] = commands
+
+    expect(apply(state, ...others).filter(err => err != null)).to.deep.equal([])
+    expect(apply(state, skipped!, others[0]!, others.at(-1)!).map(err => err?.name))
+      .to.deep.equal(Array(3).fill('InvalidArgumentError'))
+  })
+})

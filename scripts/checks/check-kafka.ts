@@ -4,6 +4,8 @@
  *   npm run check -- kafka                           all of the following
  *   npm run check -- kafka differential [PATTERN]    raw requests, compared with Kafka's recorded answers; needs Go
  *   npm run check -- kafka logins [PATTERN]          the same for logins, users and ACLs, on one node
+ *   npm run check -- kafka acls [SEED]               random ACLs against every API, compared with a running Kafka
+ *   npm run check -- kafka many-acls                 the cost of Metadata with 100,000 ACLs
  *   npm run check -- kafka users                     one user's story with Kafka's tools, a certificate and a token
  *   npm run check -- kafka java [NAME...]            Java's clients, tools and frameworks; needs a JDK and Maven
  *   npm run check -- kafka clients [NAME...]         the documented configurations, with each installed client
@@ -29,6 +31,8 @@ const PARTS: Readonly<Record<string, (args: readonly string[]) => Promise<number
   differential: async args => await againstTestnet('kafka-differential/run.sh', ([first]) => first!, args),
   logins: async args =>
     await run(process.execPath, [join(import.meta.dirname, 'kafka-logins/differential.js'), ...args]),
+  acls: async args => await run(process.execPath, [join(import.meta.dirname, 'kafka-acls/differential.js'), ...args]),
+  'many-acls': async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-acls/many-acls.js')]),
   users: async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-logins/story.js')]),
   java: async args => await againstTestnet('kafka-java/run.sh', all => all.join(), args),
   clients: async args => await run(process.execPath, [join(import.meta.dirname, 'kafka-clients/check.js'), ...args])

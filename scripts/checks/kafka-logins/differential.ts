@@ -5,17 +5,16 @@
  *   npm run -s check -- kafka logins --record > scripts/checks/kafka-differential/kafka-4.4-logins.txt
  */
 import '../../../src/base/polyfill.js'
-import { execFileSync, spawn } from 'node:child_process'
+import { spawn } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { createInterface } from 'node:readline'
 import { freePorts } from '../../../src/node/start/free-ports.js'
 import { LocalCluster } from '../../../test/cluster/local-cluster.js'
 import { certify, Issuer, loginFiles } from '../../../test/features/kafka/credentials.js'
-import { JVM, kafkaClassPath, SCRIPTS } from './programs.js'
+import { SCRIPTS, withKafka } from './programs.js'
 import type { OauthOptions } from '../../../src/node/start/options.js'
 
 /** the certificates that the scenarios use */
@@ -58,7 +57,7 @@ async function record ({ issuer, audience, jwks }: OauthOptions): Promise<number
     string,
     string
   ]
-  const [properties, keystore] = [join(folder, 'server.properties'), join(folder, 'keystore.pem')]
+  const keystore = join(folder, 'keystore.pem')
   const { cert, key } = options.kafkaCertificate!
   const security = 'org.apache.kafka.common.security'
   const mechanisms = ['sasl_plaintext', 'sasl_ssl'].flatMap(listener =>
@@ -72,22 +71,11 @@ async function record ({ issuer, audience, jwks }: OauthOptions): Promise<number
     ].map(line => `listener.name.${listener}.${line}`)
   )
   await writeFile(keystore, await readFile(key, 'utf8') + await readFile(cert, 'utf8'))
-  await writeFile(
-    properties,
-    `
-    process.roles=broker,controller
-    node.id=1
+  const settings = `
     listeners=SASL_PLAINTEXT://${sasl},SSL://${tls},SASL_SSL://${saslTls},CONTROLLER://${controller}
     listener.security.protocol.map=SASL_PLAINTEXT:SASL_PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:SASL_PLAINTEXT
-    inter.broker.listener.name=SASL_PLAINTEXT
-    controller.listener.names=CONTROLLER
     controller.quorum.voters=1@${controller}
-    log.dirs=${folder}/data
-    authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
-    super.users=User:admin
     sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER
-    sasl.mechanism.inter.broker.protocol=PLAIN
-    sasl.mechanism.controller.protocol=PLAIN
     listener.name.controller.sasl.enabled.mechanisms=PLAIN
     ${mechanisms[0]!.replace('sasl_plaintext', 'controller')}
     ${mechanisms.join('\n')}
@@ -100,30 +88,10 @@ async function record ({ issuer, audience, jwks }: OauthOptions): Promise<number
     ssl.truststore.type=PEM
     ssl.truststore.location=${ca.cert}
   `
-  )
-  const jvm = [...JVM, '-cp', kafkaClassPath(), `-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${jwks}`]
-  execFileSync(
-    'java',
-    [...jvm, 'kafka.tools.StorageTool', 'format', '-t', 'ZGlmZmVyZW50aWFsLTQuNA', '-c', properties],
-    { stdio: 'pipe' }
-  )
-  const broker = spawn('java', [...jvm, 'kafka.Kafka', properties], { stdio: ['ignore', 'ignore', 'pipe'] })
-  const [closed, started, log] = [once(broker, 'close'), Promise.withResolvers<void>(), [] as string[]]
-  createInterface({ input: broker.stderr }).on('line', line => {
-    log.push(line)
-    if (line.includes('Kafka Server started')) {
-      started.resolve()
-    }
-  }).on('close', () => {
-    started.reject(new Error(`Kafka didn't start:\n${log.slice(-40).join('\n')}`))
-  })
-  try {
-    await started.promise
-    return await runScenarios(['--print', sasl], { TLS_BOOTSTRAP: tls, SASL_TLS_BOOTSTRAP: saslTls })
-  } finally {
-    broker.kill('SIGKILL')
-    await closed
-  }
+  const print = async (): Promise<number> =>
+    await runScenarios(['--print', sasl], { TLS_BOOTSTRAP: tls, SASL_TLS_BOOTSTRAP: saslTls })
+
+  return await withKafka(folder, settings, [`-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls=${jwks}`], print)
 }
 
 const folder = await mkdtemp(join(tmpdir(), 'catenary-logins-'))

@@ -4,7 +4,7 @@ import { execFile, fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
+import { constants, setPriority, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
@@ -87,14 +87,20 @@ async function story (folder: string): Promise<void> {
   }
 }
 
-/** Has a process of its own, so that it doesn't delay the probe. Sends the number of records at its end. */
+/**
+ * Has a process of its own with the lowest priority, so that it delays neither the probe nor the nodes, like clients on
+ * other machines. Sends the number of records at its end.
+ */
 async function writeLarge (peers: string[], pauseMs: number): Promise<void> {
+  setPriority(constants.priority.PRIORITY_LOW)
   const value = randomBytes(VALUE_BYTES)
   let [count, isEnding] = [0, false]
   process.once('message', () => isEnding = true)
   const writers = await Promise.all(Array.from({ length: WRITERS }, async (_, index) => {
     const client = await connect({ peers, ...PATIENT })
-    return { client, stream: await client.openStream(`large-${index}`) }
+    const stream = await client.openStream(`large-${index}`)
+    await stream.append('connects to the master before the measurement')
+    return { client, stream }
   }))
   process.send!('ready')
   await Promise.all(writers.map(async ({ client, stream }, index) => {

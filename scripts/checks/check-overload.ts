@@ -14,7 +14,7 @@ import { numberOption } from '../../src/cli/syntax/arguments.js'
 import { percentile } from '../bench/harness/statistics.js'
 import { scriptArguments } from '../script-arguments.js'
 import { connectTo, FLOODED, FLOODS } from './overload/floods.js'
-import { LimitedCluster } from './overload/limited-cluster.js'
+import { LimitedCluster, PERIOD_MS } from './overload/limited-cluster.js'
 import { build, chosenRows, describeRows, onInterrupt } from './overload/rows.js'
 import type { ChildProcess } from 'node:child_process'
 import type { Stream } from '../../src/api/index.js'
@@ -40,6 +40,10 @@ const options = scriptArguments(
         numberOption({ min: 2, max: 3_600, whole: true }, `length of each flood [default: ${SECONDS}]`)
       )
       .option('cores', numberOption({ min: 0.01, max: 64 }, "each node's CPU limit, instead of the row's"))
+      .option(
+        'period',
+        numberOption({ min: 10, max: 1_000, whole: true }, `period of the CPU limits, in ms [default: ${PERIOD_MS}]`)
+      )
       .option('keep', { type: 'string', describe: "a folder that keeps the nodes' logs and data" })
       .option('profile', { type: 'boolean', default: false, describe: 'write CPU profiles to the folder of --keep' })
 )
@@ -87,7 +91,7 @@ async function measure (row: string, cluster: LimitedCluster): Promise<Array<str
     const ready = messageOf(flooder)
     await latenciesUntil(quiet, ready)
     await ready
-    await cluster.limit(cores)
+    await cluster.limit(cores, options.period)
     const usualMs = percentile(await latenciesUntil(quiet, sleep(USUAL_MS)), 0.99)
 
     const before = await cluster.events()

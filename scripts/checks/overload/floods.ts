@@ -1,5 +1,5 @@
 /** The loads of the overload check. */
-import { randomInt, randomUUID } from 'node:crypto'
+import { randomBytes, randomInt, randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { Kafka, logLevel } from 'kafkajs'
@@ -36,6 +36,7 @@ export const FLOODS: Readonly<Record<string, Flood>> = {
   clients: appends('30 clients, 100 appends each', 0.3, 100, { clients: 30 }),
   large: appends('200 appends of 256 KiB', 0.3, 200, { data: new Uint8Array(256 * 1024), partitions: 24 }),
   reads: { title: '500 reads of 100 KiB', cores: 0.3, partitions: 24, prepare: readers },
+  history: { title: '4 readers of history', cores: Infinity, partitions: 6, prepare: historyReaders },
   creations: { title: '100 creations of streams', cores: 0.3, partitions: 1, prepare: creators }
 }
 
@@ -98,6 +99,25 @@ async function readers (target: Target): Promise<Caller[]> {
       // only the node's work matters
     }
     return 1
+  })
+}
+
+/** Each call reads a whole partition of 32 MiB, and returns its number of records. */
+async function historyReaders (target: Target): Promise<Caller[]> {
+  const { partitions } = await (await connectTo(target)).openStream(FLOODED)
+  const data = randomBytes(1024)
+  for (const partition of partitions) {
+    for (let mib = 0; mib < 32; mib++) {
+      await Promise.all(Array.from({ length: 1024 }, async () => await partition.append(data)))
+    }
+  }
+
+  return Array<Caller>(4).fill(async () => {
+    let records = 0
+    for await (const { from, to } of anyOf(partitions).frames()) {
+      records += to - from
+    }
+    return records
   })
 }
 

@@ -9,8 +9,8 @@ import { promisify } from 'node:util'
 import { freePorts } from '../../../src/node/start/free-ports.js'
 import type { ChildProcess } from 'node:child_process'
 
-/** the period of a cgroup's quota, in µs */
-const PERIOD_US = 100_000
+/** the period of a cgroup's quota in Kubernetes, in ms */
+export const PERIOD_MS = 100
 const IS_V1 = existsSync('/sys/fs/cgroup/cpu/cpu.cfs_quota_us')
 
 export class LimitedCluster {
@@ -63,11 +63,22 @@ export class LimitedCluster {
     await catenary('grant', '*', 'create,append,read,consume', '*', '--peer', file, '--key', join(home, 'operator.key'))
   }
 
-  /** Limits each node to this share of a core, or lifts the limit. */
-  async limit (cores: number): Promise<void> {
-    const quota = cores < Infinity ? `${Math.round(cores * PERIOD_US)}` : IS_V1 ? '-1' : 'max'
+  /**
+   * Limits each node to this share of a core, or lifts the limit.
+   *
+   * @param periodMs - a node that has used up its share of such a period is paused until the next period
+   */
+  async limit (cores: number, periodMs = PERIOD_MS): Promise<void> {
+    const periodUs = 1000 * periodMs
+    const unlimited = IS_V1 ? '-1' : 'max'
+    const quota = cores < Infinity ? `${Math.round(cores * periodUs)}` : unlimited
     for (const group of this.#groups) {
-      await writeFile(join(group, IS_V1 ? 'cpu.cfs_quota_us' : 'cpu.max'), quota)
+      if (IS_V1) {
+        await writeFile(join(group, 'cpu.cfs_period_us'), `${periodUs}`)
+        await writeFile(join(group, 'cpu.cfs_quota_us'), quota)
+      } else {
+        await writeFile(join(group, 'cpu.max'), `${quota} ${periodUs}`)
+      }
     }
   }
 

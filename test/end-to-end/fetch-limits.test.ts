@@ -152,6 +152,14 @@ describe('a read of more than fits', () => {
         .to.equal(1)
     })
 
+    it('reads hardly more small records than a partition has room for', async () => {
+      const stream = await filled({ count: 30, bytes: 30 * KIB })
+      const offsets = [0]
+
+      expect(await blocksReadBy(async () => await fetch(stream, offsets, { partitionMaxBytes: 100 * KIB }))).to.equal(4)
+      expect(offsets).to.deep.equal([3])
+    })
+
     it("doesn't read a second large record for which a partition has no room", async () => {
       const stream = await filled({ partitions: 2, count: 2, bytes: 600 * KIB })
       const offsets = [0, 0]

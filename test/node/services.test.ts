@@ -94,7 +94,6 @@ function appendServiceOf (shards: object, access = openAccess()): NodeAppendServ
     peers: noPeers,
     clock: systemClock,
     addressesOf: () => [],
-    pressure: { isOverloaded: false },
     evictedProducers: { recall: () => ({}) },
     clockCheck: { compareIfUnknown: () => undefined },
     findMaster: async () => undefined
@@ -147,7 +146,6 @@ describe('a node without a shard of the segment that contains a repeated append'
       peers,
       clock: systemClock,
       addressesOf: () => [],
-      pressure: { isOverloaded: false },
       evictedProducers: { recall: () => ({}) },
       clockCheck: { compareIfUnknown: () => undefined },
       findMaster: async () => undefined

@@ -1,13 +1,21 @@
 import { expect } from 'chai'
+import { nextTurn } from '../../src/base/clock.js'
 import { OverloadedError } from '../../src/base/errors.js'
 import { Pressure } from '../../src/base/pressure.js'
 import { Admission, Lane } from '../../src/protocols/wire/admission.js'
+import { CREDIT_MS } from '../../src/protocols/wire/fair-queue.js'
 import { ManualClock } from '../manual-clock.js'
 import type { Demand } from '../../src/protocols/wire/admission.js'
 
 /** A clock whose timers are as late as the test says. */
 class LateClock extends ManualClock {
   lateMs = 0
+  /** the time that work has taken, during which no timer could fire */
+  workedMs = 0
+
+  override nowMs (): number {
+    return super.nowMs() + this.workedMs
+  }
 
   override after (ms: number, call: () => void): () => void {
     return super.after(ms + this.lateMs, call)
@@ -31,11 +39,12 @@ describe('a node under pressure', () => {
   })
 
   function ask (lane: Lane | undefined, name: string, count = 1, demand: Demand = {}): void {
+    const test = { begun, dropped, ends } // Requests that remain must not disturb the next test.
     for (let index = 0; index < count; index++) {
       admission.run(lane, demand, async () => {
-        begun.push(name)
-        await new Promise<void>(resolve => ends.push(resolve))
-      }).catch((err: unknown) => dropped.push(err instanceof OverloadedError ? name : String(err)))
+        test.begun.push(name)
+        await new Promise<void>(resolve => test.ends.push(resolve))
+      }).catch((err: unknown) => test.dropped.push(err instanceof OverloadedError ? name : String(err)))
     }
   }
 
@@ -48,8 +57,8 @@ describe('a node under pressure', () => {
   async function fill (): Promise<void> {
     clock.lateMs = 80
     await clock.advance(2_000)
-    ask(new Lane(), 'first', 16)
-    expect(begun.splice(0)).to.have.length(16)
+    ask(new Lane('first'), 'first', 8)
+    expect(begun.splice(0)).to.have.length(8)
     await clock.advance(0)
   }
 
@@ -64,7 +73,7 @@ describe('a node under pressure', () => {
 
   it('begins no request while connections arrive, up to a limit', async () => {
     await fill()
-    await finish(16)
+    await finish(8)
     const turns: Array<() => void> = []
     clock.defer = call => {
       turns.push(call)
@@ -73,7 +82,7 @@ describe('a node under pressure', () => {
     let accepted = 0
     for (; begun.length === 0; accepted++) {
       admission.accepted()
-      ask(new Lane(), 'waiting', accepted === 0 ? 1 : 0)
+      ask(new Lane('waiting'), 'waiting', accepted === 0 ? 1 : 0)
       turns.splice(0).forEach(call => call())
     }
 
@@ -91,23 +100,37 @@ describe('a node under pressure', () => {
     expect([pressure.isOverloaded, pressure.overloadedMs]).to.deep.equal([false, undefined])
   })
 
-  it('begins any number of requests while it is calm, some in each turn', async () => {
-    ask(new Lane(), 'a', 50)
-    expect(begun).to.have.length(32)
-    await clock.advance(0)
+  it('doubles the requests in progress with each round that finishes quickly', async () => {
+    ask(new Lane('a'), 'a', 1_000)
+    const rounds = []
+    for (let round = 0; round < 5; round++) {
+      await turns(10)
+      rounds.push(ends.length)
+      await finish(ends.length)
+    }
 
-    expect(begun).to.have.length(50)
+    expect(rounds).to.deep.equal([8, 13, 26, 52, 104])
   })
 
-  it('has no limit again once it has calmed down', async () => {
-    await fill()
-    await finish(16)
-    clock.lateMs = 0
-    await clock.advance(2_000)
-    ask(new Lane(), 'a', 50)
+  it('begins ever more requests that are slow although it is calm', async () => {
+    ask(new Lane('a'), 'a', 1_000)
     await clock.advance(0)
+    expect(begun).to.have.length(8)
+    await clock.advance(1_200)
 
-    expect(begun).to.have.length(50)
+    expect(begun).to.have.length(1_000)
+  })
+
+  it('forgets how many requests it could take once it is late', async () => {
+    ask(new Lane('a'), 'a', 100)
+    await clock.advance(1_000)
+    await finish(100)
+    await clock.advance(5_000)
+    begun.length = 0
+    await fill()
+    ask(new Lane('b'), 'b', 1, { weight: 5 })
+
+    expect([begun, admission.waiting]).to.deep.equal([[], 1])
   })
 
   it('takes its samples on time, however often work is announced', async () => {
@@ -123,7 +146,7 @@ describe('a node under pressure', () => {
 
   it('lets clients take turns, and begins a request for each that ends', async () => {
     await fill()
-    const [a, b] = [new Lane(), new Lane()]
+    const [a, b] = [new Lane('a'), new Lane('b')]
     ask(a, 'a', 100)
     ask(b, 'b', 100)
     expect(begun.splice(0).join('')).to.equal('aaaabbbb')
@@ -134,8 +157,8 @@ describe('a node under pressure', () => {
 
   it('keeps neither a quiet client nor another node waiting', async () => {
     await fill()
-    ask(new Lane(), 'large', 1, { bytes: 1024 * 1024 })
-    ask(new Lane(), 'quiet')
+    ask(new Lane('large'), 'large', 1, { bytes: 1024 * 1024 })
+    ask(new Lane('quiet'), 'quiet')
     ask(undefined, 'node', 1, { bytes: 1024 * 1024 })
 
     expect(begun).to.deep.equal(['quiet', 'node'])
@@ -143,7 +166,7 @@ describe('a node under pressure', () => {
 
   it('begins small appends to one stream together, without reordering them', async () => {
     await fill()
-    const [a, b] = [new Lane(), new Lane()]
+    const [a, b] = [new Lane('a'), new Lane('b')]
     a.cost = b.cost = 4
     ask(a, 'a to x', 1, { stream: 'x' })
     ask(b, 'b to y', 1, { stream: 'y' })
@@ -157,7 +180,7 @@ describe('a node under pressure', () => {
 
   it('drops requests that are too late, or whose caller has left, without beginning them', async () => {
     await fill()
-    const lane = new Lane()
+    const lane = new Lane('a')
     lane.cost = 4
     ask(lane, 'left', 1, { isAbandoned: () => true })
     ask(lane, 'late', 1, { timeoutMs: 100 })
@@ -171,9 +194,142 @@ describe('a node under pressure', () => {
 
   it('is not blocked by requests that never end', async () => {
     await fill()
-    ask(new Lane(), 'a', 10)
+    ask(new Lane('a'), 'a', 10)
     await clock.advance(10_200)
 
     expect(begun).to.have.length(10)
+  })
+
+  /** Queues slices that take this long each. They are all in `begun` once they have run. */
+  function work (lane: Lane, name: string, count: number, ms: number, demand: Demand = {}): void {
+    const test = { begun, clock } // Slices that remain must not disturb the next test.
+    for (let index = 0; index < count; index++) {
+      void admission.slice(lane, demand, () => {
+        test.begun.push(name)
+        test.clock.workedMs += ms
+      })
+    }
+  }
+
+  async function turns (count: number): Promise<void> {
+    for (let turn = 0; turn < count; turn++) {
+      await nextTurn(clock)
+    }
+  }
+
+  const countOf = (name: string): number => begun.filter(each => each === name).length
+
+  it('ends a turn of the event loop once requests have taken a few milliseconds', async () => {
+    work(new Lane('a'), 'a', 10, 3, { weight: 5 })
+    expect(begun).to.have.length(2)
+    await turns(1)
+
+    expect(begun).to.have.length(4)
+  })
+
+  it('gives clients equal time, not equal numbers of requests', async () => {
+    work(new Lane('slow'), 'slow', 100, 8, { weight: 5 })
+    work(new Lane('fast'), 'fast', 400, 2, { weight: 5 })
+    await turns(40)
+
+    expect(8 * countOf('slow')).to.be.closeTo(2 * countOf('fast'), CREDIT_MS).and.above(100)
+  })
+
+  it('gives a client no more time for having more connections', async () => {
+    for (let connection = 0; connection < 10; connection++) {
+      work(new Lane('many'), 'many', 20, 4, { weight: 5 })
+    }
+    work(new Lane('one'), 'one', 200, 4, { weight: 5 })
+    await turns(99)
+
+    expect([countOf('many'), countOf('one')]).to.deep.equal([50, 50])
+  })
+
+  it('lets a client that was idle go first, but only for a limited time', async () => {
+    work(new Lane('busy'), 'b', 100, 4, { weight: 5 })
+    await turns(50)
+    begun.length = 0
+    work(new Lane('idle'), 'i', 100, 4, { weight: 5 })
+    await turns(12)
+
+    expect(begun.join('')).to.equal('iiiiiibibibi')
+  })
+
+  it("doesn't hold a pause of the process against the quiet client whose request it has hit", async () => {
+    const quiet = new Lane('quiet')
+    work(new Lane('busy'), 'b', 100, 4, { weight: 5 })
+    await turns(20)
+    work(quiet, 'q', 1, 90)
+    begun.length = 0
+    work(quiet, 'q', 1, 0)
+    await turns(1)
+
+    expect(begun.join('')).to.equal('qb')
+  })
+
+  it('holds back a lane for its quota, in order, while the other lanes continue', async () => {
+    const [held, other] = [new Lane('a'), new Lane('a')]
+    let holdMs = 250
+    ask(held, 'held', 1, { stream: 'x', holdMs: () => holdMs })
+    ask(held, 'behind', 1, { stream: 'x' })
+    ask(other, 'other', 5, { stream: 'x' })
+    await clock.advance(200)
+    expect(begun.splice(0)).to.deep.equal(Array(5).fill('other'))
+
+    holdMs = 0
+    await clock.advance(100)
+    expect(begun).to.deep.equal(['held', 'behind'])
+  })
+
+  describe('with long work', () => {
+    const LONG = { isLong: () => true }
+    const write = (): void => ask(new Lane('writer'), 'append', 1, { stream: 'x' })
+
+    it("doesn't rest while it is calm and has no writers", async () => {
+      ask(new Lane('a'), 'large', 2, LONG)
+      work(new Lane('b'), 'slice', 3, 2, LONG)
+      await turns(2)
+
+      expect([countOf('large'), countOf('slice')]).to.deep.equal([2, 3])
+    })
+
+    it('rests after a slice for twice as long as the slice has taken, while it has writers', async () => {
+      write()
+      work(new Lane('a'), 'a', 1, 6, LONG)
+      work(new Lane('b'), 'b', 2, 6, LONG)
+      await clock.advance(11)
+      write()
+      expect(begun.splice(0)).to.deep.equal(['append', 'a', 'append'])
+
+      await clock.advance(1)
+      expect(begun.splice(0)).to.deep.equal(['b'])
+    })
+
+    it('begins a large block after a rest that is as long as the block before has taken', async () => {
+      write()
+      await finish(1)
+      ask(new Lane('a'), 'a', 1, LONG)
+      ask(new Lane('b'), 'b', 1, LONG)
+      await clock.advance(100)
+      await finish(1)
+      await clock.advance(99)
+      expect(begun).to.deep.equal(['append', 'a'])
+
+      await clock.advance(1)
+      expect(begun).to.deep.equal(['append', 'a', 'b'])
+    })
+
+    it('lets a large block that never ends hold back other large blocks for two seconds, and no reader', async () => {
+      await fill()
+      await finish(8)
+      ask(new Lane('a'), 'a', 1, LONG)
+      ask(new Lane('b'), 'b', 1, LONG)
+      work(new Lane('c'), 'slice', 1, 0, LONG)
+      await clock.advance(2_079)
+      expect(begun).to.deep.equal(['a', 'slice'])
+
+      await clock.advance(1)
+      expect(begun).to.deep.equal(['a', 'slice', 'b'])
+    })
   })
 })

@@ -5,7 +5,6 @@
  */
 import { FRAME_BYTES_MAX } from '../../chain/index.js'
 import { BusyError, InvalidFrameError, ProtocolError } from '../../base/errors.js'
-import { LARGE_COUNTS_AS_BYTES } from '../wire/admission.js'
 import { ReceiveWindow, WINDOW_BYTES } from '../wire/window.js'
 import {
   APPEND_PROTOCOL,
@@ -164,7 +163,8 @@ class AppendServer {
       appended = refuseAbove(need, this.#cluster)
     } else {
       const demand = {
-        bytes: bytes > FRAME_BYTES_MAX ? LARGE_COUNTS_AS_BYTES : bytes,
+        bytes,
+        isLong: () => bytes > FRAME_BYTES_MAX,
         stream: request.stream,
         timeoutMs: request.timeoutMs,
         isAbandoned: () => this.#channel.isClosed

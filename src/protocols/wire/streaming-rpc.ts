@@ -3,6 +3,7 @@
  * Each is a separate protocol with a single definition, like the calls of `calls.ts`.
  */
 import { onAbort } from '../../base/abort.js'
+import { nextTurn } from '../../base/clock.js'
 import { ClosedError, ProtocolError } from '../../base/errors.js'
 import { encodeFailed, throwIfFailed } from './errors.js'
 import { IdleStreamPool } from './idle-stream-pool.js'
@@ -28,8 +29,10 @@ export interface StreamAnswer<Event> {
 /** most bytes waiting to be written for one peer: beyond it, each of its runs sends one piece at a time */
 export const PEER_QUEUED_BYTES_MAX = 32 * 1024 * 1024
 
-/** After an answer of this size, the node handles its other input: encrypting a whole window would delay appends. */
-const TURN_BYTES = 256 * 1024
+/** An answer of this size shows that its receiver works through a backlog, which counts as long work. */
+const BACKLOG_BYTES = 256 * 1024
+/** Sending an answer counts as this fraction of a request, besides the cost of its bytes. */
+const ANSWER_WEIGHT = 1 / 4
 
 /** how long a run may wait for admission, in ms: a reader asks another node after twice this time */
 const WAIT_MS_MAX = 10_000
@@ -156,7 +159,7 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
       if (definition.between === 'nodes') {
         gate.admit(peer, definition.protocol) // the peer may have left the cluster since its stream was accepted
       }
-      await gate.admission.pass(lane, { timeoutMs: WAIT_MS_MAX, isAbandoned })
+      await gate.admission.slice(lane, { timeoutMs: WAIT_MS_MAX, isAbandoned }, () => {})
       if (need != null) {
         await demandLevel(need, cluster)
       }
@@ -173,13 +176,18 @@ export async function serveStreaming<Request, Event, ClientMessage = never> (
           break
         }
         window.take(bytes)
-        channel.send(...definition.encodeEvent(event))
+        const isBacklog = bytes >= BACKLOG_BYTES
+        const demand = { bytes, weight: ANSWER_WEIGHT, isLong: () => isBacklog }
+        await gate.admission.slice(bytes > 0 ? lane : undefined, demand, () => {
+          if (!channel.isClosed) {
+            channel.send(...definition.encodeEvent(event))
+          }
+        })
         if (queuedBytes(ofPeer) > PEER_QUEUED_BYTES_MAX) {
           await channel.drained()
-        } else if (lane != null && bytes > 0 && gate.admission.pressure.isOverloaded) {
-          await gate.admission.pass(lane, { bytes })
-        } else if (bytes >= TURN_BYTES) {
-          await new Promise<void>(resolve => channel.clock.defer(resolve))
+        } else if (lane == null && isBacklog) {
+          // Other nodes have no lane, but encrypting a whole window for them in one turn would delay appends.
+          await nextTurn(channel.clock)
         }
       }
       if (stop.signal.aborted && !channel.isClosed) {

@@ -255,7 +255,8 @@ describe("a Kafka client's connection", () => {
       return {}
     }
     client.resume().write(Buffer.concat(Array.from({ length: 500 }, () => request(LIST_GROUPS, 0))))
-    expect(await others.promise).to.be.lessThan(50)
+    // The connection handles 32 requests in this turn, and 32 at the beginning of the next.
+    expect(await others.promise).to.equal(64)
   })
 
   it('waits once its client has used up its budget, which heartbeats that succeed do not use', async () => {

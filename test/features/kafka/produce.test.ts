@@ -9,9 +9,10 @@ import { UNPACKED_BYTES_MAX } from '../../../src/features/kafka/wire/compression
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { Produce } from '../../../src/features/kafka/produce/produce.js'
 import { SignedStream } from '../../chain/signed-stream.js'
+import { ManualClock } from '../../manual-clock.js'
 import { askHandler } from './ask.js'
 import { Pressure } from '../../../src/base/pressure.js'
-import { Admission } from '../../../src/protocols/wire/admission.js'
+import { Admission, Lane } from '../../../src/protocols/wire/admission.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
 import type { Session } from '../../../src/features/kafka/session.js'
 
@@ -46,17 +47,26 @@ describe('Produce requests with compressed or large batches', () => {
   let charged: number
   /** the sizes of the frames that were appended, and `'turn'` wherever other work could run */
   let events: Array<number | 'turn'>
-  let pauses: number[]
+  let pauseMs: number
   let refusal: Error | undefined
   let connection: AbortController
   let handlers: Produce['handlers']
   let admission: Admission
+  let lane: Lane
+  let clock: ManualClock
 
   beforeEach(() => {
-    ;[charged, events, pauses, refusal, connection] = [0, [], [], undefined, new AbortController()]
+    ;[charged, events, pauseMs, refusal, connection] = [0, [], 0, undefined, new AbortController()]
     const { descriptor } = new SignedStream().segments[0]!
     const settings = { ...descriptor.settings, blockBytesMax: 4_000_000 }
-    admission = new Admission({ clock: systemClock, pressure: new Pressure(systemClock) })
+    clock = new ManualClock()
+    const defer = clock.defer.bind(clock)
+    clock.defer = call => defer(() => {
+      events.push('turn')
+      call()
+    })
+    admission = new Admission({ clock, pressure: new Pressure(clock) })
+    lane = new Lane('client')
     const runtime = {
       catalog: {
         byName: (name: string) => name === 'orders' ? { stream: 'id' } : undefined,
@@ -78,13 +88,7 @@ describe('Produce requests with compressed or large batches', () => {
         }
       },
       admission,
-      clock: {
-        ...systemClock,
-        defer: (call: () => void) => {
-          events.push('turn')
-          return systemClock.defer(call)
-        }
-      }
+      clock: systemClock
     } as unknown as GatewayRuntime
     handlers = new Produce(runtime, {
       staging: {} as never,
@@ -94,7 +98,7 @@ describe('Produce requests with compressed or large batches', () => {
         charge: (_, bytes) => {
           charged += bytes
         },
-        pauseMs: () => pauses.shift() ?? 0
+        pauseMs: () => charged > 0 ? pauseMs : 0
       },
       onError: err => {
         throw err
@@ -109,13 +113,15 @@ describe('Produce requests with compressed or large batches', () => {
       acks: -1,
       timeoutMs: 60_000,
       topicData: [{ name: 'orders', partitionData: batches.map(records => ({ index: 0, records })) }]
-    }, { peer: 'client', version: 9, signal: connection.signal } as Session)
+    }, { peer: 'client', version: 9, signal: connection.signal, lane } as Session)
 
     return responses![0]!.partitionResponses!.map(({ errorCode }) => errorCode ?? 0)
   }
 
   it('are written completely and in their order, with turns for other work in between', async () => {
     const packed = batchOf(1_000_000, gzipSync)
+    // Each batch seems to take 3 ms.
+    clock.nowMs = () => 3 * events.filter(event => event !== 'turn').length
     const codes = await Promise.all([produce(Array<Buffer>(7).fill(packed)), produce([batchOf(2_000)])])
 
     expect(codes.flat()).to.deep.equal(Array(8).fill(0))
@@ -123,13 +129,26 @@ describe('Produce requests with compressed or large batches', () => {
     expect(charged).to.equal(0)
   })
 
-  it("don't use up the room for requests with large records, whose conversions take turns", async () => {
+  it('have a turn of the event loop for each large record', async () => {
     const large = batchOf(3_000_000)
-    const codes = produce([large, large])
 
-    expect(admission.waiting).to.equal(0)
-    expect(await codes).to.deep.equal([0, 0])
+    expect(await produce([large, large])).to.deep.equal([0, 0])
     expect(events).to.deep.equal([3000, 'turn', 3000])
+  })
+
+  it('rest after a batch that has unpacked to megabytes, while the node has writers', async () => {
+    const expanding = batchOf(3_000_000, gzipSync)
+    // Each batch seems to take 20 ms.
+    const idleMs = clock.nowMs.bind(clock)
+    clock.nowMs = () => idleMs() + 20 * events.filter(event => event !== 'turn').length
+    const codes = produce([expanding, expanding, expanding])
+    for (let ms = 0; ms < 19; ms++) {
+      await clock.advance(1)
+    }
+    expect(events.filter(event => event !== 'turn')).to.deep.equal([3000, 3000])
+    await clock.advance(100)
+
+    expect(await codes).to.deep.equal([0, 0, 0])
   })
 
   it("cost their client's budget the limit of a batch for each that is invalid", async () => {
@@ -155,13 +174,13 @@ describe('Produce requests with compressed or large batches', () => {
   })
 
   it('wait for the budget between batches, and are dropped if the connection closes meanwhile', async () => {
-    pauses = [600_000, 600_000]
+    pauseMs = 600_000
     const codes = produce([batchOf(10, records => records), batchOf(10), batchOf(10)])
-    setImmediate(() => {
-      connection.abort()
-    })
+    await clock.advance(1_000)
+    connection.abort()
+    await clock.advance(100)
 
-    expect(await codes).to.deep.equal([KAFKA.corruptMessage, KAFKA.requestTimedOut, KAFKA.requestTimedOut])
-    expect(events).to.deep.equal([])
+    expect(await codes).to.deep.equal([KAFKA.corruptMessage, KAFKA.notEnoughReplicas, KAFKA.notEnoughReplicas])
+    expect(events).to.deep.equal(['turn'])
   })
 })

@@ -49,7 +49,7 @@ const EMPTY_WAIT_MS = 500
 type Runtime =
   Pick<
     GatewayRuntime,
-    'catalog' | 'catalogStream' | 'access' | 'shards' | 'segments' | 'client' | 'clock' | 'refusals'
+    'catalog' | 'catalogStream' | 'access' | 'admission' | 'shards' | 'segments' | 'client' | 'clock' | 'refusals'
   > &
   {
     readonly services: Pick<GatewayRuntime['services'], 'read'>

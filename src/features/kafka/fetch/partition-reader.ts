@@ -1,5 +1,5 @@
 /** Reads one partition for a Fetch response: from memory near its end, otherwise from disks or the archive. */
-import { headersOf } from '../../../chain/index.js'
+import { headersOf, Pack } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { ArchiveSlowError } from '../../archive/store/archived-store.js'
 import { TrimmedError } from '../../../base/errors.js'
@@ -11,7 +11,7 @@ import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
 import { admits, completed, newTaken, nothing } from './response-filler.js'
 import { isOfArchive } from './served-partitions.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
-import type { Height, StreamId } from '../../../chain/index.js'
+import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { RequestBudget } from '../server/request-budget.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Session } from '../session.js'
@@ -35,7 +35,7 @@ const BELOW_START_COST_BYTES = 64 * 1024
 /** the maximum number of results of `#hasMissedNothing` that are cached */
 const SEARCHES_MAX = 65_536
 
-type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'segments' | 'client'> & {
+type Runtime = Pick<GatewayRuntime, 'catalog' | 'access' | 'admission' | 'segments' | 'client'> & {
   readonly services: Pick<GatewayRuntime['services'], 'read'>
 }
 
@@ -128,8 +128,8 @@ export class PartitionReader {
       const range = { from, until: found.end, asStored: true, archiveWaitMs: 0, roomBytes }
       for await (const { frames, survivors, stored, next } of this.#partitions.parts(served.stream, range, session)) {
         const fits = stored instanceof Uint8Array
-          ? this.#filler.takePiece(served, stored, taken)
-          : this.#filler.takeAll(served, stored ?? survivors?.frames ?? frames, taken)
+          ? await this.#inSlice(taken, () => this.#filler.takePiece(served, stored, taken))
+          : await this.#takeParts(served, stored ?? survivors?.frames ?? frames, taken)
         if (!fits || endsBefore(next, taken)) {
           break
         }
@@ -145,6 +145,23 @@ export class PartitionReader {
     }
 
     return completed(served, taken)
+  }
+
+  /** Converts packs and frames. Each pack gets a slice of its own, because recompressing it takes milliseconds. */
+  async #takeParts (served: Served, parts: ReadonlyArray<Pack | Frame>, taken: Taken): Promise<boolean> {
+    const slices = parts.some(part => part instanceof Pack) ? parts.map(part => [part]) : [parts]
+    for (const slice of slices) {
+      if (!await this.#inSlice(taken, () => this.#filler.takeAll(served, slice, taken))) {
+        return false
+      }
+    }
+
+    return true
+  }
+
+  /** Runs a conversion when it is the client's turn. Converting history is long work, which gives way to writers. */
+  async #inSlice<T> ({ session, isHistory }: Taken, convert: () => T): Promise<T> {
+    return await this.#runtime.admission.slice(session.lane, { isLong: () => isHistory }, convert)
   }
 
   /**
@@ -176,7 +193,7 @@ export class PartitionReader {
       const { survivors } = read
       found.isRelayed = true
       for (let at = 0; at < survivors.length;) {
-        const { batch, to } = batchOfSurvivors(survivors, at, format.hasAppendTime)
+        const { batch, to } = await this.#inSlice(taken, () => batchOfSurvivors(survivors, at, format.hasAppendTime))
         if (!admits(taken, batch)) {
           return next
         }

@@ -1,12 +1,5 @@
 /** Appends the record batches that clients produce. */
-import {
-  checkRecordFrame,
-  FRAME_BYTES_MAX,
-  frameBytesMax,
-  majority,
-  recordRulesOf,
-  splitFrame
-} from '../../../chain/index.js'
+import { checkRecordFrame, frameBytesMax, majority, recordRulesOf, splitFrame } from '../../../chain/index.js'
 import {
   BusyError,
   NotMasterError,
@@ -15,10 +8,8 @@ import {
   StreamLockedError
 } from '../../../base/errors.js'
 import { SearchingError } from '../../../node/services/evicted-producers.js'
-import { Lane, LARGE_COUNTS_AS_BYTES } from '../../../protocols/wire/admission.js'
 import { stagedFrameBytesMax } from '../../transactions/rules/limits.js'
 import { isLargeRecord, parseBatch, producerOf, toFrames } from '../wire/batch.js'
-import { BatchTurns } from './batch-turns.js'
 import { UNPACKED_BYTES_MAX, windowWork } from '../wire/compression.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { KAFKA, KafkaError, produceCode } from '../wire/errors.js'
@@ -29,6 +20,7 @@ import { allowedPartition, awaitPartitions, knowsGrants, topicAsked, startOf } f
 import { nameOfId } from '../topics/topic-ids.js'
 import { checkLargeRecords, checkRecords, policyOf, RecordError } from '../topics/topic-policy.js'
 import { partitionOf } from '../topics/topics.js'
+import type { Demand, Lane } from '../../../protocols/wire/admission.js'
 import type { AppendRequest } from '../../../protocols/append/service.js'
 import type { Frame, Height, Settings, StreamId } from '../../../chain/index.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
@@ -52,8 +44,8 @@ const PRODUCER_ID_BYTES = 6
 const OWN_WRITE_MS = 30_000
 /** how long the refusal of a batch is delayed while the node searches for the producer's earlier batches, in ms */
 const SEARCH_WAIT_MS = 2_000
-/** how often a waiting batch with `acks=0` checks its quota again, in ms */
-const QUOTA_LOOK_EVERY_MS = 100
+/** Unpacking this many bytes stops the node's other work for several milliseconds. */
+const LONG_WORK_BYTES = 2 * 1024 * 1024
 /** the longest time that a write may take, whatever the request's timeout is, in ms */
 const TIMEOUT_MS_MAX = 600_000
 /**
@@ -111,7 +103,6 @@ interface Writing {
   readonly ack: Ack
   readonly timeoutMs: number
   readonly session: Session
-  readonly turns: BatchTurns
   readonly deadline: RequestDeadline
   /** waits for recent grants and topics, once for all batches */
   readonly awaitCatalog: () => Promise<boolean>
@@ -144,8 +135,11 @@ export class Produce {
   readonly #runtime: Runtime
   readonly #options: ProduceOptions
   readonly #producers: Producers
-  /** the queues that keep each connection's batches in order, by the connection's signal */
-  readonly #turns = new WeakMap<AbortSignal, { readonly turns: BatchTurns, readonly lane: Lane }>()
+  /**
+   * The lanes whose last batch has unpacked to more than `LONG_WORK_BYTES`. A batch only shows its size when it is
+   * unpacked, so the next batch of such a lane is expected to be long work too.
+   */
+  readonly #expanding = new WeakSet<Lane>()
 
   constructor (runtime: Runtime, options: ProduceOptions) {
     this.#runtime = runtime
@@ -230,23 +224,15 @@ export class Produce {
     }
   }
 
-  // Nothing may be awaited before all batches have their place in the connection's queues. Otherwise, records could be
+  // Nothing may be awaited before all batches have their place in the connection's lane. Otherwise, records could be
   // written in another order than that of the requests.
   async #produce (request: RequestOf<'Produce'>, session: Session): Promise<ResponseOf<'Produce'> | undefined> {
-    const { acks, timeoutMs, topicData } = request
+    const { acks, topicData } = request
     const ack = ACKS.get(acks)
     const { admission, clock } = this.#runtime
-    const { turns, lane } = this.#turns.get(session.signal) ??
-      { turns: new BatchTurns(clock, this.#options.budget), lane: new Lane() }
-    this.#turns.set(session.signal, { turns, lane })
-    // A batch with `acks=0` waits without a limit, because its client wouldn't learn that the records were dropped.
-    const patience = ack === 'none'
-      ? {}
-      : { timeoutMs: Math.max(timeoutMs, OWN_WRITE_MS), isAbandoned: () => session.signal.aborted }
-    const demand = { ...patience, weight: BATCH_WEIGHT }
     const arrivedMs = clock.nowMs()
     let waitedMs = 0
-    const writing = this.#writingOf(request, ack!, session, turns)
+    const writing = this.#writingOf(request, ack!, session)
     const results = topicData.map(({ name, partitionData }) => ({
       name,
       partitions: partitionData.map(async ({ index, records }): Promise<PartitionResponse> => {
@@ -256,19 +242,10 @@ export class Produce {
           if (ack == null) {
             throw new KafkaError(KAFKA.invalidRequiredAcks, `acks is ${acks}, not 0, 1 or all`)
           }
-          return await admission.run(
-            lane,
-            {
-              ...demand,
-              bytes: isLargeRecord(bytes) ? LARGE_COUNTS_AS_BYTES : bytes.length,
-              stream: `${name}/${index}`
-            },
-            async () => {
-              waitedMs = clock.nowMs() - arrivedMs
-              const quotaMs = (): number => ack === 'none' ? this.#overdrawnMs(place) : 0
-              return await turns.run(session, async () => await this.#write(place, bytes, writing), quotaMs)
-            }
-          )
+          return await admission.run(session.lane, this.#demandOf(place, bytes, writing), async () => {
+            waitedMs = clock.nowMs() - arrivedMs
+            return await this.#write(place, bytes, writing)
+          })
         } catch (err) {
           if (err instanceof OverloadedError) {
             this.#refused(place, bytes, produceCode(err))
@@ -296,7 +273,28 @@ export class Produce {
     return undefined
   }
 
-  #writingOf (request: RequestOf<'Produce'>, ack: Ack, session: Session, turns: BatchTurns): Writing {
+  /**
+   * Describes a batch to the node's `Admission`. The connection has waited for the client's quota and budget before it
+   * began the request, but the request's earlier batches may have used them up since.
+   */
+  #demandOf (place: Place, records: Uint8Array, { ack, timeoutMs, session }: Writing): Demand {
+    const isAcknowledged = ack !== 'none'
+    const holdMs = (): number =>
+      Math.max(this.#options.budget.pauseMs(session), isAcknowledged ? 0 : this.#overdrawnMs(place))
+
+    return {
+      bytes: records.length,
+      weight: BATCH_WEIGHT,
+      stream: `${place.topic}/${place.partition}`,
+      isLong: () => isLargeRecord(records) || this.#expanding.has(session.lane),
+      holdMs,
+      // A batch with `acks=0` waits without a limit, because its client wouldn't learn that the records were dropped.
+      timeoutMs: isAcknowledged ? Math.max(timeoutMs, OWN_WRITE_MS) : Infinity,
+      isAbandoned: () => session.signal.aborted && (isAcknowledged || holdMs() > 0)
+    }
+  }
+
+  #writingOf (request: RequestOf<'Produce'>, ack: Ack, session: Session): Writing {
     const { transactionalId, timeoutMs, topicData } = request
     const deadline = new RequestDeadline(this.#runtime.clock)
     let granted: Promise<boolean> | undefined
@@ -320,19 +318,19 @@ export class Produce {
       return isWithinQuota
     }
 
-    return { transactionalId, ack, timeoutMs, session, turns, deadline, awaitCatalog, mayOverdraw }
+    return { transactionalId, ack, timeoutMs, session, deadline, awaitCatalog, mayOverdraw }
   }
 
   /**
    * Returns how long a batch has to wait, in ms, because earlier batches have already overdrawn the client's quota by
-   * as much as is allowed. The caller asks again after that time.
+   * as much as is allowed.
    */
   #overdrawnMs ({ peer, topic, partition }: Place): number {
     const { catalog, access: { rates } } = this.#runtime
     const stream = rates.isBounded ? partitionOf(catalog, topic, partition)?.stream : undefined
     const over = stream == null ? undefined : rates.over(peer, 'append', stream, { mayOverdraw: true })
 
-    return over == null ? 0 : Math.min(over.retryAfterMs, QUOTA_LOOK_EVERY_MS)
+    return over?.retryAfterMs ?? 0
   }
 
   #failure (err: Error, topic: string): PartitionResponse {
@@ -524,12 +522,10 @@ export class Produce {
     }
   }
 
-  /** Converts a batch to frames. Counts the work of decompressing the batch, or of copying it if it is large. */
-  #toFrames (batch: Batch, { session, turns }: Writing, options: FramesOptions): Frame[] {
+  /** Converts a batch to frames. Charges the client's budget for any decompression that no quota counts. */
+  #toFrames (batch: Batch, { session }: Writing, options: FramesOptions): Frame[] {
+    this.#expanding.delete(session.lane)
     if (batch.codec === 0) {
-      // The node's `Admission` may let several batches with large records begin in one turn of the event loop. Copying
-      // such a record is therefore counted as work, so that the connection pauses for the node's other work.
-      turns.count(batch.records.length > FRAME_BYTES_MAX ? batch.records.length : 0)
       return toFrames(batch, options)
     }
 
@@ -537,7 +533,9 @@ export class Produce {
       const frames = toFrames(batch, options)
       const bytes = frames.reduce((sum, { length }) => sum + length, 0)
       const work = Math.max(bytes, windowWork(batch.codec, batch.records))
-      turns.count(work)
+      if (work > LONG_WORK_BYTES) {
+        this.#expanding.add(session.lane)
+      }
       // Quotas only count the bytes that are written, so the decoder's additional work is charged to the budget.
       if (work > bytes + FREE_WINDOW_WORK) {
         this.#options.budget.charge(session, work - bytes)
@@ -546,7 +544,6 @@ export class Produce {
     } catch (err) {
       // The decoder may have unpacked up to its limit before it failed, and no quota counts a rejected batch. So the
       // client's budget is charged for that limit.
-      turns.count(UNPACKED_BYTES_MAX)
       this.#options.budget.charge(session, UNPACKED_BYTES_MAX)
       throw err
     }

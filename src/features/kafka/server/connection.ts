@@ -14,7 +14,6 @@ import { ApiVersionsApi } from '../wire/messages/api-versions.js'
 import { ProduceApi } from '../wire/messages/produce.js'
 import { BARE_HEADER, encodeBare } from '../users/bare-messages.js'
 import { ReceivedBytes } from './received-bytes.js'
-import { Rounds } from './rounds.js'
 import { hasVersion } from '../wire/schema.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../../base/clock.js'
@@ -49,11 +48,6 @@ const REQUESTS_MAX = 32
  */
 export const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024
 /**
- * How many requests a connection begins before the node's other work gets a turn. A socket's buffer can hold thousands
- * of small requests.
- */
-const REQUESTS_A_TURN = 8
-/**
  * A request of up to this size never waits for memory if its connection has no other request in flight. So the gateway
  * may exceed its memory limit by one such request for each connection. With the limit of 4,000 connections, that adds
  * up to 16 MiB at most.
@@ -75,10 +69,12 @@ const LENGTH_BYTES = 4
 const KEY_END = 6
 const HEADER_BYTES_MIN = 10
 /**
- * The requests, besides Produce, that wait for their turn on an overloaded node. All other requests begin immediately,
- * because they are cheap, or keep groups and transactions alive.
+ * The requests that count as in progress for the node's `Admission` until they are answered. For other requests, only
+ * the beginning counts, because they are cheap or may wait a long time for records or for other clients.
  */
-const ADMITTED: readonly ApiName[] = ['Fetch', 'ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
+const COUNTED: readonly ApiName[] = ['ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
+/** The requests that don't wait for a turn. Heartbeats keep groups alive, and Produce lets each batch wait instead. */
+const IMMEDIATE: readonly ApiName[] = ['Heartbeat', 'ConsumerGroupHeartbeat', 'Produce']
 
 export interface ConnectionOptions {
   readonly socket: Socket
@@ -94,9 +90,7 @@ export interface ConnectionOptions {
   /** returns the name of the client in errors @default its peer id */
   readonly principalOf?: (client: Pick<Session, 'connection' | 'peer'>) => string
   readonly onLogin?: (peer: string) => void
-  readonly admission: Pick<Admission, 'pass' | 'run'>
-  /** returns true while Produce requests should begin in rounds (see `Rounds`) @default never */
-  readonly needsRounds?: () => boolean
+  readonly admission: Pick<Admission, 'run' | 'slice'>
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -130,21 +124,15 @@ export class Connection {
   #afterResponse: (() => void) | undefined
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
-  readonly #lane = new Lane()
-  readonly #rounds: Rounds
+  #lane: Lane
   #inFlight = 0
-  /** the number of requests that were begun since this connection last gave the node's other work a turn */
-  #begun = 0
   #inFlightBytes = 0
   /** how long the next request has waited for its client's quota, in ms */
   #throttleMs = 0
   /** releases the memory that is reserved for the first request in `#received`; undefined until it is reserved */
   #releaseFirst: (() => void) | undefined
   #stopIncomplete: (() => void) | undefined
-  /**
-   * True while the next request waits for a quota, a budget, memory or its turn. The connection reads nothing
-   * meanwhile.
-   */
+  /** True while the next request waits for memory or for its client. The connection reads nothing meanwhile. */
   #isWaiting = false
   #stopTimer: () => void
   /** settled when all responses so far were sent */
@@ -156,9 +144,9 @@ export class Connection {
     const { socket, clock, peer } = options
     this.openedMs = clock.nowMs()
     this.#options = options
-    this.#rounds = new Rounds(clock, options.needsRounds ?? (() => false))
     this.#peer = peer
     this.#host = socket.remoteAddress ?? ''
+    this.#lane = new Lane(`${peer} ${this.#host}`) // Until they log in, clients are told apart by their addresses.
     this.#stopTimer = clock.after(FIRST_REQUEST_MS, () => {
       socket.destroy()
     })
@@ -267,6 +255,9 @@ export class Connection {
 
   logIn (peer: string, lifetimeMs: number): void {
     const { clock, socket } = this.#options
+    if (peer !== this.#peer) {
+      this.#lane = new Lane(peer)
+    }
     this.#peer = peer
     this.#options.onLogin?.(peer)
     this.#endLogin()
@@ -327,7 +318,9 @@ export class Connection {
     }
     const size = LENGTH_BYTES + length
 
-    return this.#reserve(size) && this.#hasArrived(size) && !this.#isBusy(isStranger) && this.#hasTurn()
+    const isReady = this.#reserve(size) && this.#hasArrived(size) && !this.#isBusy(isStranger)
+
+    return isReady && !this.#waits(this.#options.budget.pauseMs({ peer: this.#peer, host: this.#host }))
       ? size
       : undefined
   }
@@ -387,22 +380,10 @@ export class Connection {
       this.#inFlightBytes >= IN_FLIGHT_BYTES_MAX
   }
 
-  /** Returns false if the next request has to wait for the node's other work, or for its client's budget. */
-  #hasTurn (): boolean {
-    const { clock, budget } = this.#options
-    if (this.#begun < REQUESTS_A_TURN) {
-      return !this.#waits(budget.pauseMs({ peer: this.#peer, host: this.#host }))
-    }
-    this.#isWaiting = true
-    clock.defer(() => {
-      this.#begun = 0
-      this.#continue()
-    })
-
-    return false
-  }
-
-  /** Stops reading for `ms`. Returns false, and doesn't wait, if `ms` is 0 or the node is stopping. */
+  /**
+   * Stops reading for `ms`, because the client has used up its quota or its budget. Returns false, and doesn't wait, if
+   * `ms` is 0 or the node is stopping.
+   */
   #waits (ms: number): boolean {
     if (ms <= 0 || this.#isStopping) {
       return false
@@ -471,6 +452,7 @@ export class Connection {
       logIn: (peer, lifetimeMs) => {
         this.logIn(peer, lifetimeMs)
       },
+      lane: this.#lane,
       connection: this,
       signal: this.#end.signal,
       leaving: this.#leaving.signal,
@@ -492,22 +474,16 @@ export class Connection {
     this.#throttleMs = 0
 
     this.#received.remove(size)
-    this.#begun++
     const run = async (): Promise<ResponseOf<Name> | undefined> => {
-      const lane = ADMITTED.includes(api.name) ? this.#lane : undefined
-      if (api.name === 'Fetch') {
-        // A Fetch may wait a long time for records, so it passes the admission without counting as in progress.
-        await admission.pass(lane, {})
-      }
-      const response = await admission.run(
-        api.name === 'Fetch' ? undefined : lane,
-        {},
-        async () => await handler(request, session)
-      )
+      const lane = IMMEDIATE.includes(api.name) ? undefined : session.lane
+      const handle = async (): Promise<ResponseOf<Name> | undefined> => await handler(request, session)
+      const response = COUNTED.includes(api.name)
+        ? await admission.run(lane, {}, handle)
+        : await admission.slice(lane, {}, handle)
       return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
     }
     if (api.name === 'Produce') {
-      this.#send(api, header, this.#rounds.run(size, run), size)
+      this.#send(api, header, run(), size)
       this.#produced = this.#sent
     } else if (api.name === 'Heartbeat') {
       this.#send(api, header, run(), size)
@@ -558,10 +534,19 @@ export class Connection {
     }).catch((err: unknown) => {
       this.#fail(err as Error)
     }).finally(() => {
-      this.#inFlight--
-      this.#inFlightBytes -= size
-      release()
-      this.#receive()
+      const end = (): void => {
+        this.#inFlight--
+        this.#inFlightBytes -= size
+        release()
+        this.#receive()
+      }
+      // A socket's buffer can hold thousands of requests that are answered immediately. So while further requests have
+      // arrived, this request keeps its place among those in flight until the node's other work has had a turn.
+      if (this.#received.length > 0) {
+        this.#options.clock.defer(end)
+      } else {
+        end()
+      }
     })
   }
 

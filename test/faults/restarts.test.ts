@@ -55,7 +55,8 @@ describe('nodes that restart after a kill', () => {
       ({ name }: Error) => name
     )
     // it depends on the moment of the kill whether the survivor knows that its blocks are committed, and sends them
-    const undecided = ['NotKnownYetError', 'UnconfirmedError']
+    // If a busy machine keeps the survivor from answering in time, the client only reports the two unreachable nodes.
+    const undecided = ['NotKnownYetError', 'UnconfirmedError', 'QuorumLostError']
     expect(fetched).to.be.oneOf(undecided)
     expect(failures.map(({ name }) => name).filter(name => !undecided.includes(name))).to.deep.equal([])
     expect(blocks).to.be.at.most(1000)

@@ -9,7 +9,7 @@ import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { aclNeedOf, nativeRightsOf } from './acl-needs.js'
 import { RESOURCE_TYPES } from './acls.js'
-import { GrantJudge, objectOf, ownNameOf } from './grant-judge.js'
+import { GrantJudge, objectOf, askedNameOf } from './grant-judge.js'
 import { Rates } from './quotas.js'
 import { refusalOf } from './refusal.js'
 import { ALL, isPattern, rulesFor, findGrant, isOperator, grantedNameOf } from './rules.js'
@@ -403,7 +403,7 @@ export class Access {
   #isAllowed (client: ConnectedPeer, operation: AclOperation, asked: Asked): boolean {
     const { rules } = this.#options.catalog
     const isTopic = operation.resourceType === RESOURCE_TYPES.topic
-    if (!isUserId(client.peer) || (isTopic && kindOf(ownNameOf(rules, asked) ?? '').name !== 'user')) {
+    if (!isUserId(client.peer) || (isTopic && kindOf(askedNameOf(rules, asked) ?? '').name !== 'user')) {
       return false
     }
 
@@ -424,7 +424,7 @@ export class Access {
       return undefined
     }
     const isTopic = operation.resourceType === RESOURCE_TYPES.topic
-    if (isTopic && ['catalog', 'coordinator'].includes(kindOf(ownNameOf(rules, asked) ?? '').name)) {
+    if (isTopic && ['catalog', 'coordinator'].includes(kindOf(askedNameOf(rules, asked) ?? '').name)) {
       return undefined
     }
     const denial = rules.acls.findDenial(client, operation, this.#resourceName(operation, asked) ?? ALL)

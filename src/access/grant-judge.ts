@@ -151,7 +151,7 @@ export class GrantJudge {
     const { stream, name } = asked
     const { granted, byName } = NEEDED[right]
     const at = clock.nowMicros()
-    const { holds, writtenBy, permissions } = kindOf(ownNameOf(rules, asked) ?? '')
+    const { holds, writtenBy, permissions } = kindOf(askedNameOf(rules, asked) ?? '')
     if (
       members.has(peer) &&
       (OF_NODES.includes(right) || (right === 'append' && stream === cluster) ||
@@ -195,13 +195,13 @@ export class GrantJudge {
 }
 
 /** Returns the name of the stream that a request is about; undefined for an unknown stream, and for the cluster. */
-export function ownNameOf ({ lists }: Rules, { stream, name }: Asked): string | undefined {
+export function askedNameOf ({ lists }: Rules, { stream, name }: Asked): string | undefined {
   return name ?? (stream == null ? undefined : lists.get(stream)?.name)
 }
 
 /** Returns the stream whose permissions apply to a request. An unknown stream needs the permission on all streams. */
 export function objectOf (rules: Rules, asked: Asked): RightsObject {
-  const own = ownNameOf(rules, asked) ?? ALL
+  const own = askedNameOf(rules, asked) ?? ALL
   const pattern = governingName(own)
   // the streams of groups and companions have no lists of their own: the permissions on their source apply
   const stream = kindOf(own).permissions === 'parent'

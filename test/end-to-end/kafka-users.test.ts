@@ -250,7 +250,13 @@ describe('the users of Kafka clients', () => {
     expect(await find(client)).to.equal(0)
     expect((await send(other, bearer(await issuer.token(), 'a=admin'))).code).to.equal(58)
     expect((await send(brief, bearer(await issuer.token({ exp: Date.now() / 1000 + 2 })))).code).to.equal(0)
-    await brief.closed
+    await eventually('a request is refused', async () => await find(brief).then(() => false, () => true))
+  })
+
+  it('log in with a large token', async () => {
+    const token = await issuer.token({ groups: 'x'.repeat(80_000) })
+
+    expect((await send(await begin('OAUTHBEARER'), bearer(token))).code).to.equal(0)
   })
 
   it('are refused with a token that is invalid in any way', async () => {

@@ -116,6 +116,30 @@ describe("a Kafka client's connection", () => {
     return ids
   }
 
+  it('answers the requests that began before its login expired, and carries out no later one', async () => {
+    const begun = Promise.withResolvers<void>()
+    const answer = Promise.withResolvers<ResponseOf<'ListGroups'>>()
+    let calls = 0
+    handlers.ListGroups = async (_, session) => {
+      calls++
+      session.logIn('billing', 1_000)
+      begun.resolve()
+      return await answer.promise
+    }
+    client.write(request(LIST_GROUPS, 0, undefined, 1))
+    await begun.promise
+    await clock.advance(1_000)
+    const refused = once(sockets[0]!, 'data')
+    client.write(request(LIST_GROUPS, 0, undefined, 2))
+    await refused
+    const closed = once(client, 'close')
+    answer.resolve({})
+
+    expect(await responses(1)).to.deep.equal([1])
+    await closed
+    expect(calls).to.equal(1)
+  })
+
   for (const [what, bytes] of Object.entries({
     'a port scan': Buffer.from('GET / HTTP/1.1\r\n\r\n'),
     'a negative length': Buffer.from('ffffffff00120000', 'hex'),

@@ -37,6 +37,8 @@ export const REQUEST_BYTES_MAX = 16 * 1024 * 1024
 export const PRODUCE_BYTES_MAX = 64 * 1024 * 1024
 /** the maximum number of bytes of a request from a client without any permission */
 export const STRANGER_BYTES_MAX = 64 * 1024
+/** the same during a login, because a token may list many groups. Kafka has the same limit */
+export const LOGIN_BYTES_MAX = 512 * 1024
 /**
  * The maximum number of requests of a connection that are being processed or wait for their responses. At this limit,
  * the connection stops reading. A client without any permission may only have one request.
@@ -105,7 +107,8 @@ export class Connection {
   /** the peer id that the client has logged in as; the anonymous peer id until then */
   #peer: string
   readonly #host: string
-  #endLogin = (): void => {}
+  /** when the login expires, by the monotonic clock */
+  #loginEndsMs = Infinity
   readonly #options: ConnectionOptions
   /** aborts when the connection stops carrying out requests */
   readonly #end = new AbortController()
@@ -175,7 +178,6 @@ export class Connection {
     })
     socket.on('close', () => {
       this.#stopTimer()
-      this.#endLogin()
       this.#closed.abort()
       // A socket that was paused still has the bytes that it has read ahead. They may be complete requests, so they are
       // collected here.
@@ -254,18 +256,12 @@ export class Connection {
   }
 
   logIn (peer: string, lifetimeMs: number): void {
-    const { clock, socket } = this.#options
     if (peer !== this.#peer) {
       this.#lane = new Lane(peer)
     }
     this.#peer = peer
+    this.#loginEndsMs = this.#options.clock.nowMs() + lifetimeMs
     this.#options.onLogin?.(peer)
-    this.#endLogin()
-    if (!socket.destroyed) {
-      this.#endLogin = clock.after(lifetimeMs, () => {
-        socket.destroy()
-      })
-    }
   }
 
   /**
@@ -313,7 +309,8 @@ export class Connection {
     }
     const length = this.#received.peek(LENGTH_BYTES).readInt32BE()
     const lengthMin = this.exchange === 'bare' ? 0 : HEADER_BYTES_MIN
-    if (length < lengthMin || length > (isStranger ? STRANGER_BYTES_MAX : this.#bytesMax())) {
+    const strangerBytesMax = this.exchange == null ? STRANGER_BYTES_MAX : LOGIN_BYTES_MAX
+    if (length < lengthMin || length > (isStranger ? strangerBytesMax : this.#bytesMax())) {
       throw new ProtocolError(`A request has ${length} bytes`)
     }
     const size = LENGTH_BYTES + length
@@ -416,7 +413,9 @@ export class Connection {
         `Client ${header.clientId} sent request ${api?.name ?? header.key} while it was logging in`
       )
     }
-    if (api?.name === 'ApiVersions' && header.version > api.versions.max) {
+    if (this.#options.clock.nowMs() >= this.#loginEndsMs && api?.name.startsWith('Sasl') !== true) {
+      this.#refuseRest()
+    } else if (api?.name === 'ApiVersions' && header.version > api.versions.max) {
       const response = { errorCode: KAFKA.unsupportedVersion, apiKeys: versionsOf(this.#options.handlers) }
       this.#received.remove(size)
       this.#send<'ApiVersions'>(ApiVersionsApi, { ...header, version: 0 }, Promise.resolve(response), size)
@@ -425,6 +424,19 @@ export class Connection {
     } else {
       throw unsupported(header)
     }
+  }
+
+  /**
+   * Drops the next request and all later ones, because the login has expired. The connection ends once the earlier
+   * requests are answered, so that the client knows which requests to repeat.
+   */
+  #refuseRest (): void {
+    const { socket, log } = this.#options
+    log('closing the connection of a Kafka client at %s, because its login has expired', this.#host)
+    socket.removeAllListeners('data')
+    socket.resume() // Unread bytes would turn the close into a reset, which can discard the last responses.
+    this.#received.clear()
+    this.#leaving.abort()
   }
 
   /**

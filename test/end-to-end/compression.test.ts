@@ -212,7 +212,7 @@ describe('compressed streams', () => {
     expect([(await fetch('set', { from: 10 })).codecs, await described()]).to.deep.equal([[Codec.none], 'uncompressed'])
 
     await brokers[0]!.ask('AlterConfigs', 0, { resources: [{ ...resource, configs: configs('gzip') }] })
-    expect([(await stream.info()).settings.compression, await described()]).to.deep.equal([undefined, 'producer'])
+    expect([(await stream.info()).settings.compression, await described()]).to.deep.equal([undefined, 'gzip'])
   })
 
   it('give each batch the time of its append if the topic has LogAppendTime', async () => {

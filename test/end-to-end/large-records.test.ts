@@ -171,7 +171,7 @@ describe('a record of 8 MiB', () => {
         includeSynonyms: false,
         resources: [{ ...resource, configNames: [name] }]
       })
-      expect(described.resources[0]!.configEntries[0]!.configValue).to.equal(`${LARGE_BLOCK_BYTES_MAX}`)
+      expect(described.resources[0]!.configEntries[0]!.configValue).to.equal('10000000')
       const transaction = await transactional.transaction()
       await transaction.send({ topic, messages: [{ value }] })
       // a busy or new coordinator asks for a repeat, which KafkaJS doesn't send

@@ -74,6 +74,28 @@ describe('the administration of topics by Kafka clients', () => {
     await cluster.stop()
   })
 
+  it('describes each config as it was set, even if another value applies', async () => {
+    const first = {
+      'compression.type': 'lz4',
+      'max.message.bytes': '10485760',
+      'segment.bytes': '2147483647',
+      'retention.ms': '0',
+      'retention.bytes': '9223372036854775807'
+    }
+    const second = {
+      ...first,
+      'compression.type': 'snappy',
+      'max.message.bytes': '2147483647',
+      'cleanup.policy': 'delete,compact',
+      'min.compaction.lag.ms': '1',
+      'max.compaction.lag.ms': '9223372036854775807',
+      'delete.retention.ms': '0'
+    }
+
+    expect([await create('as-code', first), await setOn('as-code')]).to.deep.equal([KAFKA.none, first])
+    expect([await alter('as-code', second), await setOn('as-code')]).to.deep.equal([KAFKA.none, second])
+  })
+
   it('changes the retention of all partitions, and describes what native clients change', async () => {
     const retentions = async (): Promise<unknown[]> =>
       await Promise.all(

@@ -27,7 +27,10 @@ export const COMPACT_CONFIGS: readonly string[] = [
   'max.compaction.lag.ms',
   'min.compaction.lag.ms'
 ]
-/** the setting `compression` for each value of `compression.type` that nodes support */
+/**
+ * The setting `compression` for each value of `compression.type` that nodes support. The other codecs act like
+ * `producer`, because using zstd instead would break consumers that lack zstd.
+ */
 const COMPRESSION_OF = new Map<string | undefined, Compression>([
   ['producer', 'producer'],
   ['uncompressed', 'none'],
@@ -57,9 +60,8 @@ export function storedConfigs (configs: Configs): KafkaConfigs {
 }
 
 /**
- * Validates and normalizes configs. Spaces around values are removed, and `max.message.bytes` is lowered to the size of
- * the largest block. A codec that nodes can't convert to becomes `producer`, because using zstd instead would break
- * consumers that lack zstd.
+ * Validates configs, and removes the spaces around their values. The values stay as they are otherwise, even if nodes
+ * apply another value, because tools compare what they read with what they have set.
  *
  * @throws {KafkaError} naming the invalid config
  */
@@ -72,10 +74,7 @@ export function checkConfigs (given: ReadonlyArray<{ readonly name: string, read
     if (value == null || !definition.isValid(value.trim())) {
       throw new KafkaError(KAFKA.invalidConfig, `${name} must be ${definition.expected}, but is ${value}`)
     }
-    if (name === 'max.message.bytes' && Number(value) > LARGE_BLOCK_BYTES_MAX) {
-      return [name, `${LARGE_BLOCK_BYTES_MAX}`]
-    }
-    return [name, name === 'compression.type' && !COMPRESSION_OF.has(value.trim()) ? 'producer' : value.trim()]
+    return [name, value.trim()]
   }))
   if (Number(configs.get('min.compaction.lag.ms')) > Number(configs.get('max.compaction.lag.ms'))) {
     throw new KafkaError(KAFKA.invalidConfig, 'min.compaction.lag.ms must not be above max.compaction.lag.ms')

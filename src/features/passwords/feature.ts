@@ -15,7 +15,8 @@ export function passwords (secret: string | undefined): Feature {
       return {
         services: [],
         protocols: [],
-        encryptPassword: password => vault.encrypt(password).encrypted,
+        // Catenary's own client always sets a password for all mechanisms.
+        encryptPassword: password => vault.encrypt(password, true).encrypted,
         copies: 'none'
       }
     }

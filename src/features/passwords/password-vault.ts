@@ -64,11 +64,12 @@ export class PasswordVault {
   /**
    * Returns a password as the catalog stores it.
    *
+   * @param isPaired - true if the same password is set for all mechanisms at a time. `isPaired` recognizes the result
    * @throws {InvalidArgumentError} if the password is invalid, or the node has no secret
    */
-  encrypt ({ user, mechanism, iterations, salt, saltedPassword }: SaltedPassword): UserPassword {
-    const nonce = Buffer.from(this.#clock.randomHex(NONCE_BYTES), 'hex')
-    const invalid = whyNotPassword({ user, mechanism, iterations, encrypted: nonce })
+  encrypt ({ user, mechanism, iterations, salt, saltedPassword }: SaltedPassword, isPaired = false): UserPassword {
+    const random = Buffer.from(this.#clock.randomHex(NONCE_BYTES), 'hex')
+    const invalid = whyNotPassword({ user, mechanism, iterations, encrypted: random })
     if (invalid != null) {
       throw new InvalidArgumentError(invalid)
     }
@@ -78,6 +79,7 @@ export class PasswordVault {
     }
     const storedKey = createHash(hash).update(createHmac(hash, saltedPassword).update('Client Key').digest()).digest()
     const serverKey = createHmac(hash, saltedPassword).update('Server Key').digest()
+    const nonce = isPaired ? this.#pairedNonce({ user, mechanism, iterations }, { storedKey, salt }) : random
     const cipher = createCipheriv(CIPHER, this.#derive('key'), nonce).setAAD(boundTo({ user, mechanism, iterations }))
     const text = [cipher.update(Buffer.concat([storedKey, serverKey, salt])), cipher.final()]
 
@@ -106,6 +108,13 @@ export class PasswordVault {
     }
   }
 
+  /** Returns true if a stored password was encrypted as one of several for the same password. */
+  isPaired (password: UserPassword): boolean {
+    const verifier = this.decrypt(password)
+
+    return verifier != null && this.#pairedNonce(password, verifier).equals(password.encrypted.subarray(0, NONCE_BYTES))
+  }
+
   /**
    * Returns a verifier for a user that doesn't exist, which no password matches. Its salt is the same on all nodes,
    * like a real user's salt, so that comparing the nodes' answers doesn't reveal whether the user exists.
@@ -115,6 +124,19 @@ export class PasswordVault {
     const salt = saltOf(this.#derive(`salt ${mechanism} ${user}`).toString('hex'))
 
     return { iterations: ITERATIONS_MIN, salt, storedKey: noKey, serverKey: noKey }
+  }
+
+  /**
+   * Returns the nonce that marks a password as paired. It is derived from what it encrypts, so it is as unique as a
+   * random nonce, and nodes that don't know the mark can still decrypt the password.
+   */
+  #pairedNonce (
+    password: Omit<UserPassword, 'encrypted'>,
+    { storedKey, salt }: Pick<Verifier, 'storedKey' | 'salt'>
+  ): Buffer {
+    const hmac = createHmac('sha256', this.#derive('paired')).update(storedKey).update(boundTo(password))
+
+    return hmac.update(salt).digest().subarray(0, NONCE_BYTES)
   }
 
   #derive (purpose: string): Buffer {

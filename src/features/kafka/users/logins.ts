@@ -13,6 +13,7 @@ import { certificateName } from './certificate-name.js'
 import { identityOf, LoginError } from './mechanism.js'
 import { Passwords } from './passwords.js'
 import type { Socket } from 'node:net'
+import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Handlers, Session } from '../session.js'
@@ -203,13 +204,14 @@ export class Logins {
 
   /**
    * Closes the connections whose password was deleted, even if it has been set again since. Changing a password closes
-   * no connection.
+   * no connection, even if the change deletes the same password for the other mechanism.
    */
   #closeDeleted (): void {
+    const { passwords } = this.#runtime.catalog.users
+    const isKept = ({ user, since }: UserPassword): boolean =>
+      SCRAM_NUMBERS.some(mechanism => passwords.get(passwordKey({ user, mechanism }))?.since === since)
     for (const [connection, { identity: { password } = {} }] of this.#states) {
-      if (
-        password != null && this.#runtime.catalog.users.passwords.get(passwordKey(password))?.since !== password.since
-      ) {
+      if (password != null && !isKept(password)) {
         void connection.close()
       }
     }

@@ -91,7 +91,7 @@ export class UserAdmin {
           throw new KafkaError(KAFKA.duplicateResource, 'A request can change only one password of each user')
         }
         const password = this.#passwordOf(change)
-        return this.#isStored(password) ? [] : [password]
+        return this.#isStored(password) ? [] : [password, ...this.#pairedWith(password).map(deletionOf)]
       },
       invalid: KAFKA.unacceptableCredential,
       commandOf: (passwords, requester) => ({ usersChanged: { passwords, quotas: [], requester } })
@@ -131,7 +131,21 @@ export class UserAdmin {
       throw new KafkaError(KAFKA.resourceNotFound, 'This user has no password for this mechanism')
     }
 
-    return { user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }
+    return deletionOf({ user, mechanism })
+  }
+
+  /**
+   * Returns the user's passwords for other mechanisms that `catenary user set` has stored together with this one. They
+   * are the same old password, which must stop working too. Passwords that Kafka clients have set are independent.
+   */
+  #pairedWith ({ user, mechanism }: UserPassword): UserPassword[] {
+    const { catalog: { users: { passwords } }, vault } = this.#runtime
+    const old = passwords.get(passwordKey({ user, mechanism }))
+    const others = SCRAM_NUMBERS.filter(other => other !== mechanism)
+      .flatMap(other => passwords.get(passwordKey({ user, mechanism: other })) ?? [])
+
+    // Version 0.2.0 didn't mark pairs. But only a pair is first stored by a single command.
+    return others.filter(other => other.since === old?.since || (vault.hasSecret && vault.isPaired(other)))
   }
 
   #describeQuotas (
@@ -170,6 +184,10 @@ export class UserAdmin {
       }))
     }
   }
+}
+
+function deletionOf ({ user, mechanism }: Pick<UserPassword, 'user' | 'mechanism'>): UserPassword {
+  return { user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }
 }
 
 async function alterQuotas (

@@ -11,7 +11,7 @@ import { signerOfSeed } from '../../../src/client/seed-signer.js'
 import { passwordKey } from '../../../src/cluster/state/users.js'
 import { readCertificate } from '../../../src/features/kafka/server/certificate-files.js'
 import { Logins } from '../../../src/features/kafka/users/logins.js'
-import { WRONG_PASSWORD_MS } from '../../../src/features/kafka/users/passwords.js'
+import { GUESSES_BURST, GUESSES_PER_SECOND, WRONG_PASSWORD_MS } from '../../../src/features/kafka/users/guess-limit.js'
 import { makePassword } from '../../../src/features/kafka/users/signed-password.js'
 import { Tokens } from '../../../src/features/kafka/users/tokens.js'
 import { PasswordVault, readSecret } from '../../../src/features/passwords/password-vault.js'
@@ -69,6 +69,7 @@ describe('the logins of Kafka clients', () => {
       connection,
       logIn,
       signal: ending.signal,
+      leaving: ending.signal,
       ...given
     } as Session
     logins.opened(connection, new Socket())
@@ -104,7 +105,7 @@ describe('the logins of Kafka clients', () => {
       events: new Events(),
       logger: memoryLog,
       catalog: { users: { passwords } },
-      catalogStream: { recheck }
+      catalogStream: { recheck, catchUp: recheck }
     }
     logins = new Logins(runtime as unknown as GatewayRuntime, { tokens: new Tokens(OAUTH) })
     store('billing', 'right')
@@ -132,21 +133,42 @@ describe('the logins of Kafka clients', () => {
     expect([(await clock.until(refused)).errorCode, wrong.peers, right.peers]).to.deep.equal([58, [], [signer.peerId]])
   })
 
-  it('check one wrong password per second for a name and an address, even if its client hangs up', async () => {
-    const [first, second, right] = [
-      await begin('billing', '1'),
-      await begin('billing', '2'),
-      await begin('billing', 'right')
-    ]
-    const elsewhere = await begin('billing', 'right', { host: '192.0.2.2' })
-    const answers = [first, second, right].map(async ({ finish }) => await finish())
-    expect(await elsewhere.finish()).to.equal(0)
-    first.ending.abort()
-    await clock.advance(2 * WRONG_PASSWORD_MS - 1)
-    expect(right.peers).to.deep.equal([])
+  it('answer one wrong password per second for a name and an address, and the right one immediately', async () => {
+    const answered: number[] = []
+    for (const password of ['1', '2', '3', 'right']) {
+      void (await begin('billing', password)).finish().then(code => answered.push(code))
+    }
+    await clock.advance(0)
+    expect(answered).to.deep.equal([0])
+    await clock.advance(3 * WRONG_PASSWORD_MS - 1)
+    expect(answered).to.deep.equal([0, 58, 58])
     await clock.advance(1)
 
-    expect([await Promise.all(answers), right.peers]).to.deep.equal([[58, 58, 0], [userId('billing')]])
+    expect(answered).to.deep.equal([0, 58, 58, 58])
+  })
+
+  it('limit the checks for a name and an address after many wrong passwords, whose clients have hung up', async () => {
+    const guess = async (): Promise<AbortController> => {
+      const { send, ending } = await open('SCRAM-SHA-256')
+      const [, nonce] = /^r=([^,]+)/.exec(Buffer.from((await send('n,,n=billing,r=abc')).authBytes!).toString())!
+      send(`c=biws,r=${nonce},p=AA`).catch(() => {})
+      await clock.advance(0)
+      return ending
+    }
+    for (let count = 0; count < GUESSES_BURST; count++) {
+      ;(await guess()).abort()
+    }
+    const impatient = await guess()
+    await guess()
+    const right = await begin('billing', 'right')
+    void right.finish()
+    impatient.abort()
+
+    expect(await (await begin('billing', 'right', { host: '192.0.2.2' })).finish()).to.equal(0)
+    await clock.advance(2 * 1000 / GUESSES_PER_SECOND - 1)
+    expect(right.peers).to.deep.equal([])
+    await clock.advance(1)
+    expect(right.peers).to.deep.equal([userId('billing')])
   })
 
   it('refuse a password that is replaced between the two messages of SCRAM', async () => {

@@ -2,12 +2,14 @@
 import { createHash, createHmac, pbkdf2, timingSafeEqual } from 'node:crypto'
 import { promisify } from 'node:util'
 import PQueue from 'p-queue'
-import { SCRAM, SCRAM_NUMBERS, userId } from '../../../access/users.js'
+import { SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
 import { addressGroupOf } from '../../../base/address-group.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
+import { RateLimiter } from '../../../base/rate-limiter.js'
 import { passwordKey } from '../../../cluster/state/users.js'
+import { GuessLimit, WRONG_PASSWORD_MS } from './guess-limit.js'
 import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mechanism.js'
 import { checkPassword, isSignedPassword } from './signed-password.js'
 import type { ScramNumber } from '../../../access/users.js'
@@ -18,17 +20,14 @@ import type { Session } from '../session.js'
 import type { Exchange, Identity } from './mechanism.js'
 
 /**
- * How long a login with a wrong password takes, in ms. During this time, no other password is checked for the same name
- * and address.
- */
-export const WRONG_PASSWORD_MS = 1_000
-/**
  * The maximum number of password hashes that are computed concurrently. The other threads of Node.js's pool stay free
  * for file I/O.
  */
 const DERIVATIONS_MAX = 2
 /** how long a login waits for the catalog, in ms */
 const CATALOG_WAIT_MS = 2_000
+/** how many logins per second read the catalog's end immediately. Further logins share such reads, with pauses */
+const CATCH_UPS_PER_SECOND = 20
 const NONCE_BYTES = 18
 /** These patterns parse the client's two messages of SCRAM, each in linear time. */
 const CLIENT_FIRST = /^(n,(?:a=([^,]+))?,)(n=([^,]+),r=([!-+\--~]+)(?:,[A-Za-z]+=[^,]*)*)$/
@@ -49,11 +48,14 @@ export class Passwords {
   readonly #derivations = new PQueue({ concurrency: DERIVATIONS_MAX })
   /** the number of password hashes that are waiting or being computed, by the client's address */
   readonly #deriving = new Map<string, number>()
-  /** the login attempt that was queued last, by user name and client address. The next attempt waits for it */
-  readonly #attempts = new Map<string, Promise<unknown>>()
+  readonly #guesses: GuessLimit
+  readonly #catchUps: RateLimiter
 
   constructor (runtime: PasswordsRuntime) {
+    const { clock } = runtime
     this.#runtime = runtime
+    this.#guesses = new GuessLimit(clock)
+    this.#catchUps = new RateLimiter({ clock, perSecond: CATCH_UPS_PER_SECOND, most: CATCH_UPS_PER_SECOND })
   }
 
   readonly plain: Exchange = async (message, session) => {
@@ -169,7 +171,12 @@ export class Passwords {
     const late = (): Error => new BusyError('This node is still reading the catalog')
 
     return await withDeadline(clock, CATALOG_WAIT_MS, { late }, async () => {
-      await catalogStream.recheck()
+      if (this.#catchUps.backInMs('') > 0) {
+        await catalogStream.recheck()
+        return
+      }
+      this.#catchUps.use('')
+      await catalogStream.catchUp()
     }).then(() => true, () => false)
   }
 
@@ -192,37 +199,18 @@ export class Passwords {
   }
 
   /**
-   * Checks a password after all earlier attempts for the same name and address have ended. A wrong attempt takes its
-   * full time even if the client hangs up. So neither hanging up nor opening more connections allows more guesses.
+   * Checks a password within the limit on guesses.
    *
    * @param check - returns the stored password if it matches
    */
   async #attempt (
     name: string,
-    { host, signal }: Session,
+    session: Session,
     isCurrent: boolean,
     check: () => Promise<UserPassword | undefined>
   ): Promise<Identity> {
-    const { catalog, clock } = this.#runtime
-    const key = `${userId(name)} ${addressGroupOf(host)}`
-    const attempt = (this.#attempts.get(key) ?? Promise.resolve()).then(async () => {
-      signal.throwIfAborted()
-      const beganMs = clock.nowMs()
-      let matched: UserPassword | undefined
-      try {
-        matched = await check()
-      } finally {
-        if (matched == null) {
-          await clock.delay(Math.max(0, beganMs + WRONG_PASSWORD_MS - clock.nowMs()))
-        }
-      }
-      return matched
-    })
-    const turn: Promise<unknown> = attempt.catch(() => {}).then(() =>
-      this.#attempts.get(key) === turn && this.#attempts.delete(key)
-    )
-    this.#attempts.set(key, turn)
-    const matched = await attempt
+    const { catalog } = this.#runtime
+    const matched = await this.#guesses.attempt(name, session, check)
     // The password may have been changed or deleted during the check.
     if (matched != null && catalog.users.passwords.get(passwordKey(matched)) === matched) {
       return identityOf(name, Infinity, matched)

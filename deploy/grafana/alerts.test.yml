@@ -328,6 +328,16 @@ tests:
         alertname: CatenaryGroupDeadLetters
         exp_alerts:
           - { exp_labels: { severity: warning, stream: "orders", group: "billing" }, exp_annotations: { summary: "Group billing of orders has 3 dead letters to retry or skip", runbook: "docs/operations/runbooks.md#catenarygroupdeadletters" } }
+  - name: CatenaryIssuerUnreachable fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_kafka_issuer_failing_seconds{instance="a:9464",issuer="https://id.example"}'
+        values: '0+60x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryIssuerUnreachable
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning, issuer: "https://id.example" }, exp_annotations: { summary: "a:9464 can't download the keys of the token issuer https://id.example", runbook: "docs/operations/runbooks.md#catenaryissuerunreachable" } }
   - name: none fires when all is well
     interval: 1m
     input_series:

@@ -137,3 +137,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations: { summary: "Group {{ $labels.group }} of {{ $labels.stream }} has {{ $value }} dead letters to retry or skip", runbook: "docs/operations/runbooks.md#catenarygroupdeadletters" }
+      - alert: CatenaryIssuerUnreachable
+        expr: catenary_kafka_issuer_failing_seconds > 600
+        labels: { severity: warning }
+        annotations: { summary: "{{ $labels.instance }} can't download the keys of the token issuer {{ $labels.issuer }}", runbook: "docs/operations/runbooks.md#catenaryissuerunreachable" }

@@ -9,7 +9,7 @@ import type { Counter, Histogram, Meter, Reading } from '../base/meter.js'
 import type { Series } from '../protocols/observe/service.js'
 
 /** each takes 2,880 bytes */
-const METRICS_MAX = 64
+const METRICS_MAX = 80
 /** Durations are counted in buckets, each 19 % wider than the one before it, from 10 µs to three minutes. */
 const BUCKETS = { firstSeconds: 1e-5, perDoubling: 4, count: 97 }
 const QUANTILE = 0.99

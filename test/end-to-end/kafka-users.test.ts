@@ -292,7 +292,7 @@ describe('the users of Kafka clients', () => {
   it('are refused with a token that is invalid in any way', async () => {
     const tokens = await Promise.all([
       ...[
-        { exp: Date.now() / 1000 - 1 },
+        { exp: Date.now() / 1000 - 31 },
         { iss: 'other' },
         { aud: 'other' },
         { sub: undefined },

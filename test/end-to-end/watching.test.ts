@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
 import { lineOf } from '../cluster/lines.js'
+import { freePorts } from '../../src/node/start/free-ports.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import type { Client } from '../../src/api/surface.js'
 
@@ -14,7 +15,7 @@ describe('monitoring a cluster', () => {
   let client: Client
 
   before(async () => {
-    cluster = await LocalCluster.start(3, { http: '0' })
+    cluster = await LocalCluster.start(3, { http: '0', kafkaPorts: await freePorts(3) })
     client = await cluster.connect()
   })
 

@@ -27,6 +27,7 @@ const SYNC_SECONDS_MAX = 0.5
 const ERASURE_SECONDS_MAX = 3_600
 const COMPACTION_SECONDS_MAX = 3_600
 const DECIDED_SECONDS_MAX = 60
+const ISSUER_SECONDS_MAX = 600
 const ARCHIVE_SECONDS_MAX = 3_600
 
 /** @param unusuallyErased - names of the streams with such an erasure, as far as the catalog was read */
@@ -196,6 +197,7 @@ export function problemsOfNode (
     decidedSeconds = 0,
     archiveSeconds = 0,
     damagedObjects = 0,
+    issuerSeconds = 0,
     hasInvalidClaim = false
   } = health ?? {}
   const free = freeBytes ?? Infinity
@@ -291,6 +293,13 @@ export function problemsOfNode (
       'CatenaryGroupMissedDeletes',
       'has a group that may have missed deletes',
       'Its log names the stream.'
+    ),
+    ...found(
+      issuerSeconds > ISSUER_SECONDS_MAX,
+      false,
+      'CatenaryIssuerUnreachable',
+      "can't download the keys of the token issuer",
+      'Tokens with a new key can’t log in. Its log has the reason.'
     ),
     ...[
       ...found(

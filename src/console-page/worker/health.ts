@@ -37,6 +37,8 @@ export interface Health {
   readonly missedDeletes: number
   /** time since the cluster's last complete backup began; 0 if there was none, undefined before the first sample */
   readonly backupAgeMs: number | undefined
+  /** for how long the node has been unable to download the keys of the token issuer */
+  readonly issuerSeconds: number
   /** for how long the node hasn't been connected to all others */
   readonly awayMs: number
   /** `leftBytes` is estimated from the segments that were copied so far */
@@ -58,6 +60,10 @@ export function healthOf ({ values, everyMs }: Series): Health {
   const last = (name: string): number => all(name).at(-1) || 0
   const grown = (name: string, ms: number): number =>
     known(name, ms).reduce((sum, rate) => sum + rate, 0) * everyMs / 1000
+  /** the last value of each series of a gauge with a label */
+  const lastOfEach = (name: string): number[] =>
+    [...values].filter(([key]) => key.startsWith(`catenary_${name}:`)).map(([, series]) => series.at(-1) ?? NaN)
+      .filter(value => !Number.isNaN(value))
   /** the newest values, as far back as they are above 0 */
   const run = (name: string): Float32Array => all(name).slice(all(name).findLastIndex(value => !(value > 0)) + 1)
   const progress = (name: string): Progress | undefined => {
@@ -94,6 +100,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     compactionSeconds: last('compaction_overdue_seconds'),
     missedDeletes: Math.round(grown('group_missed_deletes_total', Infinity)),
     backupAgeMs: known('backup_age_seconds').length === 0 ? undefined : last('backup_age_seconds') * 1000,
+    issuerSeconds: Math.max(0, ...lastOfEach('kafka_issuer_failing_seconds')),
     awayMs: run('members:no').length * everyMs,
     copying: copying && {
       ...copying,

@@ -253,6 +253,7 @@ describe("the console's page", () => {
       archiveSeconds: 4_000,
       damagedObjects: 2,
       hasInvalidClaim: true,
+      issuerSeconds: 601,
       unusualErasures: 1
     }
     expect(
@@ -313,6 +314,7 @@ describe("the console's page", () => {
       ['Node …a still has data that should be erased.', 'CatenaryErasureLate'],
       ["Node …a can't compact a stream.", 'CatenaryCompactionLate'],
       ['Node …a has a group that may have missed deletes.', 'CatenaryGroupMissedDeletes'],
+      ["Node …a can't download the keys of the token issuer.", 'CatenaryIssuerUnreachable'],
       ['Node …a may not write to the archive.', 'CatenaryArchiveNotClaimed'],
       ['Node …a has segments that wait for the archive.', 'CatenaryArchiveBehind'],
       ['Node …b is running out of disk space.', 'CatenaryRoomLow'],

@@ -47,8 +47,12 @@ export async function loginFiles (folder: string): Promise<{
 
 /** Signs tokens, and serves its key. */
 export class Issuer {
-  readonly keys = generateKeyPairSync('rsa', { modulusLength: 2048 })
+  keys = generateKeyPairSync('rsa', { modulusLength: 2048 })
+  isDown = false
+  requests = 0
   readonly #server = createServer((_, response) => {
+    this.requests++
+    response.statusCode = this.isDown ? 503 : 200
     const key = { ...this.keys.publicKey.export({ format: 'jwk' }), kid: 'first', alg: 'RS256', use: 'sig' }
     response.setHeader('content-type', 'application/json').end(JSON.stringify({ keys: [key] }))
   })

@@ -7,13 +7,14 @@ import { userId } from '../../../src/access/users.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { BusyError, InvalidArgumentError, ProtocolError } from '../../../src/base/errors.js'
 import { Events } from '../../../src/base/events.js'
+import { NO_METER } from '../../../src/base/meter.js'
 import { signerOfSeed } from '../../../src/client/seed-signer.js'
 import { passwordKey } from '../../../src/cluster/state/users.js'
 import { readCertificate } from '../../../src/features/kafka/server/certificate-files.js'
 import { Logins } from '../../../src/features/kafka/users/logins.js'
 import { GUESSES_BURST, GUESSES_PER_SECOND, WRONG_PASSWORD_MS } from '../../../src/features/kafka/users/guess-limit.js'
 import { makePassword } from '../../../src/features/kafka/users/signed-password.js'
-import { Tokens } from '../../../src/features/kafka/users/tokens.js'
+import { keysUrlOf } from '../../../src/features/kafka/users/tokens.js'
 import { PasswordVault, readSecret } from '../../../src/features/passwords/password-vault.js'
 import { verifySignature as verify } from '../../../src/transport/signatures.js'
 import { memoryLog } from '../../actors/fixtures.js'
@@ -104,10 +105,11 @@ describe('the logins of Kafka clients', () => {
       vault,
       events: new Events(),
       logger: memoryLog,
+      meter: NO_METER,
       catalog: { users: { passwords } },
       catalogStream: { recheck, catchUp: recheck }
     }
-    logins = new Logins(runtime as unknown as GatewayRuntime, { tokens: new Tokens(OAUTH) })
+    logins = new Logins(runtime as unknown as GatewayRuntime, { oauth: OAUTH })
     store('billing', 'right')
   })
   afterEach(async () => {
@@ -209,6 +211,6 @@ describe('the logins of Kafka clients', () => {
     expect((await failureOf(readCertificate({ cert: 'a', key: 'b' }, join(folder, 'secret')))).message).to.contain(
       'as the CA of Kafka clients'
     )
-    expect(() => new Tokens({ ...OAUTH, jwks: 'http://issuer.example/keys' })).to.throw(InvalidArgumentError)
+    expect(() => keysUrlOf({ ...OAUTH, jwks: 'http://issuer.example/keys' })).to.throw(InvalidArgumentError)
   })
 })

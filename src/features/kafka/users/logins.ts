@@ -12,24 +12,25 @@ import { KAFKA } from '../wire/errors.js'
 import { certificateName } from './certificate-name.js'
 import { identityOf, LoginError } from './mechanism.js'
 import { Passwords } from './passwords.js'
+import { Tokens } from './tokens.js'
 import type { Socket } from 'node:net'
 import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
+import type { OauthOptions } from '../../../node/start/options.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { Handlers, Session } from '../session.js'
 import type { Exchange, Identity } from './mechanism.js'
 import type { PasswordsRuntime } from './passwords.js'
-import type { Tokens } from './tokens.js'
 
 export interface LoginOptions {
   /** the part of a client's certificate that is its name @default 'subject' */
   readonly clientName?: 'subject' | 'cn'
-  /** @default OAUTHBEARER isn't offered */
-  readonly tokens?: Tokens
+  /** the issuer of tokens @default OAUTHBEARER isn't offered */
+  readonly oauth?: OauthOptions
 }
 
 type Client = Session['connection']
-type Runtime = PasswordsRuntime & Pick<GatewayRuntime, 'events' | 'logger'>
+type Runtime = PasswordsRuntime & Pick<GatewayRuntime, 'events' | 'logger' | 'meter'>
 
 interface LoginState {
   /** the user that the connection's certificate names, which applies until the client logs in with SASL */
@@ -49,6 +50,7 @@ export class Logins {
   readonly #runtime: Runtime
   readonly #options: LoginOptions
   readonly #passwords: Passwords
+  readonly #tokens: Tokens | undefined
   readonly #states = new Map<Client, LoginState>()
   readonly #failures: RejectionLog
 
@@ -56,6 +58,15 @@ export class Logins {
     this.#runtime = runtime
     this.#options = options
     this.#passwords = new Passwords(runtime)
+    const { oauth } = options
+    const tokens = oauth == null ? undefined : new Tokens(oauth, runtime.clock, runtime.logger('kafka'))
+    this.#tokens = tokens
+    runtime.meter.gauge(
+      'catenary_kafka_issuer_failing_seconds',
+      'For how long this node has been unable to download the keys of the token issuer',
+      () => new Map(oauth == null || tokens == null ? [] : [[oauth.issuer, tokens.keys.failingMs / 1000]]),
+      'issuer'
+    )
     this.#failures = new RejectionLog({
       clock: runtime.clock,
       report: line => {
@@ -92,7 +103,12 @@ export class Logins {
     this.#states.delete(connection)
   }
 
+  start (): void {
+    this.#tokens?.keys.start()
+  }
+
   stop (): void {
+    this.#tokens?.keys.stop()
     this.#failures.close()
   }
 
@@ -123,7 +139,7 @@ export class Logins {
   }
 
   #mechanisms (): Map<string, Exchange> {
-    const { vault, clock } = this.#runtime
+    const { vault } = this.#runtime
     const mechanisms = new Map([['PLAIN', this.#passwords.plain]])
     if (vault.hasSecret) {
       for (const number of SCRAM_NUMBERS) {
@@ -131,9 +147,11 @@ export class Logins {
       }
     }
 
-    return this.#options.tokens == null
-      ? mechanisms
-      : mechanisms.set('OAUTHBEARER', this.#options.tokens.exchange(clock))
+    if (this.#tokens != null) {
+      mechanisms.set('OAUTHBEARER', this.#tokens.exchange())
+    }
+
+    return mechanisms
   }
 
   #handshake ({ mechanism }: RequestOf<'SaslHandshake'>, session: Session): ResponseOf<'SaslHandshake'> {

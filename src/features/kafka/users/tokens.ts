@@ -1,12 +1,14 @@
 /** Logins with OAUTHBEARER (RFC 7628), whose token is a JWT that the configured issuer has signed. */
-import { createRemoteJWKSet, errors, jwtVerify } from 'jose'
+import { errors, jwtVerify } from 'jose'
 import { isUserName } from '../../../access/users.js'
 import { BusyError, InvalidArgumentError } from '../../../base/errors.js'
 import { isLoopback } from '../../../node/start/listener.js'
+import { IssuerKeys } from './issuer-keys.js'
 import { checkAuthorizationId, decodeName, identityOf, LoginError } from './mechanism.js'
 import { PASSWORD_MS_MAX } from './signed-password.js'
-import type { JWTVerifyGetKey } from 'jose'
+import type { JWTPayload } from 'jose'
 import type { Clock } from '../../../base/clock.js'
+import type { Logger } from '../../../base/log.js'
 import type { OauthOptions } from '../../../node/start/options.js'
 import type { Exchange } from './mechanism.js'
 
@@ -15,41 +17,37 @@ import type { Exchange } from './mechanism.js'
  * could sign.
  */
 const ALGORITHMS = [...['RS', 'PS', 'ES'].flatMap(kind => [256, 384, 512].map(bits => kind + bits)), 'EdDSA', 'Ed25519']
-/** how far the token issuer's clock may be ahead of this node's clock, in seconds. Kafka allows the same */
+/** how far the token issuer's clock may differ from this node's clock, in seconds. Kafka allows the same */
 const SKEW_SECONDS = 30
-/**
- * The shortest time between two downloads of the issuer's keys, in ms. Each token with an unknown key would otherwise
- * cause a download.
- */
-const REFETCH_MS = 5_000
 const SEPARATOR = '\u0001'
 
-export class Tokens {
-  readonly #options: OauthOptions
-  readonly #keyOf: JWTVerifyGetKey
-
-  /**
-   * @throws {InvalidArgumentError} if a third party could replace the issuer's keys in transit, because their URL is
-   * neither HTTPS nor loopback
-   */
-  constructor (options: OauthOptions) {
-    const url = new URL(options.jwks)
-    if (url.protocol !== 'https:' && !isLoopback(url.hostname.replaceAll(/[[\]]/g, ''))) {
-      throw new InvalidArgumentError(
-        `The keys for tokens must come over https, or from loopback, not from ${url.origin}`
-      )
-    }
-    const keys = createRemoteJWKSet(url, { cooldownDuration: REFETCH_MS })
-    this.#options = options
-    this.#keyOf = async (header, token) =>
-      await keys(header, token).catch((err: unknown) => {
-        throw err instanceof errors.JWKSNoMatchingKey || err instanceof errors.JWKSMultipleMatchingKeys
-          ? err
-          : new BusyError(`could not get the keys for tokens from ${url.origin}: ${(err as Error).message}`)
-      })
+/**
+ * Returns the URL of the issuer's keys.
+ *
+ * @throws {InvalidArgumentError} if a third party could replace the keys in transit, because their URL is neither HTTPS
+ * nor loopback
+ */
+export function keysUrlOf ({ jwks }: OauthOptions): URL {
+  const url = new URL(jwks)
+  if (url.protocol !== 'https:' && !isLoopback(url.hostname.replaceAll(/[[\]]/g, ''))) {
+    throw new InvalidArgumentError(`The keys for tokens must come over https, or from loopback, not from ${url.origin}`)
   }
 
-  exchange (clock: Clock): Exchange {
+  return url
+}
+
+export class Tokens {
+  readonly keys: IssuerKeys
+  readonly #options: OauthOptions
+  readonly #clock: Clock
+
+  constructor (options: OauthOptions, clock: Clock, log: Pick<Logger, 'warn'>) {
+    this.keys = new IssuerKeys(keysUrlOf(options), clock, log)
+    this.#options = options
+    this.#clock = clock
+  }
+
+  exchange (): Exchange {
     return async message => {
       const [header = '', ...pairs] = message.toString('latin1').split(SEPARATOR)
       const [isValid, id = ''] = /^n,(?:a=([^,]+))?,$/.exec(header) ?? []
@@ -57,7 +55,7 @@ export class Tokens {
       if (isValid == null || token == null) {
         throw new LoginError('The message of OAUTHBEARER is invalid')
       }
-      const verified = await this.#verify(token, clock)
+      const verified = await this.#verify(token)
       if (typeof verified === 'string') {
         // RFC 7628 reports a failure as a challenge, which the client has to answer before it gets the error.
         const error = new LoginError('{"status":"invalid_token"}', `invalid token: ${verified}`)
@@ -74,21 +72,15 @@ export class Tokens {
    *
    * @throws {BusyError} if the issuer's keys are unavailable
    */
-  async #verify (
-    token: string,
-    clock: Clock
-  ): Promise<{ readonly name: string, readonly lifetimeMs: number } | string> {
-    const { issuer, audience, claim = 'sub' } = this.#options
+  async #verify (token: string): Promise<{ readonly name: string, readonly lifetimeMs: number } | string> {
+    const { claim = 'sub' } = this.#options
     try {
-      const { payload: { [claim]: name, exp = 0 } } = await jwtVerify(token, this.#keyOf, {
-        issuer,
-        audience,
-        algorithms: ALGORITHMS,
-        clockTolerance: SKEW_SECONDS,
-        currentDate: new Date(clock.nowMicros() / 1000)
-      })
-      // The login's lifetime is limited to `PASSWORD_MS_MAX`, because clients can't handle longer sessions.
-      const lifetimeMs = Math.min(exp * 1000 - clock.nowMicros() / 1000, PASSWORD_MS_MAX)
+      const { [claim]: name, exp = 0 } = await this.#claimsOf(token)
+      const leftMs = exp * 1000 - this.#clock.nowMicros() / 1000
+      // A login ends with its token. If the token has already ended by this node's clock, the issuer's clock may be
+      // behind, and the login lasts for the rest of the allowed difference. Clients can't handle sessions of more than
+      // `PASSWORD_MS_MAX`.
+      const lifetimeMs = Math.min(leftMs >= 1 ? leftMs : leftMs + SKEW_SECONDS * 1000, PASSWORD_MS_MAX)
       if (lifetimeMs < 1) {
         return 'it has expired, or has no "exp"'
       }
@@ -100,5 +92,36 @@ export class Tokens {
       // The message may quote the token's header, so it is cut and escaped before it reaches the log.
       return JSON.stringify((err as Error).message.slice(0, 200))
     }
+  }
+
+  /** Verifies a token. If no known key has signed it, the issuer may have a new key, even under an old key id. */
+  async #claimsOf (token: string): Promise<JWTPayload> {
+    try {
+      return await this.#claimsByKnownKeys(token)
+    } catch (err) {
+      const isUnknownId = err instanceof errors.JWKSNoMatchingKey
+      if (!isUnknownId && !(err instanceof errors.JWSSignatureVerificationFailed)) {
+        throw err
+      }
+      await this.keys.refetch()
+      if (isUnknownId) {
+        this.keys.demandCurrent()
+      }
+
+      return await this.#claimsByKnownKeys(token)
+    }
+  }
+
+  async #claimsByKnownKeys (token: string): Promise<JWTPayload> {
+    const { issuer, audience } = this.#options
+    const { payload } = await jwtVerify(token, this.keys.keyOf, {
+      issuer,
+      audience,
+      algorithms: ALGORITHMS,
+      clockTolerance: SKEW_SECONDS,
+      currentDate: new Date(this.#clock.nowMicros() / 1000)
+    })
+
+    return payload
   }
 }

@@ -1,0 +1,71 @@
+import { generateKeyPairSync } from 'node:crypto'
+import { expect } from 'chai'
+import { REFETCH_MS, RENEW_MS } from '../../src/features/kafka/users/issuer-keys.js'
+import { Tokens } from '../../src/features/kafka/users/tokens.js'
+import { eventually } from '../cluster/eventually.js'
+import { Issuer } from '../features/kafka/credentials.js'
+import { ManualClock } from '../manual-clock.js'
+import type { Session } from '../../src/features/kafka/session.js'
+
+describe('the tokens of Kafka clients', () => {
+  let issuer: Issuer
+  let clock: ManualClock
+  let tokens: Tokens
+  let warnings: number
+
+  /** Returns a token that ends this many seconds from now, by the node's clock. */
+  async function tokenFor (seconds = 7_200): Promise<string> {
+    return await issuer.token({ exp: clock.nowMicros() / 1e6 + seconds })
+  }
+  /** Returns the lifetime of a login in seconds, or undefined if the token is refused. */
+  async function logIn (token: string): Promise<number | undefined> {
+    const step = await tokens.exchange()(Buffer.from(`n,,\u0001auth=Bearer ${token}\u0001\u0001`), {} as Session)
+
+    return 'identity' in step ? Math.round(step.identity.lifetimeMs / 1000) : undefined
+  }
+
+  beforeEach(async () => {
+    issuer = new Issuer()
+    clock = new ManualClock()
+    warnings = 0
+    tokens = new Tokens(await issuer.start(), clock, { warn: () => warnings++ })
+    tokens.keys.start()
+    expect(await logIn(await tokenFor())).to.equal(7_200)
+    await clock.advance(REFETCH_MS)
+  })
+  afterEach(() => {
+    tokens.keys.stop()
+    issuer.stop()
+  })
+
+  it('are accepted during an outage of their issuer, which is measured and logged once', async () => {
+    issuer.isDown = true
+    await clock.advance(RENEW_MS)
+    await eventually('the download has failed', async () => warnings === 1)
+    await clock.advance(3 * RENEW_MS)
+
+    expect([await logIn(await tokenFor()), tokens.keys.failingMs, warnings]).to.deep.equal([7_200, 3 * RENEW_MS, 1])
+    issuer.isDown = false
+    await eventually('a download has succeeded', async () => {
+      await clock.advance(RENEW_MS)
+      return tokens.keys.failingMs === 0
+    })
+  })
+
+  it('are accepted with a new key under the old id, and then no longer with the old key', async () => {
+    const old = await tokenFor()
+    issuer.keys = generateKeyPairSync('rsa', { modulusLength: 2048 })
+    issuer.requests = 0
+
+    expect([await logIn(await tokenFor()), await logIn(old), await logIn(old)]).to.deep.equal([
+      7_200,
+      undefined,
+      undefined
+    ])
+    expect(issuer.requests).to.equal(1)
+  })
+
+  it('are accepted for 30 s after their end', async () => {
+    expect([await logIn(await tokenFor(-10)), await logIn(await tokenFor(-31))]).to.deep.equal([20, undefined])
+  })
+})

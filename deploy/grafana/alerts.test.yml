@@ -338,6 +338,16 @@ tests:
         alertname: CatenaryIssuerUnreachable
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning, issuer: "https://id.example" }, exp_annotations: { summary: "a:9464 can't download the keys of the token issuer https://id.example", runbook: "docs/operations/runbooks.md#catenaryissuerunreachable" } }
+  - name: CatenaryCertificateExpires fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_kafka_certificate_left_seconds{instance="a:9464",certificate="node"}'
+        values: '86400-60x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryCertificateExpires
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning, certificate: "node" }, exp_annotations: { summary: "The node certificate of a:9464 for Kafka clients expires within a week", runbook: "docs/operations/runbooks.md#catenarycertificateexpires" } }
   - name: none fires when all is well
     interval: 1m
     input_series:

@@ -141,3 +141,8 @@ groups:
         expr: catenary_kafka_issuer_failing_seconds > 600
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} can't download the keys of the token issuer {{ $labels.issuer }}", runbook: "docs/operations/runbooks.md#catenaryissuerunreachable" }
+      - alert: CatenaryCertificateExpires
+        expr: catenary_kafka_certificate_left_seconds < 7 * 24 * 3600
+        for: 10m
+        labels: { severity: warning }
+        annotations: { summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} for Kafka clients expires within a week", runbook: "docs/operations/runbooks.md#catenarycertificateexpires" }

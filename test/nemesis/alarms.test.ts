@@ -14,13 +14,14 @@ describe("the nemesis's alert rules", () => {
     rules = new AlertRules(await readFile(new URL('../../../deploy/grafana/alerts.yml', import.meta.url), 'utf8'))
   })
 
-  it("are all of the cluster's, except those about the machine and its version", () => {
+  it("are all of the cluster's, except those about the machine, its version and its certificates", () => {
     expect(rules.ignored).to.deep.equal([
       'CatenaryNodeDown',
       'CatenaryRoomLow',
       'CatenaryDiskSlow',
       'CatenaryOverloaded',
-      'CatenaryUpgradeUnfinished'
+      'CatenaryUpgradeUnfinished',
+      'CatenaryCertificateExpires'
     ])
   })
 

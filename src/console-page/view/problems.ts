@@ -28,6 +28,7 @@ const ERASURE_SECONDS_MAX = 3_600
 const COMPACTION_SECONDS_MAX = 3_600
 const DECIDED_SECONDS_MAX = 60
 const ISSUER_SECONDS_MAX = 600
+const CERTIFICATE_SECONDS_MIN = 7 * 24 * 3600
 const ARCHIVE_SECONDS_MAX = 3_600
 
 /** @param unusuallyErased - names of the streams with such an erasure, as far as the catalog was read */
@@ -198,6 +199,7 @@ export function problemsOfNode (
     archiveSeconds = 0,
     damagedObjects = 0,
     issuerSeconds = 0,
+    certificateSeconds = Infinity,
     hasInvalidClaim = false
   } = health ?? {}
   const free = freeBytes ?? Infinity
@@ -300,6 +302,13 @@ export function problemsOfNode (
       'CatenaryIssuerUnreachable',
       "can't download the keys of the token issuer",
       'Tokens with a new key can’t log in. Its log has the reason.'
+    ),
+    ...found(
+      certificateSeconds < CERTIFICATE_SECONDS_MIN,
+      certificateSeconds <= 0,
+      'CatenaryCertificateExpires',
+      'needs a new certificate for Kafka clients',
+      'Its own certificate, or a CA of its clients, has expired or expires within a week.'
     ),
     ...[
       ...found(

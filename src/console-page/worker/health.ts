@@ -39,6 +39,8 @@ export interface Health {
   readonly backupAgeMs: number | undefined
   /** for how long the node has been unable to download the keys of the token issuer */
   readonly issuerSeconds: number
+  /** the time until a certificate for Kafka clients expires; undefined if the node has none */
+  readonly certificateSeconds: number | undefined
   /** for how long the node hasn't been connected to all others */
   readonly awayMs: number
   /** `leftBytes` is estimated from the segments that were copied so far */
@@ -79,6 +81,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
   const trendMs = (room.length - 1) * everyMs
   const used = (room[0] ?? 0) - (room.at(-1) ?? 0)
   const syncs = known('sync_seconds', RECENT_MS).sort()
+  const certificates = lastOfEach('kafka_certificate_left_seconds')
   const copying = progress('copies_pending')
   const copyingMs = run('copies_pending').length * everyMs
   const copies = grown('copies_total', copyingMs)
@@ -101,6 +104,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     missedDeletes: Math.round(grown('group_missed_deletes_total', Infinity)),
     backupAgeMs: known('backup_age_seconds').length === 0 ? undefined : last('backup_age_seconds') * 1000,
     issuerSeconds: Math.max(0, ...lastOfEach('kafka_issuer_failing_seconds')),
+    certificateSeconds: certificates.length === 0 ? undefined : Math.min(...certificates),
     awayMs: run('members:no').length * everyMs,
     copying: copying && {
       ...copying,

@@ -253,6 +253,7 @@ describe("the console's page", () => {
       archiveSeconds: 4_000,
       damagedObjects: 2,
       hasInvalidClaim: true,
+      certificateSeconds: 3_600,
       issuerSeconds: 601,
       unusualErasures: 1
     }
@@ -315,6 +316,7 @@ describe("the console's page", () => {
       ["Node …a can't compact a stream.", 'CatenaryCompactionLate'],
       ['Node …a has a group that may have missed deletes.', 'CatenaryGroupMissedDeletes'],
       ["Node …a can't download the keys of the token issuer.", 'CatenaryIssuerUnreachable'],
+      ['Node …a needs a new certificate for Kafka clients.', 'CatenaryCertificateExpires'],
       ['Node …a may not write to the archive.', 'CatenaryArchiveNotClaimed'],
       ['Node …a has segments that wait for the archive.', 'CatenaryArchiveBehind'],
       ['Node …b is running out of disk space.', 'CatenaryRoomLow'],

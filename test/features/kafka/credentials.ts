@@ -12,18 +12,19 @@ import type { CertificateFiles, NodeOptions, OauthOptions } from '../../../src/n
 
 export const SALT = Buffer.from('salt')
 
-/** Creates `NAME.pem` and `NAME.key` for 127.0.0.1 with OpenSSL. Without `ca`, the certificate is that of a CA. */
+/** Creates `NAME.pem` and `NAME.key` for 127.0.0.1 with OpenSSL. Without `ca`, the certificate signs itself. */
 export async function certify (
   folder: string,
   name: string,
   subject: string,
-  ca?: CertificateFiles
+  ca?: CertificateFiles,
+  isCa = ca == null
 ): Promise<CertificateFiles> {
   const files = { cert: join(folder, `${name}.pem`), key: join(folder, `${name}.key`) }
   await promisify(execFile)('openssl', [
     ...'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 1 -utf8 -multivalue-rdn'.split(' '),
     ...ca == null ? [] : ['-CA', ca.cert, '-CAkey', ca.key, '-addext', 'subjectAltName=IP:127.0.0.1'],
-    ...ca == null ? [] : ['-addext', 'basicConstraints=CA:FALSE'],
+    ...isCa ? [] : ['-addext', 'basicConstraints=CA:FALSE'],
     ...['-subj', subject, '-keyout', files.key, '-out', files.cert]
   ])
 

@@ -5,14 +5,16 @@ import { createServer } from 'node:net'
 import { createServer as createTlsServer } from 'node:tls'
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { SilentConnections } from '../../../base/silent-connections.js'
-import { readCertificate } from './certificate-files.js'
+import { firstExpiryMs, issuerOfAnother, readCertificate } from './certificate-files.js'
 import { isLoopback } from '../../../node/start/listener.js'
+import { alertRecord, serverSecretIn, writeBelowTls } from './tls-alert.js'
 import type { Socket } from 'node:net'
-import type { Server as TlsServer } from 'node:tls'
+import type { Server as TlsServer, TLSSocket } from 'node:tls'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { Listener } from '../../../node/start/listener.js'
 import type { CertificateFiles } from '../../../node/start/options.js'
+import type { GatewayCertificate } from './certificate-files.js'
 
 /** how long a client may take to send its first byte and, with TLS, to complete its handshake, in ms */
 const OPENING_MS = 10_000
@@ -30,6 +32,13 @@ export interface AcceptorOptions {
   readonly certificate: CertificateFiles | undefined
   /** the file with the CAs that issue client certificates @default clients aren't asked for a certificate */
   readonly clientCa?: string | undefined
+  /** returns the TLS alert with which a client's certificate is refused; undefined to accept it @default accepts all */
+  readonly checkCertificate?: (socket: TLSSocket) => number | undefined
+  /**
+   * is called whenever the certificate or the CAs were loaded, with the time at which each of the two expires, in ms
+   * since 1970
+   */
+  readonly onLoaded?: (expiriesMs: ReadonlyMap<string, number>) => void
   /** @param isPrivate - true if no third party can read what is sent */
   readonly onConnection: (socket: Socket, isPrivate: boolean) => void
   /** is called for each TCP connection */
@@ -52,6 +61,8 @@ export class Acceptor {
   readonly #opening: SilentConnections
   /** the TCP sockets on which a TLS handshake is running, by the client's address and port */
   readonly #handshakes = new Map<string, Socket>()
+  /** the secrets of running handshakes, with which an alert is encrypted */
+  readonly #secrets = new WeakMap<TLSSocket, Buffer>()
   #stopReloading = (): void => {}
   #closed: Promise<void> = Promise.resolve()
 
@@ -69,8 +80,16 @@ export class Acceptor {
       socket.on('error', () => {
         socket.destroy() // after an invalid TLS record, Node.js leaves the socket open
       })
-      this.#opened(socket, true)
+      this.#secured(socket)
     })
+    if (options.clientCa != null) {
+      this.#tls.on('keylog', (line, socket) => {
+        const secret = serverSecretIn(line)
+        if (secret != null) {
+          this.#secrets.set(socket, secret)
+        }
+      })
+    }
     this.#tls.on('tlsClientError', (err, socket) => {
       options.log.trace('the TLS handshake with %s failed: %e', socket.remoteAddress, err)
     })
@@ -81,12 +100,12 @@ export class Acceptor {
     const { listener: { host, port }, certificate, clientCa, clock, log } = this.#options
     if (certificate != null) {
       let present = await readCertificate(certificate, clientCa)
-      this.#tls.setSecureContext(present)
+      this.#use(present)
       this.#stopReloading = clock.every(RELOAD_MS, () => {
         readCertificate(certificate, clientCa).then(next => {
           if (next.cert !== present.cert || next.key !== present.key || next.ca !== present.ca) {
             present = next
-            this.#tls.setSecureContext(next)
+            this.#use(next)
             log('using the new certificate in %s', certificate.cert)
           }
         }).catch((err: unknown) => {
@@ -123,6 +142,42 @@ export class Acceptor {
       socket.destroy()
     })
     await this.#closed
+  }
+
+  #use (certificate: GatewayCertificate): void {
+    const { clientCa, onLoaded, log } = this.#options
+    const { cert, ca } = certificate
+    this.#tls.setSecureContext(certificate)
+    const expiriesMs = new Map([['node', firstExpiryMs(cert)]])
+    if (ca != null) {
+      expiriesMs.set('client_ca', firstExpiryMs(ca))
+    }
+    onLoaded?.(expiriesMs)
+    const issuer = issuerOfAnother(ca ?? '')
+    if (issuer != null) {
+      log.warn(
+        '%s has an intermediate CA and also its issuer %s, so every CA below that issuer can log in as any user. ' +
+          'To trust only the intermediate CA, remove the issuer from the file',
+        clientCa,
+        issuer
+      )
+    }
+  }
+
+  /** Passes a connection on after its handshake, or refuses its certificate. */
+  #secured (socket: TLSSocket): void {
+    const secret = this.#secrets.get(socket)
+    this.#secrets.delete(socket)
+    const alert = this.#options.checkCertificate?.(socket)
+    if (alert == null) {
+      this.#opened(socket, true)
+      return
+    }
+    const tcp = this.#handshakes.get(endpointOf(socket))
+    if (tcp != null) {
+      writeBelowTls(tcp, alertRecord(socket, secret, alert))
+    }
+    socket.destroy() // This closes the TCP socket too.
   }
 
   #accept (socket: Socket): void {

@@ -2,18 +2,19 @@
  * Runs the login of each connection, from the SASL handshake through the messages of the chosen mechanism. A failed
  * login closes the connection.
  */
-import { TLSSocket } from 'node:tls'
 import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
 import { ProtocolError } from '../../../base/errors.js'
 import { shown } from '../../../base/options.js'
 import { RejectionLog } from '../../../base/rejection-log.js'
 import { passwordKey } from '../../../cluster/state/users.js'
 import { KAFKA } from '../wire/errors.js'
+import { TLS_ALERT } from '../server/tls-alert.js'
 import { certificateName } from './certificate-name.js'
 import { identityOf, LoginError } from './mechanism.js'
 import { Passwords } from './passwords.js'
 import { Tokens } from './tokens.js'
 import type { Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
 import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
 import type { OauthOptions } from '../../../node/start/options.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -28,6 +29,9 @@ export interface LoginOptions {
   /** the issuer of tokens @default OAUTHBEARER isn't offered */
   readonly oauth?: OauthOptions
 }
+
+/** matches OpenSSL's reasons for a certificate whose chain doesn't lead to a trusted CA */
+const UNKNOWN_CA = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/
 
 type Client = Session['connection']
 type Runtime = PasswordsRuntime & Pick<GatewayRuntime, 'events' | 'logger' | 'meter'>
@@ -52,6 +56,8 @@ export class Logins {
   readonly #passwords: Passwords
   readonly #tokens: Tokens | undefined
   readonly #states = new Map<Client, LoginState>()
+  /** the users that `checkCertificate` has found */
+  readonly #certifiedBy = new WeakMap<Socket, Identity | undefined>()
   readonly #failures: RejectionLog
 
   constructor (runtime: Runtime, options: LoginOptions = {}) {
@@ -79,21 +85,28 @@ export class Logins {
   }
 
   /**
-   * Logs a new connection in with its client certificate, if it has one. Closes the connection if the certificate is
-   * invalid or names no user.
+   * Checks a client's certificate, if it has one. Returns the TLS alert for the client if the certificate is invalid or
+   * names no user.
    */
-  opened (connection: Client & Pick<Session, 'logIn'>, socket: Socket): void {
-    const state: LoginState = {}
-    this.#states.set(connection, state)
+  checkCertificate (socket: TLSSocket): number | undefined {
     try {
-      state.certified = socket instanceof TLSSocket ? this.#certified(socket) : undefined
+      this.#certifiedBy.set(socket, this.#certified(socket))
+      return undefined
     } catch (err) {
-      this.#failures.count(
-        'Kafka clients with an invalid certificate',
-        `${socket.remoteAddress}: ${(err as Error).message}`
-      )
-      void connection.close()
+      const { message } = err as Error
+      const subject = shown(String(socket.getPeerCertificate().subject?.CN ?? ''))
+      this.#failures.count('Kafka clients with an invalid certificate', `${socket.remoteAddress}, ${subject}: ${message}`)
+      if (UNKNOWN_CA.test(message)) {
+        return TLS_ALERT.unknownCa
+      }
+      return /expired/i.test(message) ? TLS_ALERT.certificateExpired : TLS_ALERT.badCertificate
     }
+  }
+
+  /** Logs a new connection in with the certificate that `checkCertificate` has accepted, if it has one. */
+  opened (connection: Client & Pick<Session, 'logIn'>, socket: Socket): void {
+    const state: LoginState = { certified: this.#certifiedBy.get(socket) }
+    this.#states.set(connection, state)
     if (state.certified != null) {
       connection.logIn(state.certified.peer, state.certified.lifetimeMs)
     }

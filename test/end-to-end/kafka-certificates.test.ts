@@ -4,11 +4,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { expect } from 'chai'
+import { InvalidArgumentError } from '../../src/base/errors.js'
 import { issuerOfAnother } from '../../src/features/kafka/server/certificate-files.js'
+import { kafka } from '../../src/features/kafka/feature.js'
 import { freePorts } from '../../src/node/start/free-ports.js'
+import { failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
-import { certify } from '../features/kafka/credentials.js'
-import { encodeRequest } from '../features/kafka/raw-client.js'
+import { certify, loginFiles } from '../features/kafka/credentials.js'
+import { encodeRequest, RawClient } from '../features/kafka/raw-client.js'
 import { needs } from '../needs.js'
 import type { ConnectionOptions } from 'node:tls'
 import type { CertificateFiles } from '../../src/node/start/options.js'
@@ -90,5 +93,38 @@ describe('a node that trusts an intermediate CA for Kafka clients', () => {
   it('notices a root that is trusted in addition', async () => {
     expect([issuerOfAnother(await pemOf(clients, root)), issuerOfAnother(await pemOf(clients, laptops))])
       .to.deep.equal(['CN=root', undefined])
+  })
+})
+
+describe('a node that allows Kafka clients only one mechanism over TLS', () => {
+  it('refuses other mechanisms, and connections without TLS', async function () {
+    needs(this, 'OpenSSL')
+    const folder = await mkdtemp(join(tmpdir(), 'catenary-mechanisms-'))
+    const { ca, options } = await loginFiles(folder)
+    const kafkaPorts = await freePorts(1)
+    const port = kafkaPorts[0]!
+    const only = { kafkaMechanisms: ['SCRAM-SHA-512'], kafkaRequireTls: true } as const
+    const cluster = await LocalCluster.start(1, { ...options, ...only, kafkaPorts })
+    try {
+      const secure = new RawClient(connect({ host: '127.0.0.1', port, ca: await readFile(ca.cert) }))
+      expect(await secure.ask('SaslHandshake', 1, { mechanism: 'PLAIN' }))
+        .to.deep.equal({ errorCode: 33, mechanisms: ['SCRAM-SHA-512'] })
+      const plain = await RawClient.connect(port)
+      expect((await failureOf(plain.ask('ApiVersions', 0, {}))).message).to.contain('closed')
+    } finally {
+      await cluster.stop()
+      await rm(folder, { recursive: true })
+    }
+  })
+
+  it("doesn't start without the options that its choice needs", () => {
+    const choices = [
+      { kafkaRequireTls: true },
+      { kafkaMechanisms: ['SCRAM-SHA-256'] },
+      { kafkaMechanisms: ['OAUTHBEARER'] }
+    ] as const
+    for (const choice of choices) {
+      expect(() => kafka({ kafka: ['9092'], ...choice }, undefined)).to.throw(InvalidArgumentError)
+    }
   })
 })

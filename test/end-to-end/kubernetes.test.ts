@@ -365,13 +365,16 @@ describe('the chart (where Helm is installed)', () => {
 
   it('logs Kafka clients in with passwords, certificates and tokens', () => {
     const oauth = { issuer: 'https://id.example', audience: 'kafka', jwks: 'https://id.example/keys', claim: 'azp' }
+    const only = { mechanisms: ['SCRAM-SHA-512'], requireTls: true }
     const logins = { usersSecretName: 'users', clientCaSecretName: 'ca', clientName: 'cn', oauth }
-    const manifests = manifestsOf({ kafka: { enabled: true, secretName: 'kafka-tls', ...logins } }, 'orders')
+    const manifests = manifestsOf({ kafka: { enabled: true, secretName: 'kafka-tls', ...logins, ...only } }, 'orders')
     const { containers: [container], volumes } = manifests.get('StatefulSet')!.spec['template'].spec
     expect(container.args).to.include.members([
       '--kafka-secret=/kafka-users/secret',
       '--kafka-client-ca=/kafka-clients/ca.crt',
       '--kafka-client-name=cn',
+      '--kafka-mechanism=SCRAM-SHA-512',
+      '--kafka-require-tls',
       ...Object.entries(oauth).map(([name, value]) => `--kafka-oauth-${name}=${value}`)
     ])
     expect(container.volumeMounts.map(({ mountPath }: Fields) => mountPath)).to.include.members([

@@ -35,6 +35,10 @@ kafka:
   clientCaSecretName: ""
   # The part of such a certificate that is the user's name: subject or cn.
   clientName: subject
+  # The SASL mechanisms that clients may use, such as SCRAM-SHA-512. An empty list allows all that are set up.
+  mechanisms: []
+  # Refuses connections without TLS. This requires `secretName`.
+  requireTls: false
   # Logs clients in with tokens. `jwks` is the https URL of the issuer's keys, and `claim` has the user's name.
   oauth:
     issuer: ""

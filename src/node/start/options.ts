@@ -6,7 +6,7 @@
  * A new option is a line in `NodeOptions` and an entry in `NODE_OPTIONS`; the compiler asks for both. Components find
  * its value in the runtime's `nodeOptions`. Afterwards, `npm run reference` updates the reference.
  */
-import { callback, custom, objectWith, text } from '../../base/options.js'
+import { callback, custom, objectWith, oneOf, text } from '../../base/options.js'
 import { isNodeName, isPeerId, NODE_NAME_WORDS, NODE_ZONE_BYTES_MAX, PEERS_MAX } from '../../chain/index.js'
 import { ADDRESSES_MAX } from '../../cluster/state/members.js'
 import { HTTP_ADDRESS_LENGTH_MAX } from '../../observe/http-address.js'
@@ -104,6 +104,10 @@ export interface NodeOptions {
   readonly kafkaClientCa?: string | undefined
   /** the part of such a certificate that is the user's name: its subject, or only its CN @default 'subject' */
   readonly kafkaClientName?: 'subject' | 'cn' | undefined
+  /** the SASL mechanisms that Kafka clients may log in with @default all that the other options make possible */
+  readonly kafkaMechanisms?: readonly KafkaMechanism[] | undefined
+  /** whether connections of Kafka clients without TLS are refused, also on loopback @default false */
+  readonly kafkaRequireTls?: boolean | undefined
   /** the issuer whose tokens log Kafka clients in with OAUTHBEARER @default none */
   readonly kafkaOauth?: OauthOptions | undefined
   /**
@@ -136,6 +140,8 @@ export interface CertificateFiles {
   /** path of its private key, as PEM */
   readonly key: string
 }
+
+export type KafkaMechanism = 'PLAIN' | 'SCRAM-SHA-256' | 'SCRAM-SHA-512' | 'OAUTHBEARER'
 
 export interface OauthOptions {
   /** the value that a token's `iss` must have */
@@ -337,6 +343,18 @@ export const NODE_OPTIONS = {
   kafkaClientName: choice(['subject', 'cn'], {
     flag: 'kafka-client-name',
     help: "the part of a client's certificate that is its user name"
+  }),
+  kafkaMechanisms: repeated(oneOf('PLAIN', 'SCRAM-SHA-256', 'SCRAM-SHA-512', 'OAUTHBEARER'), {
+    flag: 'kafka-mechanism',
+    value: 'name',
+    help: 'a mechanism that Kafka clients may log in with: PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER',
+    otherwise: 'all that the other options make possible',
+    requires: ['kafka']
+  }),
+  kafkaRequireTls: toggle({
+    flag: 'kafka-require-tls',
+    help: 'refuse connections of Kafka clients without TLS, also on loopback',
+    default: false
   }),
   kafkaOauth: section<OauthOptions>({
     issuer: single(text(SOURCE_LENGTH_MAX).needed, {

@@ -122,6 +122,12 @@ spec:
             - --kafka-client-ca=/kafka-clients/ca.crt
             - --kafka-client-name={{ .Values.kafka.clientName }}
             {{- end }}
+            {{- range .Values.kafka.mechanisms }}
+            - --kafka-mechanism={{ . }}
+            {{- end }}
+            {{- if .Values.kafka.requireTls }}
+            - --kafka-require-tls
+            {{- end }}
             {{- if .Values.kafka.oauth.issuer }}
             {{- range $name, $value := .Values.kafka.oauth }}
             - {{ printf "--kafka-oauth-%s=%s" $name $value | quote }}

@@ -32,6 +32,10 @@ export interface AcceptorOptions {
   readonly certificate: CertificateFiles | undefined
   /** the file with the CAs that issue client certificates @default clients aren't asked for a certificate */
   readonly clientCa?: string | undefined
+  /** whether connections without TLS are closed @default false */
+  readonly requiresTls?: boolean | undefined
+  /** is called with the client's address for each connection that is closed because it has no TLS */
+  readonly onWithoutTls?: (host: string) => void
   /** returns the TLS alert with which a client's certificate is refused; undefined to accept it @default accepts all */
   readonly checkCertificate?: (socket: TLSSocket) => number | undefined
   /**
@@ -181,7 +185,7 @@ export class Acceptor {
   }
 
   #accept (socket: Socket): void {
-    const { certificate, onAccepted, log } = this.#options
+    const { certificate, requiresTls, onWithoutTls, onAccepted, log } = this.#options
     const endpoint = endpointOf(socket)
     onAccepted?.()
     this.#sockets.add(socket)
@@ -201,7 +205,10 @@ export class Acceptor {
         return // The connection has ended without a byte.
       }
       socket.unshift(first)
-      if (first[0] !== HANDSHAKE) {
+      if (first[0] !== HANDSHAKE && requiresTls === true) {
+        onWithoutTls?.(socket.remoteAddress ?? '')
+        socket.destroy()
+      } else if (first[0] !== HANDSHAKE) {
         this.#opened(socket, isLoopback(socket.remoteAddress ?? ''))
       } else if (certificate != null) {
         this.#handshakes.set(endpoint, socket)

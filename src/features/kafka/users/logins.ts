@@ -26,6 +26,8 @@ import type { PasswordsRuntime } from './passwords.js'
 export interface LoginOptions {
   /** the part of a client's certificate that is its name @default 'subject' */
   readonly clientName?: 'subject' | 'cn'
+  /** the mechanisms that are offered @default all that the node can check */
+  readonly mechanisms?: readonly string[]
   /** the issuer of tokens @default OAUTHBEARER isn't offered */
   readonly oauth?: OauthOptions
 }
@@ -112,6 +114,11 @@ export class Logins {
     }
   }
 
+  /** Logs that a client was refused because the node requires TLS. */
+  refusedWithoutTls (host: string): void {
+    this.#failures.count('Kafka clients without TLS, which --kafka-require-tls demands', host)
+  }
+
   closed (connection: Client): void {
     this.#states.delete(connection)
   }
@@ -163,8 +170,9 @@ export class Logins {
     if (this.#tokens != null) {
       mechanisms.set('OAUTHBEARER', this.#tokens.exchange())
     }
+    const { mechanisms: chosen } = this.#options
 
-    return mechanisms
+    return new Map([...mechanisms].filter(([name]) => chosen?.includes(name) ?? true))
   }
 
   #handshake ({ mechanism }: RequestOf<'SaslHandshake'>, session: Session): ResponseOf<'SaslHandshake'> {
@@ -177,8 +185,11 @@ export class Logins {
     const mechanisms = [...offered.keys()]
     state.next = offered.get(mechanism)
     if (state.next == null) {
+      const hint = this.#options.mechanisms == null
+        ? 'SCRAM needs --kafka-secret, and OAUTHBEARER --kafka-oauth-issuer'
+        : `--kafka-mechanism allows only ${mechanisms.join(', ')}`
       const why = isPrivate
-        ? `${shown(mechanism)} is not offered. SCRAM needs --kafka-secret, and OAUTHBEARER --kafka-oauth-issuer`
+        ? `${shown(mechanism)} is not offered. ${hint}`
         : 'a login without TLS would disclose its password. Set a certificate for the listener'
       this.#failures.count('Kafka clients that could not log in', `${host}: ${why}`)
       state.hasFailed = true

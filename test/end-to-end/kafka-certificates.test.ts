@@ -54,7 +54,12 @@ describe('a node that trusts an intermediate CA for Kafka clients', () => {
     laptop = await certify(folder, 'laptop', '/CN=billing', laptops)
     const kafkaCertificate = await certify(folder, 'node', '/CN=node', root)
     port = (await freePorts(1))[0]!
-    cluster = await LocalCluster.start(1, { kafkaCertificate, kafkaClientCa: clients.cert, kafkaPorts: [port], http: '0' })
+    cluster = await LocalCluster.start(1, {
+      kafkaCertificate,
+      kafkaClientCa: clients.cert,
+      kafkaPorts: [port],
+      http: '0'
+    })
   })
   after(async () => {
     await cluster?.stop()

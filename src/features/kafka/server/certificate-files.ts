@@ -24,7 +24,10 @@ export interface GatewayCertificate {
  *
  * @throws {InvalidArgumentError} if a file can't be read, or the key doesn't match the certificate
  */
-export async function readCertificate ({ cert, key }: CertificateFiles, clientCa?: string): Promise<GatewayCertificate> {
+export async function readCertificate (
+  { cert, key }: CertificateFiles,
+  clientCa?: string
+): Promise<GatewayCertificate> {
   const ca = clientCa == null ? undefined : await readClientCa(clientCa)
   try {
     const pair = { cert: await readFile(cert, 'utf8'), key: await readFile(key, 'utf8'), ca }

@@ -20,11 +20,12 @@ const RECORD = { alert: 21, encrypted: 23 } as const
 const TAG_BYTES = 16
 const NONCE_BYTES = 12
 /** the cipher suites of TLS 1.3 that Node.js enables */
-const SUITES: Readonly<Record<string, { readonly cipher: string, readonly keyBytes: number, readonly hash: string }>> = {
-  TLS_AES_128_GCM_SHA256: { cipher: 'aes-128-gcm', keyBytes: 16, hash: 'sha256' },
-  TLS_AES_256_GCM_SHA384: { cipher: 'aes-256-gcm', keyBytes: 32, hash: 'sha384' },
-  TLS_CHACHA20_POLY1305_SHA256: { cipher: 'chacha20-poly1305', keyBytes: 32, hash: 'sha256' }
-}
+const SUITES: Readonly<Record<string, { readonly cipher: string, readonly keyBytes: number, readonly hash: string }>> =
+  {
+    TLS_AES_128_GCM_SHA256: { cipher: 'aes-128-gcm', keyBytes: 16, hash: 'sha256' },
+    TLS_AES_256_GCM_SHA384: { cipher: 'aes-256-gcm', keyBytes: 32, hash: 'sha384' },
+    TLS_CHACHA20_POLY1305_SHA256: { cipher: 'chacha20-poly1305', keyBytes: 32, hash: 'sha256' }
+  }
 
 /** Returns the server's secret for application data, if a line of the event `keylog` has it. */
 export function serverSecretIn (line: Buffer): Buffer | undefined {

@@ -97,7 +97,10 @@ export class Logins {
     } catch (err) {
       const { message } = err as Error
       const subject = shown(String(socket.getPeerCertificate().subject?.CN ?? ''))
-      this.#failures.count('Kafka clients with an invalid certificate', `${socket.remoteAddress}, ${subject}: ${message}`)
+      this.#failures.count(
+        'Kafka clients with an invalid certificate',
+        `${socket.remoteAddress}, ${subject}: ${message}`
+      )
       if (UNKNOWN_CA.test(message)) {
         return TLS_ALERT.unknownCa
       }

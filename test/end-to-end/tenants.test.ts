@@ -194,13 +194,14 @@ describe('a tenant', () => {
   it('holds up only the erasures of its own targets with a transaction that is stuck', async () => {
     const [people, both] = [await operator.createStream('people', SMALL), await operator.createStream('both', SMALL)]
     const huge = await operator.createStream('huge', { ...SMALL, segmentBytes: 2 * DISK_BYTES })
-    const value = new Uint8Array(1_000_000)
+    const value = new Uint8Array(1_025_000)
     await operator.transaction(tx => tx.append(people, { value: 'an address' }))
     await Promise.all(Array.from({ length: 8 }, async () => await huge.append({ value })))
-    // the disk has no space for the next segment
+    // This record needs the next segment, for which the disk has no space. It is small, because a large request that
+    // waits would count as a slow transfer, and stop the timers of the node, which runs in the same process.
     const committing = operator.transaction(tx => {
       tx.append(both, { value: 'a name' })
-      tx.append(huge, { value })
+      tx.append(huge, { value: value.subarray(0, 200_000) })
     }).catch(() => {})
     await eventually('one target is written', async () => await countOf(both) === 1)
     await Promise.all([both, people].map(async one => await one.erase([0], { delayMs: 0 })))

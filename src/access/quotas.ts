@@ -2,22 +2,25 @@
  * Quotas: limits on how much a permission allows. A quota belongs to the grant that gives the permission, and everyone
  * named by that grant shares it. A peer that also has the permission through a grant without a quota isn't limited,
  * unless only a stream's admin granted that; of several quotas the most generous counts. Access granted only by a
- * stream's own admins counts against the quota of the stream's creator. A user's own quota applies in addition.
+ * stream's own admins counts against the quota of the stream's creator. A Kafka client's own quota applies in addition.
  */
 import { RateLimiter } from '../base/rate-limiter.js'
 import { lruCache } from '../base/lru-cache.js'
 import { QuotaError } from '../base/errors.js'
 import { ALL, governingStreamOf, ruleKey, rulesFor, grantedNameOf } from './rules.js'
-import { isUserId, USERS } from './users.js'
+import { findClientRate, shortClientId } from './user-quotas.js'
 import type { Clock } from '../base/clock.js'
 import type { Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { GrantedRight, Rule, Rules } from './rules.js'
+import type { RatedClient } from './user-quotas.js'
 
 /** most peers whose shares are cached */
 const SHARES_KNOWN_MAX = 16_384
 
 export type Measure = keyof Quota
 export type RatedRight = 'append' | 'read'
+/** A Kafka client, or the peer id of a native client. Kafka's quotas only apply to Kafka clients. */
+export type Rated = RatedClient | string
 
 /**
  * changes per hour, and burst, for a peer with a quota of streams or storage; twice the number of streams allowed is
@@ -83,7 +86,7 @@ export interface RatesOptions {
 export class Rates {
   readonly #options: RatesOptions
   readonly #limiters = new Map<string, RateLimiter>()
-  /** by peer, payer, right and stream, until the rules change */
+  /** by peer, payer, right, stream and client id, until the rules change */
   readonly #shares = lruCache<string, readonly Share[]>(SHARES_KNOWN_MAX)
   /** the stream whose quota applies to the reads of each stream, until the rules change */
   readonly #governing = lruCache<StreamId, StreamId>(SHARES_KNOWN_MAX)
@@ -112,12 +115,12 @@ export class Rates {
    * @param options.mayOverdraw - for a part of a request that has begun within the quota. The next one waits longer
    */
   over (
-    peer: string,
+    client: Rated,
     right: RatedRight,
     stream: StreamId,
     { budget = '', mayOverdraw }: { readonly budget?: string, readonly mayOverdraw?: boolean } = {}
   ): QuotaError | undefined {
-    for (const { measure, rule, limiter } of this.#sharesOf(peer, right, stream)) {
+    for (const { measure, rule, limiter } of this.#sharesOf(client, right, stream)) {
       const backInMs = limiter.backInMs(budget + ruleKey(rule))
       if (backInMs > (mayOverdraw === true ? 1000 * OVERDRAFT[measure]! / rule.quota![measure]! : 0)) {
         return overQuota(rule, measure, backInMs)
@@ -128,8 +131,8 @@ export class Rates {
   }
 
   /** Returns the lowest rate of bytes that applies to the peer; Infinity if it has none. */
-  bytesPerSecond (peer: string, right: RatedRight, stream: StreamId): number {
-    const shares = this.#sharesOf(peer, right, stream).filter(({ measure }) => measure === 'bytesPerSecond')
+  bytesPerSecond (client: Rated, right: RatedRight, stream: StreamId): number {
+    const shares = this.#sharesOf(client, right, stream).filter(({ measure }) => measure === 'bytesPerSecond')
 
     return Math.min(...shares.map(({ rule }) => rule.quota!.bytesPerSecond!))
   }
@@ -144,31 +147,32 @@ export class Rates {
    * refilled.
    */
   count (
-    peer: string,
+    client: Rated,
     right: RatedRight,
     stream: StreamId,
     used: { readonly bytes: number, readonly blocks: number },
     budget = ''
   ): void {
-    for (const { measure, rule, limiter } of this.#sharesOf(peer, right, stream)) {
+    for (const { measure, rule, limiter } of this.#sharesOf(client, right, stream)) {
       limiter.use(budget + ruleKey(rule), measure === 'bytesPerSecond' ? used.bytes : used.blocks)
     }
   }
 
   /** Refunds what was counted for a call that failed. */
   giveBack (
-    peer: string,
+    client: Rated,
     right: RatedRight,
     stream: StreamId,
     { bytes, blocks }: { readonly bytes: number, readonly blocks: number }
   ): void {
-    this.count(peer, right, stream, { bytes: -bytes, blocks: -blocks })
+    this.count(client, right, stream, { bytes: -bytes, blocks: -blocks })
   }
 
-  #sharesOf (peer: string, right: RatedRight, used: StreamId): readonly Share[] {
+  #sharesOf (client: Rated, right: RatedRight, used: StreamId): readonly Share[] {
     if (!this.#isBounded) {
       return []
     }
+    const peer = typeof client === 'string' ? client : client.peer
     const rules = this.#options.rules()
     // the survivors of a compacted stream are read from its companion. Nodes read these for their own work, too
     const stream = right === 'read' && rules.nodes?.has(peer) !== true ? this.#governingOf(used) : used
@@ -178,12 +182,13 @@ export class Rates {
     }
 
     const payer = this.#options.quotaOwnerOf(peer, right, stream)
-    const key = `${peer} ${payer} ${right} ${stream}`
+    const clientId = typeof client === 'string' ? '' : `:${shortClientId(client)}`
+    const key = `${peer} ${payer} ${right} ${stream}${clientId}`
     const known = this.#shares.get(key)
     if (known != null) {
       return known
     }
-    const shares = [...this.#findShares(payer, right, name), ...this.#userShares(peer, right)]
+    const shares = [...this.#findShares(payer, right, name), ...this.#clientShares(client, right)]
     this.#shares.set(key, shares)
 
     return shares
@@ -212,14 +217,20 @@ export class Rates {
       })
   }
 
-  /** Returns a user's own quota, or the default, which each user has alone. */
-  #userShares (peer: string, right: RatedRight): Share[] {
-    const quotas = isUserId(peer) ? this.#options.rules().userQuotas : undefined
-    const field = right === 'append' ? 'producerByteRate' : 'consumerByteRate'
-    const bytesPerSecond = quotas?.get(peer)?.[field] ?? quotas?.get(USERS)?.[field]
-    const rule = { subject: `user ${peer}`, right, pattern: ALL, quota: { bytesPerSecond }, by: '', height: 0 }
+  /** Returns the share of Kafka's quota for the client's user or client id. */
+  #clientShares (client: Rated, right: RatedRight): Share[] {
+    const { userQuotas } = this.#options.rules()
+    if (typeof client === 'string' || userQuotas == null) {
+      return []
+    }
+    const rate = findClientRate(userQuotas, client, right === 'append' ? 'producerByteRate' : 'consumerByteRate')
+    if (rate == null) {
+      return []
+    }
+    const { subject, bytesPerSecond } = rate
+    const rule = { subject, right, pattern: ALL, quota: { bytesPerSecond }, by: '', height: 0 }
 
-    return bytesPerSecond == null ? [] : [this.#share(right, 'bytesPerSecond', rule)]
+    return [this.#share(right, 'bytesPerSecond', rule)]
   }
 
   #share (right: RatedRight, measure: Measure, rule: Rule): Share {

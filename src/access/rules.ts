@@ -125,7 +125,7 @@ export interface Rules {
   readonly lists: Map<StreamId, StreamLists>
   /** the peers of {@link NODES}: a view of the catalog's members, which isn't stored */
   nodes?: { has(peer: string): boolean }
-  /** the quotas of users by peer id, and their default as {@link USERS}: a view of the catalog's users */
+  /** the quotas of Kafka clients by their `quotaKey`: a view of the catalog's users */
   userQuotas?: ReadonlyMap<string, UserQuota>
 }
 

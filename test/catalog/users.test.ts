@@ -1,10 +1,13 @@
 import { expect } from 'chai'
 import { entriesOf } from '../../src/access/entries.js'
 import { isUserId, userId } from '../../src/access/users.js'
+import { withNeed } from '../../src/base/level.js'
 import { isPeerId } from '../../src/chain/index.js'
+import { UsersChanged } from '../../src/chain/pb/catalog.pb.js'
 import { access } from '../../src/cluster/state/access.js'
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import { users, USERS_MAX } from '../../src/cluster/state/users.js'
+import { takesAccessAway } from '../../src/node/services/command-access.js'
 import { accessTo } from '../access/open-access.js'
 import { ManualClock } from '../manual-clock.js'
 import {
@@ -188,6 +191,25 @@ describe('users and ACLs in the catalog', () => {
     expect(partOf(decoded, access).userQuotas!.get(BILLING)).to.deep.equal(quotas[1])
   })
 
+  it('need level 2 for the quota of a client id', () => {
+    const levelOf = (quota: UserQuota): number | undefined =>
+      withNeed(() => UsersChanged.decode(UsersChanged.encode({ passwords: [], quotas: [quota] })))[1]?.level
+
+    expect([{ user: 'a' }, { clientId: '' }, { clientId: 'a', isShared: true }].map(levelOf))
+      .to.deep.equal([undefined, 2, 2])
+  })
+
+  it('lose a user by a command that no quota refuses, unless the command lifts the quota of another user', () => {
+    apply(state, change(OPERATOR, [password('billing')]))
+    const catalog = { rules: partOf(state, access), users: partOf(state, users) }
+    const isFree = (user: string): boolean => {
+      const quotas = [{ user, producerByteRate: 0, consumerByteRate: 0 }]
+      return takesAccessAway(catalog, { usersChanged: { passwords: [password('billing', 0)], quotas } })
+    }
+
+    expect(['billing', 'other'].map(isFree)).to.deep.equal([true, false])
+  })
+
   it('limit each user by its own quota or by the default, whatever its grants allow, and limit no key', () => {
     apply(state, grant(OPERATOR, '*', 'create,append,read', '*'), streamNamed(ALICE, 'orders'))
     apply(
@@ -201,9 +223,10 @@ describe('users and ACLs in the catalog', () => {
     const { rates } = accessTo(partOf(state, access), { clock: new ManualClock() })
     const { id } = hashOf(streamGenesis(ALICE, 'orders'))
     const waitMs = (peer: string, right: 'append' | 'read' = 'append'): number => {
+      const client = { peer, principal: peer, clientId: '' }
       rates.changed()
-      rates.count(peer, right, id, { bytes: 4000, blocks: 1 })
-      return rates.over(peer, right, id)?.retryAfterMs ?? 0
+      rates.count(client, right, id, { bytes: 4000, blocks: 1 })
+      return rates.over(client, right, id)?.retryAfterMs ?? 0
     }
 
     expect([BILLING, userId('a'), userId('b'), ALICE].map(peer => waitMs(peer))).to.deep.equal([1000, 3000, 3000, 0])

@@ -517,7 +517,7 @@ describe('the users of Kafka clients', () => {
       quota('b', 'producer_byte_rate', 1.5),
       quota('c', 'other', 1),
       quota('d', 'request_percentage', 50),
-      quota('e', 'producer_byte_rate', 1, 'client-id'),
+      quota('e', 'producer_byte_rate', 1, 'ip'),
       quota('f', 'producer_byte_rate', Number.NaN)
     ]
     expect(

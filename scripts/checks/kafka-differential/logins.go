@@ -294,10 +294,31 @@ func (c *conn) setQuota(kind string, name *string, key string, value float64) st
 
 func (c *conn) describeQuotas(kind string, match kmsg.QuotasMatchType, name *string) string {
 	components := []kmsg.DescribeClientQuotasRequestComponent{{EntityType: kind, MatchType: match, Match: name}}
-	response := ask(c, &kmsg.DescribeClientQuotasRequest{Components: components})
+	response := ask(c, &kmsg.DescribeClientQuotasRequest{Components: components, Strict: true})
 	return code(response.ErrorCode) + " " + set(response.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) string {
 		return text(e.Entity[0].Name) + set(e.Values, func(v kmsg.DescribeClientQuotasResponseEntryValue) string {
 			return fmt.Sprintf("%s=%.0f", v.Key, v.Value)
 		})
+	})
+}
+
+type quotaPart = kmsg.AlterClientQuotasRequestEntryEntity
+type quotaFilter = kmsg.DescribeClientQuotasRequestComponent
+
+// limit sets the producer_byte_rate of an entity, in MB per second.
+func (c *conn) limit(rate float64, entity ...quotaPart) string {
+	ops := []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: rate * 1e6}}
+	entries := []kmsg.AlterClientQuotasRequestEntry{{Entity: entity, Ops: ops}}
+	return code(ask(c, &kmsg.AlterClientQuotasRequest{Entries: entries}).Entries[0].ErrorCode)
+}
+
+// limits returns the entities that match all filters, each with the rate that limit has set.
+func (c *conn) limits(strict bool, filters []quotaFilter) string {
+	response := ask(c, &kmsg.DescribeClientQuotasRequest{Components: filters, Strict: strict})
+	return code(response.ErrorCode) + " " + set(response.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) string {
+		entity := set(e.Entity, func(part kmsg.DescribeClientQuotasResponseEntryEntity) string {
+			return part.Type + ":" + text(part.Name)
+		})
+		return fmt.Sprintf("%s=%.0f", entity, e.Values[0].Value/1e6)
 	})
 }

@@ -117,6 +117,31 @@ func addUserScenarios() {
 		s.say("%s %s", c.describeQuotas("user", 0, &user), c.describeQuotas("user", 1, nil))
 		s.say("%s %s", c.describeQuotas("client-id", 0, &user), c.describeQuotas("other", 0, &user))
 	})
+	scenario("quotas/users-and-client-ids", func(s *run) {
+		user, client, c := s.name("u"), s.name("c"), s.admin()
+		ofUser, ofClient := quotaPart{Type: "user", Name: &user}, quotaPart{Type: "client-id", Name: &client}
+		s.say("%s %s %s %s %s", c.limit(1, ofUser), c.limit(2, ofClient), c.limit(3, ofClient, ofUser),
+			c.limit(4, ofUser, quotaPart{Type: "client-id"}), c.limit(5, quotaPart{Type: "user"}, ofClient))
+		s.applied()
+		isUser := quotaFilter{EntityType: "user", Match: &user}
+		isClient := quotaFilter{EntityType: "client-id", Match: &client}
+		for _, filters := range [][]quotaFilter{
+			{isUser},
+			{isClient},
+			{isUser, isClient},
+			{isUser, {EntityType: "client-id", MatchType: 1}},
+			{isUser, {EntityType: "client-id", MatchType: 2}},
+			{isClient, {EntityType: "user", MatchType: 1}},
+			{isClient, {EntityType: "user", MatchType: 2}},
+		} {
+			s.say("%s, strictly %s", c.limits(false, filters), c.limits(true, filters))
+		}
+	})
+	scenario("quotas/invalid-entities", func(s *run) {
+		c, ofUser := s.admin(), quotaPart{Type: "user", Name: ptr(s.name("u"))}
+		s.say("%s %s %s %s", c.limit(1), c.limit(1, quotaPart{Type: "client-id", Name: ptr("")}),
+			c.limit(1, ofUser, quotaPart{Type: "other"}), c.limit(1, ofUser, quotaPart{Type: "ip"}))
+	})
 	for name, quota := range map[string]struct {
 		kind, key string
 		value     float64

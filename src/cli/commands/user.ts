@@ -1,11 +1,13 @@
 import { Writable } from 'node:stream'
 import { createInterface } from 'node:readline/promises'
+import { DEFAULT_CLIENT_ID } from '../../access/user-quotas.js'
 import { ITERATIONS_MAX, ITERATIONS_MIN, USER_PREFIX } from '../../access/users.js'
 import { numberOption, sizeOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
 import { UsageError } from '../syntax/usage-error.js'
+import type { UserSummary } from '../../protocols/admin/service.js'
 import type { Terminal } from '../output/terminal.js'
 
 const name = { type: 'string', demandOption: true, describe: "the user's name, without User:" } as const
@@ -38,9 +40,10 @@ export const command = defineCommand('user', 'manage the named users of Kafka cl
       run: () => async ({ client, terminal, output }) => {
         const users = await client.users.list({ signal: terminal.interrupt })
         const table = makeTable(['user', 'passwords', 'writes', 'reads'])
-        for (const { name = '(default)', mechanisms, producerByteRate, consumerByteRate } of users) {
+        for (const user of users) {
+          const { mechanisms, producerByteRate, consumerByteRate } = user
           const rates = [producerByteRate, consumerByteRate].map(bytes => bytes == null ? '' : `${formatSize(bytes)}/s`)
-          table.push([name, mechanisms.join(', '), ...rates])
+          table.push([labelOf(user), mechanisms.join(', '), ...rates])
         }
         await output.result({ users }, users.length === 0 ? 'no users' : table.toString())
       }
@@ -56,6 +59,15 @@ export const command = defineCommand('user', 'manage the named users of Kafka cl
     })
   ]
 })
+
+function labelOf ({ name = '(default)', clientId, isShared }: UserSummary): string {
+  if (clientId == null) {
+    return name
+  }
+  const user = isShared === true ? '(all users)' : name
+
+  return `${user}, client id ${clientId === DEFAULT_CLIENT_ID ? '(default)' : clientId}`
+}
 
 /** Returns the first line of standard input. On a terminal, the typed characters aren't echoed. */
 async function readPassword ({ stdin, stderr, interrupt }: Terminal): Promise<string> {

@@ -87,17 +87,22 @@ export class ClusterUsers {
   async remove (name: string, options: CallOptions = {}): Promise<void> {
     const user = NAME.check(name, 'users.remove: name')
     const { signal } = REMOVE.of(options)
-    if (!(await this.list({ signal })).some(({ name }) => name === user)) {
+    const entries = (await this.list({ signal })).filter(({ name }) => name === user)
+    if (entries.length === 0) {
       throw new InvalidArgumentError(
         `User ${user} has no password and no quota. catenary user list shows those who have`
       )
     }
     const passwords = SCRAM_NUMBERS.map(mechanism => ({ user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }))
-    const quotas = [{ user, producerByteRate: 0, consumerByteRate: 0 }]
+    const quotas = entries.map(({ clientId }) => ({ user, clientId, producerByteRate: 0, consumerByteRate: 0 }))
     await this.#catalog.command({ usersChanged: { passwords, quotas } }, signal)
   }
 
-  /** Lists the users with a password or a quota, by name. @throws {NotAllowedError} except for observers and admins */
+  /**
+   * Lists the users with a password or a quota, by name. Each quota for a client id is a separate entry.
+   *
+   * @throws {NotAllowedError} except for observers and admins
+   */
   async list (options: CallOptions = {}): Promise<readonly UserSummary[]> {
     const { connector } = this.#context
 

@@ -1,15 +1,17 @@
 /** The passwords and quotas of named users. Their permissions are rules like all others (`access.ts`). */
 import { ACLS_LEVEL, OPERATIONS, RESOURCE_TYPES } from '../../access/acls.js'
 import { ALL } from '../../access/rules.js'
-import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, resolveSubject, SCRAM, userId, USERS } from '../../access/users.js'
+import { CLIENT_ID_BYTES_MAX, quotaKey } from '../../access/user-quotas.js'
+import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, resolveSubject, SCRAM } from '../../access/users.js'
 import { CatalogFullError, InvalidArgumentError } from '../../base/errors.js'
+import { fromText } from '../../chain/index.js'
 import { UsersPart } from '../../chain/pb/catalog.pb.js'
 import { access, checkAdmins } from './access.js'
 import { sorted } from './catalog-module.js'
 import type { UserPassword, UserQuota } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 
-/** maximum number of users with a password, and of users with a quota: every node keeps all of them in memory */
+/** maximum number of users with a password, and of quotas: every node keeps all of them in memory */
 export const USERS_MAX = 8192
 /**
  * the maximum size of an encrypted password, in bytes: enough for the longest salt, two keys, and what the encryption
@@ -20,7 +22,7 @@ const ENCRYPTED_BYTES_MAX = 1280
 export interface Users {
   /** by {@link passwordKey} */
   readonly passwords: Map<string, UserPassword>
-  /** the quotas by the user's peer id. The default quota for all users has the key {@link USERS} */
+  /** by {@link quotaKey} */
   readonly quotas: Map<string, UserQuota>
 }
 
@@ -103,18 +105,21 @@ export function whyNotPassword ({ user, mechanism, iterations, encrypted }: User
 }
 
 /** Returns why a change of a quota is invalid; undefined if it is valid. */
-export function whyNotQuota ({ user, producerByteRate = 0, consumerByteRate = 0 }: UserQuota): string | undefined {
+export function whyNotQuota (quota: UserQuota): string | undefined {
+  const { user, clientId, isShared, producerByteRate = 0, consumerByteRate = 0 } = quota
   if (user != null && !isUserName(user)) {
     return 'The name of a user has 1 to 1,024 bytes'
+  }
+  if (clientId != null && (!clientId.isWellFormed() || fromText(clientId).length > CLIENT_ID_BYTES_MAX)) {
+    return 'The client id of a quota has at most 1,024 bytes'
+  }
+  if (isShared === true && (user != null || clientId == null)) {
+    return 'A quota that all users share needs a client id, and no user'
   }
 
   return [producerByteRate, consumerByteRate].every(Number.isSafeInteger)
     ? undefined
     : 'A quota is a whole number of bytes per second, below 2⁵³'
-}
-
-function quotaKey ({ user }: UserQuota): string {
-  return user == null ? USERS : userId(user)
 }
 
 function hasRate ({ producerByteRate = 0, consumerByteRate = 0 }: UserQuota): boolean {

@@ -5,6 +5,7 @@ import { passwordKey } from '../../cluster/state/users.js'
 import type { Access } from '../../access/access.js'
 import type { Right } from '../../access/rights.js'
 import type { CatalogChange, StreamId } from '../../chain/index.js'
+import type { UserQuota } from '../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 
 /** the rights whose DENY stops a command about one stream */
@@ -71,7 +72,10 @@ export function takesAccessAway ({ rules, users }: Catalog, change: CatalogChang
   }
   if (usersChanged != null) {
     const { passwords, quotas } = usersChanged
-    return quotas.length === 0 && passwords.every(({ encrypted }) => encrypted.length === 0) &&
+    // Removing a user deletes its quotas together with its passwords.
+    const isOfRemovedUser = ({ user, producerByteRate, consumerByteRate }: UserQuota): boolean =>
+      producerByteRate === 0 && consumerByteRate === 0 && passwords.some(password => password.user === user)
+    return quotas.every(isOfRemovedUser) && passwords.every(({ encrypted }) => encrypted.length === 0) &&
       passwords.some(password => users.passwords.has(passwordKey(password)))
   }
   if (streamListed != null) {

@@ -34,6 +34,8 @@ export interface AppendRequest {
   readonly batchBytes?: number
   /** what counts against the peer's quota; only in this process @default the frame */
   readonly used?: { readonly bytes: number, readonly blocks: number }
+  /** the Kafka client whose own quota applies too; only in this process */
+  readonly client?: { readonly peer: string, readonly principal: string, readonly clientId: string }
   /** it is part of a request that has begun within the peer's quota; only in this process */
   readonly mayOverdraw?: boolean
   /** if the master doesn't know the producer, it may begin with any sequence; only in this process */

@@ -28,27 +28,32 @@ export interface PlainAcl {
   readonly host?: string
 }
 
+/** The clients of a quota: a name for each type of entity, or null for its default. */
+export type PlainEntity = Readonly<Record<string, string | null | undefined>>
+
 export interface ClusterWithUsers {
   readonly cluster: LocalCluster
+  /** the first node's port for Kafka clients */
   readonly port: number
+  readonly ports: readonly number[]
   readonly operator: Client
   /** a connection of `User:admin`, who is an operator, like a super user of Kafka */
   readonly admin: RawClient
 }
 
-/** Starts one node without permissions for everyone. @param folder - gets the node's secret */
-export async function startWithUsers (folder: string, options: LocalOptions = {}): Promise<ClusterWithUsers> {
+/** Starts a cluster without permissions for everyone. @param folder - gets the nodes' secret */
+export async function startWithUsers (folder: string, options: LocalOptions = {}, size = 1): Promise<ClusterWithUsers> {
   const kafkaSecret = join(folder, 'secret')
   await writeFile(kafkaSecret, 'a secret of more than 32 characters')
-  const kafkaPorts = await freePorts(1)
+  const kafkaPorts = await freePorts(size)
   const port = kafkaPorts[0]!
-  const cluster = await LocalCluster.start(1, { ...options, kafkaSecret, kafkaPorts, closed: true })
+  const cluster = await LocalCluster.start(size, { ...options, kafkaSecret, kafkaPorts, closed: true })
   const operator = await cluster.operator()
   await operator.users.set('admin', { password: PASSWORD })
   await operator.access.grant({ subject: 'User:admin', rights: ['operate'], streams: '*' })
   await operator.access.grant({ subject: '@nodes', rights: ['admin'], streams: '*' })
 
-  return { cluster, port, operator, admin: await logIn(port, 'admin') }
+  return { cluster, port, ports: kafkaPorts, operator, admin: await logIn(port, 'admin') }
 }
 
 /** Connects from an address of the loopback network, and logs in with PLAIN. */
@@ -100,6 +105,14 @@ export async function createAcls (admin: RawClient, acls: readonly PlainAcl[]): 
   throwIfFailed(await admin.ask('CreateAcls', 1, { creations: acls.map(creationOf) }))
 }
 
+/** Returns an entry of AlterClientQuotas. A rate of null removes the quota. */
+export function quotaChange (entity: PlainEntity, rates: Readonly<Record<string, number | null>>): object {
+  return {
+    entity: Object.entries(entity).map(([entityType, entityName]) => ({ entityType, entityName })),
+    ops: Object.entries(rates).map(([key, value]) => ({ key, value: value ?? 0, remove: value == null }))
+  }
+}
+
 /** Returns the error codes of a response at any depth, without zeros and repetitions. */
 export function errorsIn (response: unknown): number[] {
   if (typeof response !== 'object' || response == null || response instanceof Uint8Array) {
@@ -113,7 +126,9 @@ export function errorsIn (response: unknown): number[] {
 }
 
 export function throwIfFailed (response: object): void {
-  if (errorsIn(response).length > 0) {
-    throw new Error(`A request has failed: ${JSON.stringify(response).slice(0, 1000)}`)
+  const errors = errorsIn(response)
+  if (errors.length > 0) {
+    const [, message = 'no message'] = /"errorMessage":(".+?")[,}]/.exec(JSON.stringify(response)) ?? []
+    throw new Error(`A request has failed with error ${errors.join(', ')}: ${message}`)
   }
 }

@@ -111,6 +111,17 @@ export async function exchange<Name extends ApiName> (
   return decodeRequest(exchanged(api), version, Buffer.concat([HEADER, response])) as ResponseOf<Name>
 }
 
+/** Puts a client id into a request without its length. */
+function withClientId (request: Buffer, clientId: string | undefined): Buffer {
+  if (clientId == null) {
+    return request
+  }
+  const header = Buffer.from(request.subarray(0, HEADER.length))
+  header.writeInt16BE(Buffer.byteLength(clientId), HEADER.length - 2)
+
+  return Buffer.concat([header, Buffer.from(clientId), request.subarray(HEADER.length)])
+}
+
 export class RawClient {
   readonly #socket: Socket
   readonly #waiting: Array<PromiseWithResolvers<Buffer>> = []
@@ -119,6 +130,8 @@ export class RawClient {
   readonly closed: Promise<void>
   /** true if the connection was reset, instead of being closed in order */
   hasFailed = false
+  /** the client id in the requests of `ask` */
+  clientId: string | undefined
 
   constructor (socket: Socket) {
     this.#socket = socket
@@ -155,7 +168,10 @@ export class RawClient {
 
   /** @param request - its fields, with records as a list of batches */
   async ask<Name extends ApiName> (name: Name, version: number, request: object): Promise<ResponseOf<Name>> {
-    return await exchange(name, version, request, async bytes => (await this.send(bytes.subarray(4))).subarray(4))
+    const send = async (bytes: Buffer): Promise<Buffer> =>
+      (await this.send(withClientId(bytes.subarray(4), this.clientId))).subarray(4)
+
+    return await exchange(name, version, request, send)
   }
 
   /** Sends requests in one write. The client expects no responses, or won't wait for them. */

@@ -90,7 +90,6 @@ export class ProofConfigs {
   /** Returns the contents of a proof file for the record that a resource's name identifies. */
   async #prove (name: string, session: Session): Promise<Uint8Array> {
     const { access: { rates }, client, clock } = this.#runtime
-    const { peer } = session
     const [, topic, partition, offset] = RECORD_NAME.exec(name)!
     const place = { topic: topic!, partition: Number(partition) }
     const height = Number(offset)
@@ -115,7 +114,7 @@ export class ProofConfigs {
       { late, signal: session.signal },
       async signal =>
         await this.#queue.add(async () => {
-          const over = rates.over(peer, 'read', stream)
+          const over = rates.over(session, 'read', stream)
           if (over != null) {
             throw over
           }
@@ -128,7 +127,7 @@ export class ProofConfigs {
       throw new KafkaError(KAFKA.resourceNotFound, `${name} has no record: it was erased, or the offset isn't used`)
     }
     const file = encodeProof(proof)
-    rates.count(peer, 'read', stream, { bytes: file.length, blocks: 1 })
+    rates.count(session, 'read', stream, { bytes: file.length, blocks: 1 })
 
     return file
   }

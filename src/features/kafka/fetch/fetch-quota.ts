@@ -3,6 +3,7 @@
  * partition whose quota is used up returns no records, so reading never waits for a quota.
  */
 import type { Rates } from '../../../access/quotas.js'
+import type { RatedClient } from '../../../access/user-quotas.js'
 import type { StreamId } from '../../../chain/index.js'
 
 /** the longest pause that a response asks for, in ms, so that a consumer soon notices if its quota is raised */
@@ -17,29 +18,29 @@ type FetchRates = Pick<Rates, 'isBounded' | 'over' | 'count' | 'bytesPerSecond'>
 
 export class FetchQuota {
   readonly #rates: FetchRates
-  readonly #peer: string
+  readonly #client: RatedClient
   /** what has been charged since the last refund */
   #charged: Array<{ readonly stream: StreamId, readonly bytes: number }> = []
 
-  constructor (rates: FetchRates, peer: string) {
+  constructor (rates: FetchRates, client: RatedClient) {
     this.#rates = rates
-    this.#peer = peer
+    this.#client = client
   }
 
   /** Returns how long the client has to wait until it may read a stream, in ms. */
   waitMs (stream: StreamId): number {
-    return this.#rates.over(this.#peer, 'read', stream)?.retryAfterMs ?? 0
+    return this.#rates.over(this.#client, 'read', stream)?.retryAfterMs ?? 0
   }
 
   /** Returns the size up to which a response is filled from a stream: what the quota allows in one second. */
   responseBytesMax (stream: StreamId): number {
-    return this.#rates.isBounded ? this.#rates.bytesPerSecond(this.#peer, 'read', stream) : Infinity
+    return this.#rates.isBounded ? this.#rates.bytesPerSecond(this.#client, 'read', stream) : Infinity
   }
 
   /** Counts bytes against the quota. A negative number corrects an earlier charge. */
   charge (stream: StreamId, bytes: number): void {
     if (this.#rates.isBounded && bytes !== 0) {
-      this.#rates.count(this.#peer, 'read', stream, { bytes, blocks: 0 })
+      this.#rates.count(this.#client, 'read', stream, { bytes, blocks: 0 })
       this.#charged.push({ stream, bytes })
     }
   }
@@ -47,7 +48,7 @@ export class FetchQuota {
   /** Takes all charges back, because the batches won't be sent. */
   refund (): void {
     for (const { stream, bytes } of this.#charged.toReversed()) {
-      this.#rates.count(this.#peer, 'read', stream, { bytes: -bytes, blocks: 0 })
+      this.#rates.count(this.#client, 'read', stream, { bytes: -bytes, blocks: 0 })
     }
     this.#charged = []
   }

@@ -151,7 +151,7 @@ export class Fetch {
     )
     const isReady = refused.length === 0 || await this.#noteRefused(refused, session)
     looks = refused.length === 0 ? looks : lookAtAll()
-    const quota = new FetchQuota(access.rates, session.peer)
+    const quota = new FetchQuota(access.rates, session)
     const lost = this.#lost.get(session.signal) ?? this.#nodes.lost
     this.#lost.set(session.signal, lost)
 

@@ -148,7 +148,7 @@ export class Produce {
   }
 
   /** Returns how long a client has to wait for its quota before its next request is processed, in ms. */
-  delayMs ({ topicData }: RequestOf<'Produce'>, { peer }: Session): number {
+  delayMs ({ topicData }: RequestOf<'Produce'>, session: Session): number {
     const { catalog, access } = this.#runtime
     const streams = (): StreamId[] =>
       topicData.flatMap(({ name, topicId, partitionData }) =>
@@ -157,7 +157,7 @@ export class Produce {
         )
       )
 
-    return quotaWaitMs(access.rates, peer, 'append', streams)
+    return quotaWaitMs(access.rates, session, 'append', streams)
   }
 
   /**
@@ -280,7 +280,7 @@ export class Produce {
   #demandOf (place: Place, records: Uint8Array, { ack, timeoutMs, session }: Writing): Demand {
     const isAcknowledged = ack !== 'none'
     const holdMs = (): number =>
-      Math.max(this.#options.budget.pauseMs(session), isAcknowledged ? 0 : this.#overdrawnMs(place))
+      Math.max(this.#options.budget.pauseMs(session), isAcknowledged ? 0 : this.#overdrawnMs(place, session))
 
     return {
       bytes: records.length,
@@ -325,10 +325,10 @@ export class Produce {
    * Returns how long a batch has to wait, in ms, because earlier batches have already overdrawn the client's quota by
    * as much as is allowed.
    */
-  #overdrawnMs ({ peer, topic, partition }: Place): number {
+  #overdrawnMs ({ topic, partition }: Place, session: Session): number {
     const { catalog, access: { rates } } = this.#runtime
     const stream = rates.isBounded ? partitionOf(catalog, topic, partition)?.stream : undefined
-    const over = stream == null ? undefined : rates.over(peer, 'append', stream, { mayOverdraw: true })
+    const over = stream == null ? undefined : rates.over(session, 'append', stream, { mayOverdraw: true })
 
     return over?.retryAfterMs ?? 0
   }
@@ -480,6 +480,7 @@ export class Produce {
           batchBytes: index === 0 ? batchBytes : undefined,
           // The whole batch is counted with its last frame, so that a quota refuses either all frames or none.
           used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
+          client: request.session,
           mayOverdraw: request.mayOverdraw(),
           ack,
           follows: Math.max(0, frame.sequence - 1),

@@ -66,12 +66,12 @@ export class Staging {
     { id, producer, target, end, frames, mayOverdraw }: TransactionalBatch,
     session: Session
   ): Promise<Height> {
-    const { peer, connection, version } = session
+    const { connection, version } = session
     const { rates } = this.#runtime.access
     if (!Number.isSafeInteger(producer.id) || producer.epoch < 0 || producer.sequence < 0) {
       throw new KafkaError(KAFKA.invalidRecord, 'A transactional batch has an invalid producer, epoch or sequence')
     }
-    const over = rates.over(peer, 'append', target, { mayOverdraw })
+    const over = rates.over(session, 'append', target, { mayOverdraw })
     if (over != null) {
       throw over
     }
@@ -83,7 +83,7 @@ export class Staging {
       const batch = { target, producer: { id: producer.id, epoch: producer.epoch }, sequence, frame: bytes, codec }
       const waiting = { id, session, batch, ...Promise.withResolvers<StageResult>() }
       sequence = (sequence + count) % SEQUENCES
-      rates.count(peer, 'append', target, { bytes: bytes.length, blocks: count })
+      rates.count(session, 'append', target, { bytes: bytes.length, blocks: count })
       queue.push(waiting)
       return await waiting.promise
     })

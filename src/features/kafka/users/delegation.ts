@@ -33,7 +33,7 @@ export interface ItemResult {
   readonly errorMessage?: string
 }
 
-export type DelegatedRight = 'listAccess' | 'listQuotas' | 'changeAccess' | 'changeQuotas'
+type DelegatedRight = 'listAccess' | 'listQuotas' | 'changeAccess' | 'changeQuotas'
 
 /** How a request's items become commands. */
 interface Changing<Item, Part> {

@@ -1,47 +1,30 @@
-/** Changes and lists the passwords and quotas of users. */
+/** Changes and lists the passwords of users. */
 import { isDeepStrictEqual } from 'node:util'
 import { ALL } from '../../../access/rules.js'
 import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
-import { passwordKey, whyNotQuota } from '../../../cluster/state/users.js'
+import { passwordKey } from '../../../cluster/state/users.js'
 import { distinct, repeatedKeys } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { Delegation } from './delegation.js'
-import type { UserPassword, UserQuota } from '../../../chain/pb/catalog.pb.js'
+import type { UserPassword } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { ItemOf } from '../wire/schema.js'
-import type { Handlers, Session } from '../session.js'
-import type { DelegatedRight, DelegationRuntime } from './delegation.js'
-
-const RATES = new Map([['producer_byte_rate', 'producerByteRate'], ['consumer_byte_rate', 'consumerByteRate']] as const)
-const USER = 'user'
-const ENTITY_TYPES = [USER, 'client-id', 'ip']
-/**
- * Kafka's numbers for how a component of a quota filter selects entities: the entity with a name, the default entity,
- * or all entities of the component's type.
- */
-const MATCH = { exact: 0, default: 1, any: 2 } as const
+import type { Handlers } from '../session.js'
+import type { DelegationRuntime } from './delegation.js'
 
 type PasswordChanges = RequestOf<'AlterUserScramCredentials'>
-type QuotaChange = ItemOf<RequestOf<'AlterClientQuotas'>['entries']>
 
 export class UserAdmin {
-  readonly handlers: Handlers<
-    'DescribeUserScramCredentials' | 'AlterUserScramCredentials' | 'DescribeClientQuotas' | 'AlterClientQuotas'
-  >
-
+  readonly handlers: Handlers<'DescribeUserScramCredentials' | 'AlterUserScramCredentials'>
   readonly #runtime: DelegationRuntime
 
   constructor (runtime: DelegationRuntime) {
-    const of = async (session: Session, right: DelegatedRight): Promise<Delegation> =>
-      await Delegation.of(runtime, session, right)
     this.#runtime = runtime
     this.handlers = {
       DescribeUserScramCredentials: async (request, session) =>
-        this.#describePasswords(request, await of(session, 'listAccess')),
+        this.#describePasswords(request, await Delegation.of(runtime, session, 'listAccess')),
       AlterUserScramCredentials: async (request, session) =>
-        await this.#alterPasswords(request, await of(session, 'changeAccess')),
-      DescribeClientQuotas: async (request, session) => this.#describeQuotas(request, await of(session, 'listQuotas')),
-      AlterClientQuotas: async (request, session) => await alterQuotas(request, await of(session, 'changeQuotas'))
+        await this.#alterPasswords(request, await Delegation.of(runtime, session, 'changeAccess'))
     }
   }
 
@@ -147,89 +130,8 @@ export class UserAdmin {
     // Version 0.2.0 didn't mark pairs. But only a pair is first stored by a single command.
     return others.filter(other => other.since === old?.since || (vault.hasSecret && vault.isPaired(other)))
   }
-
-  #describeQuotas (
-    { components, strict }: RequestOf<'DescribeClientQuotas'>,
-    delegation: Delegation
-  ): ResponseOf<'DescribeClientQuotas'> {
-    const types = new Set(components.map(({ entityType }) => entityType))
-    if (!delegation.may(ALL)) {
-      return adminFailure(delegation.refusal(), KAFKA.invalidRequest)
-    }
-    if ([...types].some(type => !ENTITY_TYPES.includes(type))) {
-      return {
-        errorCode: KAFKA.unsupportedVersion,
-        errorMessage: `The types of entities are ${ENTITY_TYPES.join(', ')}`
-      }
-    }
-    if (
-      types.size < components.length || (types.has('ip') && types.size > 1) ||
-      components.some(({ matchType, match }) =>
-        matchType < MATCH.exact || matchType > MATCH.any || (matchType === MATCH.exact) === (match == null)
-      )
-    ) {
-      return { errorCode: KAFKA.invalidRequest, errorMessage: 'The parts of the filter are invalid, or conflict' }
-    }
-    const found = [...this.#runtime.catalog.users.quotas.values()].filter(({ user = null }) =>
-      (!strict || types.has(USER)) &&
-      components.every(({ entityType, matchType, match }) =>
-        entityType === USER && (matchType === MATCH.any || match === user)
-      )
-    )
-
-    return {
-      entries: found.map(quota => ({
-        entity: [{ entityType: USER, entityName: quota.user }],
-        values: [...RATES].flatMap(([key, field]) => quota[field] == null ? [] : { key, value: quota[field] })
-      }))
-    }
-  }
 }
 
 function deletionOf ({ user, mechanism }: Pick<UserPassword, 'user' | 'mechanism'>): UserPassword {
   return { user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }
-}
-
-async function alterQuotas (
-  { entries, validateOnly }: RequestOf<'AlterClientQuotas'>,
-  delegation: Delegation
-): Promise<ResponseOf<'AlterClientQuotas'>> {
-  const keyOf = ({ entity }: QuotaChange): string => JSON.stringify(entity)
-  const changes = distinct(entries, keyOf)
-  const repeated = repeatedKeys(entries, keyOf)
-  const results = await delegation.apply(changes, {
-    check: change => {
-      delegation.demand(ALL)
-      if (repeated.has(keyOf(change)) || repeatedKeys(change.ops, ({ key }) => key).size > 0) {
-        throw new KafkaError(KAFKA.invalidRequest, 'The request names this user, or one of its quotas, more than once')
-      }
-      const quota = quotaOf(change)
-      return validateOnly ? [] : [quota]
-    },
-    invalid: KAFKA.invalidRequest,
-    commandOf: (quotas, requester) => ({ usersChanged: { passwords: [], quotas, requester } })
-  })
-
-  return { entries: changes.map(({ entity }, index) => ({ entity, ...results[index] })) }
-}
-
-/** @throws {KafkaError} unless the change is valid, and the nodes would enforce it */
-function quotaOf ({ entity: [entity, ...more], ops }: QuotaChange): UserQuota {
-  if (entity?.entityType !== USER || more.length > 0) {
-    throw new KafkaError(KAFKA.invalidRequest, 'Quotas are for users only, and not for client ids or addresses')
-  }
-  const rates = ops.flatMap(({ key, value, remove }) => {
-    const field = RATES.get(key as 'producer_byte_rate')
-    if (!remove && (field == null || value <= 0)) {
-      throw new KafkaError(KAFKA.invalidRequest, `A quota is a positive ${[...RATES.keys()].join(' or ')}`)
-    }
-    return field == null ? [] : [[field, remove ? 0 : value] as const]
-  })
-  const quota = { user: entity.entityName ?? undefined, ...Object.fromEntries(rates) }
-  const reason = whyNotQuota(quota)
-  if (reason != null) {
-    throw new KafkaError(KAFKA.invalidRequest, reason)
-  }
-
-  return quota
 }

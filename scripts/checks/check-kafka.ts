@@ -6,6 +6,8 @@
  *   npm run check -- kafka logins [PATTERN]          the same for logins, users and ACLs, on one node
  *   npm run check -- kafka acls [SEED]               random ACLs against every API, compared with a running Kafka
  *   npm run check -- kafka many-acls                 the cost of Metadata with 100,000 ACLs
+ *   npm run check -- kafka terraform                 topics, users, quotas and ACLs as code; needs Terraform and Go
+ *   npm run check -- kafka quotas                    the rates that Kafka's load tools reach under quotas
  *   npm run check -- kafka users                     one user's story with Kafka's tools, a certificate and a token
  *   npm run check -- kafka java [NAME...]            Java's clients, tools and frameworks; needs a JDK and Maven
  *   npm run check -- kafka clients [NAME...]         the documented configurations, with each installed client
@@ -33,6 +35,8 @@ const PARTS: Readonly<Record<string, (args: readonly string[]) => Promise<number
     await run(process.execPath, [join(import.meta.dirname, 'kafka-logins/differential.js'), ...args]),
   acls: async args => await run(process.execPath, [join(import.meta.dirname, 'kafka-acls/differential.js'), ...args]),
   'many-acls': async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-acls/many-acls.js')]),
+  terraform: async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-acls/terraform.js')]),
+  quotas: async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-acls/quota-rates.js')]),
   users: async () => await run(process.execPath, [join(import.meta.dirname, 'kafka-logins/story.js')]),
   java: async args => await againstTestnet('kafka-java/run.sh', all => all.join(), args),
   clients: async args => await run(process.execPath, [join(import.meta.dirname, 'kafka-clients/check.js'), ...args])

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { createInterface } from 'node:readline'
 
 export const SCRIPTS = join(import.meta.dirname, '../../../../scripts/checks')
@@ -76,6 +76,20 @@ export function npmPackage (name: string, version: string): string {
     execFileSync('npm', ['install', '--prefix', prefix, '--ignore-scripts', '--no-audit', `${name}@${version}`], {
       stdio: 'pipe'
     })
+  }
+
+  return folder
+}
+
+/** Builds the program of a Go module into the cache unless it is there, and returns the program's folder. */
+export function goProgram (module: string, version: string): string {
+  const folder = join(CACHE, `${basename(module)}-${version}`)
+  const program = join(folder, basename(module))
+  if (!existsSync(program)) {
+    // `go install` would refuse a module that replaces one of its dependencies.
+    const download = execFileSync('go', ['mod', 'download', '-json', `${module}@${version}`], { encoding: 'utf8' })
+    const { Dir: source } = JSON.parse(download) as { Dir: string }
+    execFileSync('go', ['-C', source, 'build', '-buildvcs=false', '-o', program, '.'], { stdio: 'pipe' })
   }
 
   return folder

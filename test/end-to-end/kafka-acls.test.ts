@@ -167,6 +167,16 @@ describe('ACLs on a running node', () => {
     expect(await catalogEnd()).to.equal(end + 1)
   })
 
+  it("name the user when a grant's quota refuses a request", async () => {
+    await createUsers(node.admin, ['limited'])
+    const quota = { streams: 0 }
+    await node.operator.access.grant({ subject: 'User:limited', rights: ['create'], streams: 'limited*', quota })
+    const topics = [{ name: 'limited', numPartitions: 1, replicationFactor: 1 }]
+    const response = await (await logIn(node.port, 'limited')).ask('CreateTopics', 4, { topics })
+
+    expect(response.topics![0]!.errorMessage).to.contain('Quota of User:limited on limited* exceeded')
+  })
+
   it('are taken away by a client that has used up its quota', async () => {
     await node.operator.access.grant({ subject: 'User:team', rights: ['admin'], streams: 'team*' })
     const team = await logIn(node.port, 'team')

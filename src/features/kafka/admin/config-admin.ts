@@ -246,7 +246,7 @@ export class ConfigAdmin {
           )
           return resource
         } catch (err) {
-          return { ...resource, ...adminFailure(err, KAFKA.invalidConfig) }
+          return { ...resource, ...adminFailure(err, KAFKA.invalidConfig, session) }
         }
       }
     )

@@ -76,7 +76,7 @@ export class ProofConfigs {
         }))
         return { resourceType, resourceName, configs }
       } catch (err) {
-        const { errorCode, errorMessage } = adminFailure(err, KAFKA.invalidRequest)
+        const { errorCode, errorMessage } = adminFailure(err, KAFKA.invalidRequest, session)
         const missing = codeOf(err, [
           [BlockNotFoundError, KAFKA.offsetOutOfRange],
           [TrimmedError, KAFKA.offsetOutOfRange],

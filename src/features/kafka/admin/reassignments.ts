@@ -100,7 +100,7 @@ export class Reassignments {
           moved.push(await this.#assign({ topic, partitionIndex, replicas }, request, session))
           return { partitionIndex }
         } catch (err) {
-          return { partitionIndex, ...adminFailure(err, KAFKA.invalidReplicaAssignment) }
+          return { partitionIndex, ...adminFailure(err, KAFKA.invalidReplicaAssignment, session) }
         }
       })
       responses.push({ name: topic, partitions: results })

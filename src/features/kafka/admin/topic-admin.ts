@@ -90,7 +90,7 @@ export class TopicAdmin {
               ...await this.#within(timeoutMs, async () => await this.#createTopic(topic, validateOnly, session))
             }
           } catch (err) {
-            return { name, ...adminFailure(err, KAFKA.invalidConfig) }
+            return { name, ...adminFailure(err, KAFKA.invalidConfig, session) }
           }
         })
       )
@@ -249,7 +249,7 @@ export class TopicAdmin {
             await this.#within(timeoutMs, async () => await this.#addPartitions(topic, validateOnly, session))
             return { name }
           } catch (err) {
-            return { name, ...adminFailure(err, KAFKA.invalidPartitions) }
+            return { name, ...adminFailure(err, KAFKA.invalidPartitions, session) }
           }
         })
       )
@@ -318,7 +318,7 @@ export class TopicAdmin {
                 topicId: await this.#within(timeoutMs, async () => await this.#delete(topic, topicId, session))
               }
             } catch (err) {
-              return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest) }
+              return { name: topic, topicId, ...adminFailure(err, KAFKA.invalidRequest, session) }
             }
           }
         )

@@ -12,7 +12,7 @@ import { stagedFrameBytesMax } from '../../transactions/rules/limits.js'
 import { isLargeRecord, parseBatch, producerOf, toFrames } from '../wire/batch.js'
 import { UNPACKED_BYTES_MAX, windowWork } from '../wire/compression.js'
 import { distinctPartitions } from '../wire/distinct.js'
-import { KAFKA, KafkaError, produceCode } from '../wire/errors.js'
+import { KAFKA, KafkaError, messageOf, produceCode } from '../wire/errors.js'
 import { Producers } from './producers.js'
 import { quotaWaitMs } from '../server/quota-wait.js'
 import { RequestDeadline } from './request-deadline.js'
@@ -253,7 +253,7 @@ export class Produce {
           if (session.signal.aborted && err === session.signal.reason) {
             return { index, errorCode: KAFKA.requestTimedOut, baseOffset: -1 }
           }
-          return { index, ...this.#failure(err as Error, name), baseOffset: -1 }
+          return { index, ...this.#failure(err as Error, name, session), baseOffset: -1 }
         }
       })
     }))
@@ -333,7 +333,7 @@ export class Produce {
     return over?.retryAfterMs ?? 0
   }
 
-  #failure (err: Error, topic: string): PartitionResponse {
+  #failure (err: Error, topic: string, session: Session): PartitionResponse {
     const error = produceCode(err)
     if (error == null) {
       this.#options.onError(err, topic)
@@ -343,7 +343,7 @@ export class Produce {
       ? [{ batchIndex: err.index, batchIndexErrorMessage: err.message }]
       : []
 
-    return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: err.message, recordErrors }
+    return { errorCode: error ?? KAFKA.unknownServerError, errorMessage: messageOf(err, session), recordErrors }
   }
 
   /**

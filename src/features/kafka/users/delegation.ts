@@ -130,7 +130,7 @@ export class Delegation {
       this.#count(others.map(commandFor))
       await submit(others)
     } catch (err) {
-      result = failureOf(err)
+      result = failureOf(err, this.#session)
     }
 
     return checked.map(({ parts, failure }) => failure ?? (parts.some(part => pending.has(part)) ? result : {}))
@@ -182,8 +182,8 @@ export class Delegation {
  * Returns the result for a command that has failed. The catalog checks the permissions again, and refuses the command
  * if a permission was revoked meanwhile.
  */
-function failureOf (err: unknown): ItemResult {
-  const failure = adminFailure(err, KAFKA.invalidRequest)
+function failureOf (err: unknown, session: Session): ItemResult {
+  const failure = adminFailure(err, KAFKA.invalidRequest, session)
 
   return err instanceof NotAllowedError ? { ...failure, errorCode: KAFKA.clusterAuthorizationFailed } : failure
 }

@@ -157,6 +157,11 @@ const READ: typeof BOTH = [
   [NotKnownYetError, KAFKA.offsetNotAvailable]
 ]
 
+interface NamedClient {
+  readonly peer: string
+  readonly principal: string
+}
+
 /** Returns the code for a failed write; `undefined` for an error that clients can't do anything about. */
 export function produceCode (err: unknown): number | undefined {
   return codeOf(err, PRODUCE) ??
@@ -168,8 +173,17 @@ export function readCode (err: unknown): number {
   return codeOf(err, READ) ?? KAFKA.kafkaStorageError
 }
 
-/** Returns the code and the message for a failed change of a topic. @param invalid - the code for invalid input */
-export function adminFailure (err: unknown, invalid: number): { errorCode: number, errorMessage: string } {
+/**
+ * Returns the code and the message for a failed change of a topic.
+ *
+ * @param invalid - the code for invalid input
+ * @param client - as for {@link messageOf}
+ */
+export function adminFailure (
+  err: unknown,
+  invalid: number,
+  client?: NamedClient
+): { errorCode: number, errorMessage: string } {
   const errorCode = codeOf(err, [
     ...BOTH,
     [StreamExistsError, KAFKA.topicAlreadyExists],
@@ -181,12 +195,19 @@ export function adminFailure (err: unknown, invalid: number): { errorCode: numbe
     [InvalidDescriptorError, invalid]
   ]) ?? KAFKA.requestTimedOut
 
-  return { errorCode, errorMessage: messageOf(err) }
+  return { errorCode, errorMessage: messageOf(err, client) }
 }
 
-/** Returns an error's message, truncated so that it fits into a response. */
-export function messageOf (err: unknown): string {
-  return (err as Error).message.slice(0, MESSAGE_LENGTH_MAX)
+/**
+ * Returns an error's message, truncated so that it fits into a response.
+ *
+ * @param client - its name replaces its peer id, which is all that the node's services know of a user
+ */
+export function messageOf (err: unknown, client?: NamedClient): string {
+  const { message } = err as Error
+  const named = client == null ? message : message.replaceAll(client.peer, () => client.principal)
+
+  return named.slice(0, MESSAGE_LENGTH_MAX)
 }
 
 /**

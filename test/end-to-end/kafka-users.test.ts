@@ -240,34 +240,32 @@ describe('the users of Kafka clients', () => {
     expect((await runCommand(cluster!, ['user', 'remove', 'gone'])).stderr).to.contain('has no password')
   })
 
-  describe("whose password for SCRAM-SHA-512 is changed with Kafka's tools", () => {
-    const mechanismsOf = async (user: string): Promise<unknown> =>
-      (await operator.users.list()).find(({ name }) => name === user)?.mechanisms
+  const mechanismsOf = async (user: string): Promise<unknown> =>
+    (await operator.users.list()).find(({ name }) => name === user)?.mechanisms
 
-    it("lose the old password that Catenary's own client has set, but keep their connections", async () => {
-      await operator.users.set('changed', { password: 'secret' })
-      const client = await logIn('changed')
-      await alter({ upsertions: [salted('changed', 'new', 2)] })
+  it("lose a password of Catenary's own client if Kafka's tools change it, but keep their connections", async () => {
+    await operator.users.set('changed', { password: 'secret' })
+    const client = await logIn('changed')
+    await alter({ upsertions: [salted('changed', 'new', 2)] })
 
-      expect((await send(await begin('PLAIN'), '\0changed\0secret')).code).to.equal(58)
-      expect([await mechanismsOf('changed'), await find(client)]).to.deep.equal([['SCRAM-SHA-512'], 29])
-    })
+    expect((await send(await begin('PLAIN'), '\0changed\0secret')).code).to.equal(58)
+    expect([await mechanismsOf('changed'), await find(client)]).to.deep.equal([['SCRAM-SHA-512'], 29])
+  })
 
-    it('lose it too if they had another password before, or if the password is deleted', async () => {
-      await alter({ upsertions: [salted('mixed', 'first', 2)] })
-      await operator.users.set('mixed', { password: 'secret' })
-      await alter({ deletions: [{ name: 'mixed', mechanism: 2 }] })
+  it("lose such a password if Kafka's tools delete it, even if they had another before", async () => {
+    await alter({ upsertions: [salted('mixed', 'first', 2)] })
+    await operator.users.set('mixed', { password: 'secret' })
+    await alter({ deletions: [{ name: 'mixed', mechanism: 2 }] })
 
-      expect(await mechanismsOf('mixed')).to.equal(undefined)
-    })
+    expect(await mechanismsOf('mixed')).to.equal(undefined)
+  })
 
-    it("keep a password that Kafka's tools have set for SCRAM-SHA-256", async () => {
-      for (const mechanism of [1, 2, 2]) {
-        await alter({ upsertions: [salted('both', 'secret', mechanism)] })
-      }
+  it("keep a password that Kafka's tools have set for the other mechanism", async () => {
+    for (const mechanism of [1, 2, 2]) {
+      await alter({ upsertions: [salted('both', 'secret', mechanism)] })
+    }
 
-      expect(await mechanismsOf('both')).to.deep.equal(['SCRAM-SHA-256', 'SCRAM-SHA-512'])
-    })
+    expect(await mechanismsOf('both')).to.deep.equal(['SCRAM-SHA-256', 'SCRAM-SHA-512'])
   })
 
   it('log in with a token until it expires', async () => {

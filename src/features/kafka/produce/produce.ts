@@ -107,11 +107,10 @@ interface Writing {
   /** waits for recent grants and topics, once for all batches */
   readonly awaitCatalog: () => Promise<boolean>
   /**
-   * Returns true if the client was within its quotas when the request's first batch was written. All batches of the
-   * request may then exceed the quotas. A request waits for its quotas as a whole, so its later batches must not be
-   * refused because its first batch has used the quotas up.
+   * Returns how long the request still has to wait for its client's quotas, in ms. Once that was 0, it stays 0, and all
+   * batches of the request may exceed the quotas. So no batch is refused because an earlier one has used them up.
    */
-  readonly mayOverdraw: () => boolean
+  readonly quotaWaitMs: () => number
 }
 
 /** A batch that is ready to be appended. */
@@ -277,10 +276,13 @@ export class Produce {
    * Describes a batch to the node's `Admission`. The connection has waited for the client's quota and budget before it
    * began the request, but the request's earlier batches may have used them up since.
    */
-  #demandOf (place: Place, records: Uint8Array, { ack, timeoutMs, session }: Writing): Demand {
+  #demandOf (place: Place, records: Uint8Array, writing: Writing): Demand {
+    const { ack, timeoutMs, session } = writing
     const isAcknowledged = ack !== 'none'
-    const holdMs = (): number =>
-      Math.max(this.#options.budget.pauseMs(session), isAcknowledged ? 0 : this.#overdrawnMs(place, session))
+    const holdMs = (): number => {
+      const quotaMs = isAcknowledged ? writing.quotaWaitMs() : this.#overdrawnMs(place, session)
+      return Math.max(this.#options.budget.pauseMs(session), quotaMs)
+    }
 
     return {
       bytes: records.length,
@@ -309,16 +311,16 @@ export class Produce {
       )
       return await granted
     }
-    let isWithinQuota: boolean | undefined
-    const mayOverdraw = (): boolean => {
-      // The connection has waited for the quota before it began this request, so the client is usually within its quota
-      // here. A batch with `acks=0` may always exceed the quota, because its client would not repeat it after a
-      // refusal.
-      isWithinQuota ??= ack === 'none' || this.delayMs(request, session) === 0
-      return isWithinQuota
+    // The connection has already waited for the quotas, but other requests may have been counted since. A refusal would
+    // make the client pause for much longer than its quotas require.
+    let isWithinQuota = ack === 'none'
+    const waitMs = (): number => {
+      const ms = isWithinQuota ? 0 : this.delayMs(request, session)
+      isWithinQuota = ms === 0
+      return ms
     }
 
-    return { transactionalId, ack, timeoutMs, session, deadline, awaitCatalog, mayOverdraw }
+    return { transactionalId, ack, timeoutMs, session, deadline, awaitCatalog, quotaWaitMs: waitMs }
   }
 
   /**
@@ -481,7 +483,7 @@ export class Produce {
           // The whole batch is counted with its last frame, so that a quota refuses either all frames or none.
           used: index === frames.length - 1 ? { bytes: batchBytes, blocks: batch.count } : { bytes: 0, blocks: 0 },
           client: request.session,
-          mayOverdraw: request.mayOverdraw(),
+          mayOverdraw: request.quotaWaitMs() === 0,
           ack,
           follows: Math.max(0, frame.sequence - 1),
           mayBeFrom: owner.end,
@@ -513,7 +515,7 @@ export class Produce {
         target: owner.stream,
         end: owner.commitEnd,
         frames,
-        mayOverdraw: request.mayOverdraw()
+        mayOverdraw: request.quotaWaitMs() === 0
       }, session)
       this.#options.written.add(count)
       return offset

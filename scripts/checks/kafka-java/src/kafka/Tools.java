@@ -254,7 +254,8 @@ public class Tools {
     static void streamsReset(Server server) throws Exception {
         TopicPartition input = new TopicPartition(server.topic("in", 1), 0);
         server.write(input.topic(), List.of("a b a"));
-        try (var app = new Streams.App(server, Streams.wordCount(server))) {
+        // The tool fails if the member's session ends between two of its requests.
+        try (var app = new Streams.App(server, Streams.wordCount(server), "consumer.session.timeout.ms=120000")) {
             app.expectTable(server.name("out"), Map.of("a", "2", "b", "1"));
         }
         run(server, "StreamsResetter",

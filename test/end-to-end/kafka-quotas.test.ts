@@ -75,6 +75,18 @@ describe('a quota for a client id', () => {
     expect([await write('a'), await write('a')]).to.deep.equal([0, 0])
   })
 
+  it('refuses none of the requests that wait for their turn while earlier requests use it up', async () => {
+    await start()
+    await alter(quotaChange({ 'client-id': 'slow' }, { producer_byte_rate: 50 * RATE }))
+    const client = await connectAs('slow')
+    const topicData = [{ name: 'orders', partitionData: [{ index: 0, records: [batchOf([VALUE.repeat(4)])] }] }]
+    const responses = await Promise.all(
+      Array.from({ length: 12 }, async () => await client.ask('Produce', 7, { acks: -1, timeoutMs: 30_000, topicData }))
+    )
+
+    expect(responses.flatMap(errorsIn)).to.deep.equal([])
+  })
+
   it('counts the records of a transaction', async () => {
     await start()
     await alter(limit({ 'client-id': null }))

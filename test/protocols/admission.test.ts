@@ -57,8 +57,8 @@ describe('a node under pressure', () => {
   async function fill (): Promise<void> {
     clock.lateMs = 80
     await clock.advance(2_000)
-    ask(new Lane('first'), 'first', 8)
-    expect(begun.splice(0)).to.have.length(8)
+    ask(new Lane('first'), 'first', 16)
+    expect(begun.splice(0)).to.have.length(16)
     await clock.advance(0)
   }
 
@@ -73,7 +73,7 @@ describe('a node under pressure', () => {
 
   it('begins no request while connections arrive, up to a limit', async () => {
     await fill()
-    await finish(8)
+    await finish(16)
     const turns: Array<() => void> = []
     clock.defer = call => {
       turns.push(call)
@@ -103,19 +103,19 @@ describe('a node under pressure', () => {
   it('doubles the requests in progress with each round that finishes quickly', async () => {
     ask(new Lane('a'), 'a', 1_000)
     const rounds = []
-    for (let round = 0; round < 5; round++) {
+    for (let round = 0; round < 4; round++) {
       await turns(10)
       rounds.push(ends.length)
       await finish(ends.length)
     }
 
-    expect(rounds).to.deep.equal([8, 13, 26, 52, 104])
+    expect(rounds).to.deep.equal([16, 25, 50, 100])
   })
 
   it('begins ever more requests that are slow although it is calm', async () => {
     ask(new Lane('a'), 'a', 1_000)
     await clock.advance(0)
-    expect(begun).to.have.length(8)
+    expect(begun).to.have.length(16)
     await clock.advance(1_200)
 
     expect(begun).to.have.length(1_000)
@@ -321,7 +321,7 @@ describe('a node under pressure', () => {
 
     it('lets a large block that never ends hold back other large blocks for two seconds, and no reader', async () => {
       await fill()
-      await finish(8)
+      await finish(16)
       ask(new Lane('a'), 'a', 1, LONG)
       ask(new Lane('b'), 'b', 1, LONG)
       work(new Lane('c'), 'slice', 1, 0, LONG)

@@ -13,7 +13,7 @@ import type { Pressure } from '../../base/pressure.js'
 /** A late node keeps only as many requests in progress as it can finish in this time, in ms. */
 export const TARGET_MS = 100
 /** The limit never falls below this value. Too few requests would otherwise share each disk sync and each message. */
-const LIMIT_MIN = 8
+const LIMIT_MIN = 16
 /** A request that finishes within this time shows that the node can take more requests. It is in ms. */
 const QUICK_MS = TARGET_MS / 2
 /** the factor by which `grow` raises the limit */

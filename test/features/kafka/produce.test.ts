@@ -120,12 +120,12 @@ describe('Produce requests with compressed or large batches', () => {
 
   it('are written completely and in their order, with turns for other work in between', async () => {
     const packed = batchOf(1_000_000, gzipSync)
-    // Each batch seems to take 3 ms.
-    clock.nowMs = () => 3 * events.filter(event => event !== 'turn').length
+    // Each batch seems to take 10 ms.
+    clock.nowMs = () => 10 * events.filter(event => event !== 'turn').length
     const codes = await Promise.all([produce(Array<Buffer>(7).fill(packed)), produce([batchOf(2_000)])])
 
     expect(codes.flat()).to.deep.equal(Array(8).fill(0))
-    expect(events).to.deep.equal([1000, 1000, 1000, 'turn', 1000, 1000, 1000, 'turn', 1000, 2])
+    expect(events).to.deep.equal([1000, 'turn', 1000, 1000, 1000, 1000, 'turn', 1000, 1000, 2])
     expect(charged).to.equal(0)
   })
 

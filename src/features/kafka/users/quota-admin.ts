@@ -128,14 +128,17 @@ function entityOf ({ user, clientId, isShared }: UserQuota): Entity {
 
 /** @throws {KafkaError} unless the change is valid, and the nodes would enforce it */
 function quotaOf ({ entity, ops }: QuotaChange, level: number): UserQuota {
-  const rates = ops.flatMap(({ key, value, remove }) => {
+  const rates: Partial<Record<RateName, number>> = {}
+  for (const { key, value, remove } of ops) {
     const rate = RATES.get(key)
     if (!remove && (rate == null || value <= 0)) {
       throw invalid(`A quota is a positive ${[...RATES.keys()].join(' or ')}`)
     }
-    return rate == null ? [] : [[rate, remove ? 0 : value] as const]
-  })
-  const quota = { ...clientsOf(entity), ...Object.fromEntries(rates) }
+    if (rate != null) {
+      rates[rate] = remove ? 0 : value
+    }
+  }
+  const quota = { ...clientsOf(entity), ...rates }
   const reason = whyNotQuota(quota)
   if (reason != null) {
     throw invalid(reason)

@@ -43,6 +43,7 @@ const LIBRARY = {
 const LEFT_OUT_OF_CONSOLE = [
   'dist/src/client/admin/key-erasure.js',
   'dist/src/client/admin/recover.js',
+  'dist/src/protocols/recover/recover.pb.js',
   'dist/src/protocols/append/dialer.js',
   'dist/src/client/write/append-queue.js',
   'dist/src/features/groups/client/dead-letters.js',

@@ -30,6 +30,8 @@ export {
   leftOut as Pipeline,
   leftOut as readByKey,
   leftOut as Table,
+  leftOut as RecoverCall,
+  leftOut as RecoverResult,
   leftOut as Recoverer,
   leftOut as Transactions
 }

@@ -1,8 +1,8 @@
 /** Parses IP addresses and their ranges in CIDR notation, such as `10.0.0.0/8`. */
+import { parseIPv4, parseIPv6 } from '@chainsafe/is-ip/parse'
 
 const IPV4_BITS = 32
 const IPV6_BITS = 128
-const IPV6_GROUPS = 8
 /** what remains of an IPv6 address such as `::ffff:10.0.0.1` without its last 32 bits, which are an IPv4 address */
 const MAPPED_IPV4 = 0xffffn
 
@@ -16,13 +16,17 @@ export interface AddressRange {
 
 /** Parses an address or a range. Returns undefined if the text is neither. */
 export function parseAddressRange (text: string): AddressRange | undefined {
-  const [, host = '', prefix] = /^([^/]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
-  const bits = host.includes(':') ? IPV6_BITS : IPV4_BITS
-  const value = bits === IPV6_BITS ? parseIpv6(host) : parseIpv4(host)
-  const prefixBits = Number(prefix ?? bits)
-  if (value == null || prefixBits > bits) {
+  const [, host = '', prefix] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? []
+  const bytes = host.includes(':') ? parseIPv6(host) : parseIPv4(host)
+  if (bytes == null) {
     return undefined
   }
+  const bits = 8 * bytes.length
+  const prefixBits = Number(prefix ?? bits)
+  if (prefixBits > bits) {
+    return undefined
+  }
+  const value = bytes.reduce((high, byte) => high << 8n | BigInt(byte), 0n)
   const mappedBits = IPV6_BITS - IPV4_BITS
   if (value >> BigInt(IPV4_BITS) === MAPPED_IPV4 && prefixBits >= mappedBits) {
     return { bits: IPV4_BITS, value: BigInt.asUintN(IPV4_BITS, value), prefixBits: prefixBits - mappedBits }
@@ -37,25 +41,4 @@ export function isInRange ({ bits, value, prefixBits }: AddressRange, host: stri
   const restBits = BigInt(bits - prefixBits)
 
   return address?.bits === bits && address.value >> restBits === value >> restBits
-}
-
-function parseIpv4 (text: string): bigint | undefined {
-  const parts = text.split('.')
-  const isValid = parts.length === 4 && parts.every(part => /^(0|[1-9]\d{0,2})$/.test(part) && Number(part) < 256)
-
-  return isValid ? parts.reduce((value, part) => value << 8n | BigInt(part), 0n) : undefined
-}
-
-function parseIpv6 (text: string): bigint | undefined {
-  const lastAt = text.lastIndexOf(':') + 1
-  const ipv4 = parseIpv4(text.slice(lastAt))
-  const withoutIpv4 = ipv4 == null ? text : `${text.slice(0, lastAt)}0:0`
-  const [before = [], after, ...more] = withoutIpv4.split('::').map(half => half === '' ? [] : half.split(':'))
-  const omitted = after == null ? 0 : Math.max(1, IPV6_GROUPS - before.length - after.length)
-  const groups = [...before, ...Array<string>(omitted).fill('0'), ...after ?? []]
-  if (more.length > 0 || groups.length !== IPV6_GROUPS || !groups.every(group => /^[\da-f]{1,4}$/i.test(group))) {
-    return undefined
-  }
-
-  return groups.reduce((value, group) => value << 16n | BigInt(`0x${group}`), 0n) | (ipv4 ?? 0n)
 }

@@ -33,7 +33,7 @@ describe('a range of addresses', () => {
       '::/129',
       '1::2::3'
     ]
-    const invalidIpv6 = ['1:2:3:4:5:6:7', '1:2:3:4:5:6:7::8', ':::', '12345::', '::g']
+    const invalidIpv6 = ['1:2:3:4:5:6:7', '1:2:3:4:5:6:7::8', ':::', '12345::', '::g', 'fe80::1%eth0']
 
     expect([...invalid, ...invalidIpv6].filter(text => parseAddressRange(text) != null)).to.deep.equal([])
   })

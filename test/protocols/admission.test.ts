@@ -293,11 +293,11 @@ describe('a node under pressure', () => {
       expect([countOf('large'), countOf('slice')]).to.deep.equal([2, 3])
     })
 
-    it('rests after a slice for twice as long as the slice has taken, while it has writers', async () => {
+    it('rests after a slice for three times as long as the slice has taken, while it has writers', async () => {
       write()
       work(new Lane('a'), 'a', 1, 6, LONG)
       work(new Lane('b'), 'b', 2, 6, LONG)
-      await clock.advance(11)
+      await clock.advance(17)
       write()
       expect(begun.splice(0)).to.deep.equal(['append', 'a', 'append'])
 

@@ -3,6 +3,7 @@
  * to it as to any peer, and only a node's gateway can act for it.
  */
 import { concat, fromHex, fromText, peerIdOfKey, sha256 } from '../chain/index.js'
+import type { UserPassword } from '../chain/pb/catalog.pb.js'
 
 /** the built-in key group of all users, however they have logged in */
 export const USERS = '@users'
@@ -85,6 +86,11 @@ export function resolveSubject (subject: string): { readonly subject: string, re
  */
 export function saltOf (hex: string): Uint8Array {
   return fromText(BigInt.asUintN(130, BigInt(`0x${hex}`)).toString(36))
+}
+
+/** Returns the entry with which a command deletes a user's password. */
+export function deletionOf ({ user, mechanism }: Pick<UserPassword, 'user' | 'mechanism'>): UserPassword {
+  return { user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }
 }
 
 function idOf (hashPart: Uint8Array): string {

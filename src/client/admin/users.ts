@@ -1,5 +1,5 @@
 /** The named users of Kafka clients. Changes are commands that the client signs. */
-import { isUserName, ITERATIONS_MAX, ITERATIONS_MIN, saltOf, SCRAM, SCRAM_NUMBERS } from '../../access/users.js'
+import { deletionOf, isUserName, ITERATIONS_MAX, ITERATIONS_MIN, saltOf, SCRAM, SCRAM_NUMBERS } from '../../access/users.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, custom, Options, text, whole } from '../../base/options.js'
 import { fromText } from '../../chain/index.js'
@@ -93,7 +93,7 @@ export class ClusterUsers {
         `User ${user} has no password and no quota. catenary user list shows those who have`
       )
     }
-    const passwords = SCRAM_NUMBERS.map(mechanism => ({ user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }))
+    const passwords = SCRAM_NUMBERS.map(mechanism => deletionOf({ user, mechanism }))
     const quotas = entries.map(({ clientId }) => ({ user, clientId, producerByteRate: 0, consumerByteRate: 0 }))
     await this.#catalog.command({ usersChanged: { passwords, quotas } }, signal)
   }

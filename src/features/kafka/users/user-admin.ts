@@ -1,7 +1,7 @@
 /** Changes and lists the passwords of users. */
 import { isDeepStrictEqual } from 'node:util'
 import { ALL } from '../../../access/rules.js'
-import { isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
+import { deletionOf, isUserName, SCRAM, SCRAM_NUMBERS } from '../../../access/users.js'
 import { passwordKey } from '../../../cluster/state/users.js'
 import { distinct, repeatedKeys } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
@@ -130,8 +130,4 @@ export class UserAdmin {
     // Version 0.2.0 didn't mark pairs. But only a pair is first stored by a single command.
     return others.filter(other => other.since === old?.since || (vault.hasSecret && vault.isPaired(other)))
   }
-}
-
-function deletionOf ({ user, mechanism }: Pick<UserPassword, 'user' | 'mechanism'>): UserPassword {
-  return { user, mechanism, iterations: 0, encrypted: new Uint8Array(0) }
 }

@@ -12,7 +12,7 @@ import {
 } from '../../src/cluster/state/catalog-state.js'
 import { members } from '../../src/cluster/state/members.js'
 import { aclOf } from '../access/open-access.js'
-import { apply, catalogGenesis, grant, OPERATOR, revoke, signed, START } from './commands.js'
+import { ALICE, apply, BOB, catalogGenesis, grant, OPERATOR, revoke, signed, START } from './commands.js'
 import type { CatalogCommand } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 import type { PlainAcl } from '../features/kafka/acl-client.js'
@@ -67,6 +67,32 @@ describe('the ACLs in the catalog', () => {
     apply(state, add(READ, DENY), revoke(OPERATOR, 'User:billing', '*'))
 
     expect(listed(state)).to.deep.equal(['deny READ on a topic from 10.0.0.0/8'])
+  })
+
+  it('can be taken away by an admin who has used up its share of commands, but only once by each command', () => {
+    const outcomesAt = (level: number): Array<string | undefined> => {
+      const state = catalogAt(level)
+      const revokeAt = (pattern: string, micros: number): CatalogCommand =>
+        signed(ALICE, { revoked: { subject: BOB, rights: [], pattern } }, START + micros)
+      apply(state, grant(OPERATOR, ALICE, 'admin', '*'), ...['a', 'b'].map(name => grant(OPERATOR, BOB, 'read', name)))
+      for (let index = 0; index < AUTHORS_JUDGED_MAX; index++) {
+        state.judged.set(`${ALICE} ${index}`, START)
+      }
+      const first = revokeAt('a', 2)
+
+      return apply(
+        state,
+        grant(ALICE, BOB, 'read', 'c'),
+        first,
+        grant(OPERATOR, BOB, 'read', 'a'),
+        first,
+        revokeAt('b', 1),
+        revokeAt('b', 3)
+      ).map(err => err?.name)
+    }
+
+    expect(outcomesAt(2)).to.deep.equal(['BusyError', undefined, undefined, 'BusyError', 'BusyError', undefined])
+    expect(outcomesAt(1)).to.deep.equal(['BusyError', 'BusyError', undefined, 'BusyError', 'BusyError', 'BusyError'])
   })
 
   it('can be changed by a node any number of times, but never by a repeated or an earlier command', () => {

@@ -7,7 +7,7 @@ import { UsersChanged } from '../../src/chain/pb/catalog.pb.js'
 import { access } from '../../src/cluster/state/access.js'
 import { decodeState, encodeState, partOf } from '../../src/cluster/state/catalog-state.js'
 import { users, USERS_MAX } from '../../src/cluster/state/users.js'
-import { takesAccessAway } from '../../src/node/services/command-access.js'
+import { takesAccessAway } from '../../src/cluster/state/revocations.js'
 import { accessTo } from '../access/open-access.js'
 import { ManualClock } from '../manual-clock.js'
 import {

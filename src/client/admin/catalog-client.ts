@@ -1,5 +1,6 @@
-import { firstSegment, signCommand } from '../../chain/index.js'
+import { firstSegment, mayTakeAccessAway, signCommand } from '../../chain/index.js'
 import {
+  BusyError,
   HistoryMismatchError,
   InvalidArgumentError,
   InvalidDescriptorError,
@@ -79,6 +80,11 @@ export class CatalogClient {
             metadata.cluster ??= (await connector.status(peer, signal)).cluster
             return await give(metadata.cluster)
           } catch (err) {
+            if (err instanceof BusyError && mayTakeAccessAway(change)) {
+              // A busy catalog only accepts revocations in the order of their times, so the next attempt needs a newer
+              // time. If a revocation were applied twice, it would give no access.
+              issuedAt = undefined
+            }
             // The command may have been refused because this machine's clock is wrong. Ask the node for its time, so
             // that the command can be signed with that time instead.
             const { cluster, nowMicros } = err instanceof InvalidArgumentError || err instanceof InvalidDescriptorError

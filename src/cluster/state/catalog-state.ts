@@ -11,7 +11,7 @@ import {
   UpgradeNeededError
 } from '../../base/errors.js'
 import { CATALOG_AHEAD_MAX_MS } from '../../base/peer-claims.js'
-import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/index.js'
+import { BlockKind, decodeGenesis, decodeSeal, mayTakeAccessAway, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
 import { ACLS_LEVEL } from '../../access/acls.js'
 import { isOperator } from '../../access/rules.js'
@@ -24,6 +24,7 @@ import { sorted } from './catalog-module.js'
 import { hasTicket, members, replaceMembers } from './members.js'
 import { recoveries } from './recoveries.js'
 import { recoveryKeys, setRecoveryKeys } from './recovery-keys.js'
+import { takesAccessAway } from './revocations.js'
 import { nameCatalog, streams } from './streams.js'
 import { users } from './users.js'
 import { whyAbove, withNeed } from '../../base/level.js'
@@ -165,7 +166,7 @@ export function applyBlock (
   }
   const judgement = judge(state, command)
   if (command.signed != null) {
-    remember(state, command.signed, command.change)
+    remember(state, command.signed, command.change, !(judgement instanceof CatenaryError))
   }
   if (judgement instanceof CatenaryError) {
     return judgement
@@ -271,6 +272,19 @@ function orderKey (author: string): string {
   return `${author} ordered`
 }
 
+/**
+ * Returns true for a command that is accepted even if there is no room for its nonce. The catalog then only keeps the
+ * time of the author's latest such command, and refuses all earlier commands of the kinds that can take access away.
+ */
+function isRevocation (state: CatalogState, change: CatalogChange): boolean {
+  return levelOf(state) >= ACLS_LEVEL &&
+    takesAccessAway({ rules: partOf(state, access), users: partOf(state, users) }, change)
+}
+
+function revocationKey (author: string): string {
+  return `${author} revoked`
+}
+
 /** Rejects a command that was submitted before, or long after it was signed. */
 function checkOnce (state: CatalogState, signed: Signed, change: CatalogChange): CatenaryError | undefined {
   const { judged, judgedAfter, timestamp } = state
@@ -287,8 +301,14 @@ function checkOnce (state: CatalogState, signed: Signed, change: CatalogChange):
       'The command was signed too long ago to tell whether it was already given: sign it again'
     )
   }
+  if (judged.has(onceKey(signed))) {
+    return new InvalidArgumentError('The command stands in the catalog already')
+  }
+  if (mayTakeAccessAway(change) && signed.issuedAt <= (judged.get(revocationKey(signed.author)) ?? 0)) {
+    return new BusyError(`A later revocation by ${signed.author} has overtaken this command: sign it again`)
+  }
 
-  return judged.has(onceKey(signed)) ? new InvalidArgumentError('The command stands in the catalog already') : undefined
+  return undefined
 }
 
 /** Returns true for operators, nodes and joining nodes, for which half of the capacity is reserved. */
@@ -303,7 +323,7 @@ function isPrivileged (state: CatalogState, author: string): boolean {
 function checkShare (state: CatalogState, signed: Signed, change: CatalogChange): CatenaryError | undefined {
   const { judged, timestamp, cluster } = state
   const { author } = signed
-  if (judged.size < AUTHORS_JUDGED_MAX || isOrdered(state, signed, change)) {
+  if (judged.size < AUTHORS_JUDGED_MAX || isOrdered(state, signed, change) || isRevocation(state, change)) {
     return undefined
   }
   const recent = [...judged.values()].filter(issuedAt => isRecent(issuedAt, timestamp))
@@ -334,7 +354,7 @@ function isRecent (issuedAt: Timestamp, at: Timestamp): boolean {
 /**
  * Keeps the nonce of a command, even of an invalid one: it must not become valid because another peer submits it again.
  */
-function remember (state: CatalogState, signed: Signed, change: CatalogChange): void {
+function remember (state: CatalogState, signed: Signed, change: CatalogChange, isValid: boolean): void {
   const { judged, timestamp } = state
   for (const [key, issuedAt] of judged) {
     // a command from the future could be submitted again at that time
@@ -350,6 +370,8 @@ function remember (state: CatalogState, signed: Signed, change: CatalogChange): 
   const hasPlace = judged.size < OTHERS_JUDGED_MAX || (judged.size < JUDGED_MAX && isPrivileged(state, signed.author))
   if (isRecent(signed.issuedAt, timestamp) && hasPlace && !hasUsedShare(state, signed.author)) {
     judged.set(onceKey(signed), signed.issuedAt)
+  } else if (isValid && isRevocation(state, change)) {
+    judged.set(revocationKey(signed.author), signed.issuedAt)
   }
 }
 

@@ -1,11 +1,9 @@
-/** What a node checks about a command besides the catalog's own checks: whether an ACL denies it, and its quota. */
+/** What a node checks about a command besides the catalog's own checks: whether an ACL denies it. */
 import { ALL } from '../../access/rules.js'
-import { hashToId } from '../../chain/index.js'
-import { passwordKey } from '../../cluster/state/users.js'
+import { idOf, takesAccessAway } from '../../cluster/state/revocations.js'
 import type { Access } from '../../access/access.js'
 import type { Right } from '../../access/rights.js'
-import type { CatalogChange, StreamId } from '../../chain/index.js'
-import type { UserQuota } from '../../chain/pb/catalog.pb.js'
+import type { CatalogChange } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 
 /** the rights whose DENY stops a command about one stream */
@@ -57,40 +55,4 @@ export function demandUndenied (
   if (streamListed != null && !takesAccessAway(catalog, change)) {
     access.demandMayPassOn(author, { stream: idOf(streamListed.streamId) })
   }
-}
-
-/**
- * Returns true if a valid command takes some access away, and does nothing else. No quota refuses such a command. A
- * client can't flood the catalog with them, because it can only take away what was given, and DENYs have a limit.
- */
-export function takesAccessAway ({ rules, users }: Catalog, change: CatalogChange): boolean {
-  const { revoked, streamListed, aclsChanged, usersChanged } = change
-  if (aclsChanged != null) {
-    const { added, removed } = aclsChanged
-    return added.length + removed.length > 0 && added.every(acl => acl.isDenial === true && !rules.acls.has(acl)) &&
-      removed.every(acl => acl.isDenial !== true && rules.acls.has(acl))
-  }
-  if (usersChanged != null) {
-    const { passwords, quotas } = usersChanged
-    // Removing a user deletes its quotas together with its passwords.
-    const isOfRemovedUser = ({ user, producerByteRate, consumerByteRate }: UserQuota): boolean =>
-      producerByteRate === 0 && consumerByteRate === 0 && passwords.some(password => password.user === user)
-    return quotas.every(isOfRemovedUser) && passwords.every(({ encrypted }) => encrypted.length === 0) &&
-      passwords.some(password => users.passwords.has(passwordKey(password)))
-  }
-  if (streamListed != null) {
-    const own = rules.lists.get(idOf(streamListed.streamId))
-    const lists = (['writers', 'readers', 'admins'] as const).map(list => {
-      const before = own?.[list] ?? []
-      return { before, after: streamListed[list]?.peers ?? before }
-    })
-    return lists.some(({ before, after }) => after.length < before.length) &&
-      lists.every(({ before, after }) => after.length <= before.length && after.every(peer => before.includes(peer)))
-  }
-
-  return revoked != null
-}
-
-function idOf (stream: Uint8Array | StreamId): StreamId {
-  return typeof stream === 'string' ? stream : hashToId(stream)
 }

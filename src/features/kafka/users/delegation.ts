@@ -7,7 +7,7 @@ import { ALL, NODES } from '../../../access/rules.js'
 import { NotAllowedError } from '../../../base/errors.js'
 import { COMMAND_BYTES_MAX } from '../../../chain/index.js'
 import { Command } from '../../../chain/pb/catalog.pb.js'
-import { takesAccessAway } from '../../../node/services/command-access.js'
+import { takesAccessAway } from '../../../cluster/state/revocations.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import type { CatalogChange } from '../../../chain/index.js'
 import type { GatewayRuntime } from '../runtime.js'
@@ -24,7 +24,7 @@ const NO_NONCE = '0'.repeat(32)
 
 export type DelegationRuntime = Pick<
   GatewayRuntime,
-  'access' | 'catalog' | 'catalogStream' | 'changeQuota' | 'clock' | 'cluster' | 'self' | 'vault'
+  'access' | 'admission' | 'catalog' | 'catalogStream' | 'changeQuota' | 'cluster' | 'self' | 'vault'
 >
 
 /** The result for one item of a request: empty for a success. */
@@ -98,6 +98,11 @@ export class Delegation {
         `The nodes may not change users or ACLs for Kafka clients. An admin allows it with: catenary grant ${NODES} admin '${pattern}'`
       )
     }
+  }
+
+  /** Runs a piece of the request's work when it is the client's turn, and charges the client for its time. */
+  async inSlice<T> (work: () => T): Promise<T> {
+    return await this.#runtime.admission.slice(this.#session.lane, {}, work)
   }
 
   /**

@@ -2,7 +2,6 @@
 import { ACLS_LEVEL, RESOURCE_TYPES, scopeOf, whyNotAcl } from '../../../access/acls.js'
 import { ALL, covers } from '../../../access/rules.js'
 import { ANONYMOUS_NAME, USER_PREFIX, userNameIn } from '../../../access/users.js'
-import { nextTurn } from '../../../base/clock.js'
 import { groupBy } from '../../../base/group-by.js'
 import { isPeerId } from '../../../chain/index.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
@@ -21,8 +20,6 @@ const PATTERN = { match: 2, literal: 3, prefixed: 4 } as const
 const DENY = 2
 const ALLOW = 3
 const CLUSTER_NAME = 'kafka-cluster'
-/** how long the filters of a request may be matched before other work gets a turn, in ms */
-const SLICE_MS = 5
 
 type Filter = RequestOf<'DescribeAcls'>
 type Creation = ItemOf<RequestOf<'CreateAcls'>['creations']>
@@ -127,18 +124,13 @@ export class AclAdmin {
 
   /** Returns for each filter the ACLs that it matches, and that no earlier filter has matched. */
   async #matchEach (filters: readonly Filter[], delegation: Delegation): Promise<StoredAcl[][]> {
-    const { clock } = this.#runtime
     const taken = new Set<StoredAcl>()
     const matched = []
-    let sliceMs = clock.nowMs()
     for (const filter of filters) {
-      const found = this.#matching(filter, delegation).filter(acl => !taken.has(acl))
+      const matching = await delegation.inSlice(() => this.#matching(filter, delegation))
+      const found = matching.filter(acl => !taken.has(acl))
       found.forEach(acl => taken.add(acl))
       matched.push(found)
-      if (clock.nowMs() - sliceMs >= SLICE_MS) {
-        await nextTurn(clock)
-        sliceMs = clock.nowMs()
-      }
     }
 
     return matched

@@ -164,18 +164,18 @@ describe('a node under pressure', () => {
     expect(begun).to.deep.equal(['quiet', 'node'])
   })
 
-  it('begins small appends to one stream together, without reordering them', async () => {
+  it('begins up to 1 MiB of appends to one stream together, without reordering them', async () => {
     await fill()
     const [a, b] = [new Lane('a'), new Lane('b')]
     a.cost = b.cost = 4
     ask(a, 'a to x', 1, { stream: 'x' })
     ask(b, 'b to y', 1, { stream: 'y' })
     ask(b, 'b to x', 1, { stream: 'x' })
-    ask(b, 'large', 1, { stream: 'x', bytes: 100_000 })
-    ask(b, 'after the large one', 1, { stream: 'x' })
+    ask(b, 'large', 3, { stream: 'x', bytes: 400_000 })
+    ask(b, 'after the large ones', 1, { stream: 'x' })
     await finish(1)
 
-    expect(begun).to.deep.equal(['a to x', 'b to x'])
+    expect(begun).to.deep.equal(['a to x', 'b to x', 'large', 'large'])
   })
 
   it('drops requests that are too late, or whose caller has left, without beginning them', async () => {

@@ -1,5 +1,13 @@
 /** The named users of Kafka clients. Changes are commands that the client signs. */
-import { deletionOf, isUserName, ITERATIONS_MAX, ITERATIONS_MIN, saltOf, SCRAM, SCRAM_NUMBERS } from '../../access/users.js'
+import {
+  deletionOf,
+  isUserName,
+  ITERATIONS_MAX,
+  ITERATIONS_MIN,
+  saltOf,
+  SCRAM,
+  SCRAM_NUMBERS
+} from '../../access/users.js'
 import { InvalidArgumentError } from '../../base/errors.js'
 import { abortSignal, custom, Options, text, whole } from '../../base/options.js'
 import { fromText } from '../../chain/index.js'

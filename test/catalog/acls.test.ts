@@ -95,6 +95,22 @@ describe('the ACLs in the catalog', () => {
     expect(outcomesAt(1)).to.deep.equal(['BusyError', 'BusyError', undefined, 'BusyError', 'BusyError', 'BusyError'])
   })
 
+  it('can be taken away by an overtaken command that is signed again, even if there was room for its nonce', () => {
+    const state = catalogAt(2)
+    const revokeAt = (pattern: string, micros: number): CatalogCommand =>
+      signed(ALICE, { revoked: { subject: BOB, rights: [], pattern } }, START + micros)
+    apply(state, grant(OPERATOR, ALICE, 'admin', '*'), ...['a', 'b'].map(name => grant(OPERATOR, BOB, 'read', name)))
+    const used = Array.from({ length: AUTHORS_JUDGED_MAX }, (_, index) => `${ALICE} ${index}`)
+    used.forEach(key => state.judged.set(key, START))
+    apply(state, revokeAt('a', 2))
+    used.forEach(key => state.judged.delete(key))
+    const overtaken = revokeAt('b', 1)
+    const again = { ...overtaken, signed: { ...overtaken.signed!, issuedAt: START + 3 } }
+
+    expect(apply(state, overtaken, again, overtaken).map(err => err?.name))
+      .to.deep.equal(['BusyError', undefined, 'InvalidArgumentError'])
+  })
+
   it('can be changed by a node any number of times, but never by a repeated or an earlier command', () => {
     const state = catalogAt(2)
     const [node] = partOf(state, members).members.keys()

@@ -82,7 +82,7 @@ export class CatalogClient {
           } catch (err) {
             if (err instanceof BusyError && mayTakeAccessAway(change)) {
               // A busy catalog only accepts revocations in the order of their times, so the next attempt needs a newer
-              // time. If a revocation were applied twice, it would give no access.
+              // time. The nonce stays the same, so the catalog still recognizes an earlier attempt that it has applied.
               issuedAt = undefined
             }
             // The command may have been refused because this machine's clock is wrong. Ask the node for its time, so

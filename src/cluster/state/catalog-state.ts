@@ -285,6 +285,11 @@ function revocationKey (author: string): string {
   return `${author} revoked`
 }
 
+/** Returns true if a command is invalid because a later revocation of its author was accepted without a nonce. */
+function isOvertaken ({ judged }: CatalogState, { author, issuedAt }: Signed, change: CatalogChange): boolean {
+  return mayTakeAccessAway(change) && issuedAt <= (judged.get(revocationKey(author)) ?? 0)
+}
+
 /** Rejects a command that was submitted before, or long after it was signed. */
 function checkOnce (state: CatalogState, signed: Signed, change: CatalogChange): CatenaryError | undefined {
   const { judged, judgedAfter, timestamp } = state
@@ -304,7 +309,7 @@ function checkOnce (state: CatalogState, signed: Signed, change: CatalogChange):
   if (judged.has(onceKey(signed))) {
     return new InvalidArgumentError('The command stands in the catalog already')
   }
-  if (mayTakeAccessAway(change) && signed.issuedAt <= (judged.get(revocationKey(signed.author)) ?? 0)) {
+  if (isOvertaken(state, signed, change)) {
     return new BusyError(`A later revocation by ${signed.author} has overtaken this command: sign it again`)
   }
 
@@ -366,6 +371,9 @@ function remember (state: CatalogState, signed: Signed, change: CatalogChange, i
   if (isOrdered(state, signed, change) && isRecent(signed.issuedAt, timestamp)) {
     judged.set(orderKey(signed.author), Math.max(signed.issuedAt, lastOrderedAt(state, signed.author)))
     return
+  }
+  if (isOvertaken(state, signed, change)) {
+    return // Its time keeps this command invalid, and its author needs the nonce to sign it again.
   }
   const hasPlace = judged.size < OTHERS_JUDGED_MAX || (judged.size < JUDGED_MAX && isPrivileged(state, signed.author))
   if (isRecent(signed.issuedAt, timestamp) && hasPlace && !hasUsedShare(state, signed.author)) {

@@ -163,7 +163,7 @@ export class Access {
    *   issuer has no permissions
    */
   async present (credential: Credential, peer: string): Promise<Timestamp> {
-    const { cluster, clock, catalogStream } = this.#options
+    const { cluster, clock, catalog, catalogStream } = this.#options
     const { holder, issuer, until } = credential
     const now = clock.nowMicros()
     if (!isPattern(credential.pattern)) {
@@ -178,8 +178,10 @@ export class Access {
     if (until > now + CREDENTIAL_MS_MAX * 1000) {
       throw new NotAllowedError(peer, 'use', 'a credential for more than 30 days')
     }
-    // by name: permissions of everyone need no credential
-    const isGranted = (): boolean => this.#grants.hasAnyGrant(issuer, true)
+    // The permissions of everyone need no credential, unless the holder has to share the issuer's DENYs.
+    const isGranted = (): boolean =>
+      this.#grants.hasAnyGrant(issuer, true) ||
+      catalog.rules.acls.denials.has(catalog.rules.acls.subjectOfPeer(issuer))
     if (!isGranted()) {
       await catalogStream.recheck().catch(() => {
         throw new BusyError(`This node can't read the catalog, so it doesn't know the permissions of ${issuer}`)
@@ -352,7 +354,7 @@ export class Access {
     if (gone != null && (gone.until === 0 || this.#decide(client, right, given))) {
       return gone
     }
-    const denial = this.#findDenial(client, right, asked)
+    const denial = this.#findDenial(client, right, asked) ?? this.#findIssuersDenial(client, right, asked)
 
     return refusalOf({ caller, right, what: this.#inWords(given), name: given.name, denial })
   }
@@ -375,7 +377,7 @@ export class Access {
   /** Decides every request. */
   #decide (client: ConnectedPeer, right: Right, asked: Asked): boolean {
     const { acls } = this.#options.catalog.rules
-    const { peer, hosts } = client
+    const { peer } = client
     const { allowedBy = [], deniedBy = [] } = aclNeedOf(this.#rightForAcls(right, asked))
     const isDenied = (operation: AclOperation): boolean => this.#denialOf(client, operation, asked) != null
     if (deniedBy.some(isDenied)) {
@@ -391,10 +393,11 @@ export class Access {
     if (right === 'describe' && acls.allowsAnything(peer)) {
       return true
     }
-    // A credential lends nothing that is denied to its issuer.
-    const shown = this.#credentialOf(peer)?.credential
-    const isLent = shown != null && this.#findDenial({ peer: shown.issuer, hosts }, right, asked) == null
-    const grantee = { peer, credential: isLent ? shown : undefined }
+    // A credential lends nothing that is denied to its issuer. Its holder, such as the console's page, then needs a
+    // grant of its own.
+    const grantee = this.#findIssuersDenial(client, right, asked) == null
+      ? { peer, credential: this.#credentialOf(peer)?.credential }
+      : { peer, credential: undefined, byName: true }
 
     return nativeRightsOf(right).some(native => this.#grants.gives(grantee, native, asked))
   }
@@ -415,6 +418,13 @@ export class Access {
     const { allowedBy = [], deniedBy = [] } = aclNeedOf(this.#rightForAcls(right, asked))
 
     return [...deniedBy, ...allowedBy].map(operation => this.#denialOf(client, operation, asked)).find(Boolean)
+  }
+
+  /** Returns a DENY that takes a right from the issuer of a client's credential. */
+  #findIssuersDenial ({ peer, hosts }: ConnectedPeer, right: Right, asked: Asked): StoredAcl | undefined {
+    const issuer = this.#credentialOf(peer)?.credential.issuer
+
+    return issuer == null ? undefined : this.#findDenial({ peer: issuer, hosts }, right, asked)
   }
 
   /** Returns a DENY of an operation. The ACLs of topics don't apply to the catalog and to coordinators. */

@@ -59,6 +59,8 @@ export interface GrantJudgeOptions {
 export interface Grantee {
   readonly peer: string
   readonly credential: Credential | undefined
+  /** if true, the grants on streams to everyone don't count for this peer @default false */
+  readonly byName?: boolean
 }
 
 export class GrantJudge {
@@ -149,7 +151,8 @@ export class GrantJudge {
     const { members, cluster, catalog: { rules }, clock } = this.#options
     const { peer, credential } = grantee
     const { stream, name } = asked
-    const { granted, byName } = NEEDED[right]
+    const { granted } = NEEDED[right]
+    const byName = grantee.byName === true || NEEDED[right].byName === true
     const at = clock.nowMicros()
     const { holds, writtenBy, permissions } = kindOf(askedNameOf(rules, asked) ?? '')
     if (

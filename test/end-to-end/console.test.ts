@@ -38,6 +38,7 @@ import { Forger } from '../forger.js'
 import { ManualClock } from '../manual-clock.js'
 import { lacks, needs } from '../needs.js'
 import { ConsoleWindow, findChromium } from '../features/console/console-window.js'
+import { createAcls, startWithUsers } from '../features/kafka/acl-client.js'
 import { addOffsets } from '../features/kafka/add-offsets.js'
 import type { IncomingMessage } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
@@ -326,6 +327,35 @@ describe('the console', () => {
       await closed.stop()
     }
   })
+
+  for (const [granted, whom] of [['its user', 'its user'], ['everyone', 'its user'], ['everyone', 'everyone']]) {
+    it(`hides a stream that is granted to ${granted} and denied to ${whom}`, async () => {
+      const folder = await mkdtemp(join(tmpdir(), 'catenary-console-'))
+      const { cluster: own, operator, admin } = await startWithUsers(folder)
+      try {
+        const user = await own.connect(undefined, { privateKey: await generateKeyPair('Ed25519') })
+        const subject = granted === 'everyone' ? '*' : user.peerId
+        await operator.access.grant({ subject, rights: ['read', 'observe'], streams: '*' })
+        for (const name of ['ledger', 'secret']) {
+          await (await operator.createStream(name, { replication: 1 })).append('one')
+        }
+        const denied = whom === 'everyone' ? '*' : user.peerId
+        await createAcls(admin, [{ user: denied, operation: 'READ', pattern: 'secret', isDenial: true }])
+        const site = await startConsole(user)
+        const privateKey = await generateKeyPair('Ed25519')
+        const { credential } = await sessionOf(site, peerIdFromPrivateKey(privateKey).toString())
+        await site.stop()
+        const page = await own.connect(undefined, { privateKey, credential: credential?.text })
+
+        expect(await (await page.openStream('ledger')).poll()).to.have.length(1)
+        expect((await failureOf((await page.openStream('secret')).poll())).message)
+          .to.contain(`because an ACL denies READ on the topic secret to User:${denied}`)
+      } finally {
+        await own.stop()
+        await rm(folder, { recursive: true })
+      }
+    })
+  }
 
   it('reads a large catalog from the state on which its nodes agree', async () => {
     const single = await LocalCluster.start(1)

@@ -1,5 +1,6 @@
 /** The console on the user's own machine, with the user's permissions. */
 import { ALL } from '../../access/rules.js'
+import { USERS } from '../../access/users.js'
 import { systemClock } from '../../base/clock.js'
 import { Login } from './login.js'
 import { ConsoleSite } from './site.js'
@@ -80,11 +81,11 @@ export async function startConsole (
 
 /**
  * Issues a credential that lets the page's key read what the user may read. Returns undefined if the user only has the
- * permissions that are granted to everyone: the page's key has those anyway, and nodes accept no credential for them.
+ * grants and DENYs that apply to everyone: the page's key has those anyway, and nodes accept no credential for them.
  */
 async function credentialFor (holder: string, { access, peerId }: CoreClient): Promise<ConsoleSession['credential']> {
   const entries = await access.list({ peer: peerId })
-  if (entries.length > 0 && entries.every(({ subject }) => subject === ALL)) {
+  if (entries.length > 0 && entries.every(({ subject }) => subject === ALL || subject === USERS)) {
     return undefined
   }
   const until = new Date(Date.now() + CREDENTIAL_MS)

@@ -8,6 +8,7 @@ import { FREE_CHANGES_AN_HOUR } from '../../src/access/quotas.js'
 import { ANONYMOUS } from '../../src/access/users.js'
 import { NotAllowedError } from '../../src/base/errors.js'
 import { ACLS_MAX } from '../../src/cluster/state/acls.js'
+import { AUTHORS_JUDGED_MAX } from '../../src/cluster/state/catalog-state.js'
 import { backup } from '../../src/features/backup/backup.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -125,9 +126,9 @@ describe('ACLs on a running node', () => {
       await refusalOf(readFirst(secret)),
       await refusalOf(secret.group('denied', { from: 'start' }).consume(() => {}, { signal })),
       await refusalOf(secret.pipe(await client.openStream('copy'), { name: 'denied', signal })),
-      await refusalOf(client.access.grant({ subject: holder, rights: ['read'], streams: 'orders*' }))
-    ]).to.deep.equal(Array(4).fill('READ on the topic orders.secret'))
-    expect(await failureOf(readFirst(lent))).to.be.instanceOf(NotAllowedError)
+      await refusalOf(client.access.grant({ subject: holder, rights: ['read'], streams: 'orders*' })),
+      await refusalOf(readFirst(lent))
+    ]).to.deep.equal(Array(5).fill('READ on the topic orders.secret'))
     expect((await failureOf(backup(client, join(folder, 'backup')))).message).to.contain('an ACL denies READ')
   })
 
@@ -143,6 +144,40 @@ describe('ACLs on a running node', () => {
       await refusalOf(stream.trim({ before: 1 }))
     ]).to.deep.equal(Array(3).fill('DELETE on the topic kept'))
     await (await node.operator.openStream('kept')).remove()
+  })
+
+  it("deny a change of a stream's settings, also together with its retention", async () => {
+    const client = await keyWithGrants()
+    const stream = await client.createStream('fixed', { replication: 1, segmentBytes: 1024 * 1024 })
+    await createAcls(node.admin, [{ user: client.peerId, operation: 'ALTER', pattern: 'fixed', isDenial: true }])
+
+    expect(await refusalOf(stream.alter({ segmentBytes: 2 * 1024 * 1024, retention: { ageMs: 86_400_000 } })))
+      .to.equal('ALTER on the topic fixed')
+  })
+
+  it("keep a key from passing on what it is denied with a new stream's lists", async () => {
+    const client = await keyWithGrants()
+    const other = await keyWithGrants()
+    await createAcls(node.admin, [
+      { user: client.peerId, operation: 'READ', pattern: 'unread', isDenial: true },
+      { user: client.peerId, operation: 'WRITE', pattern: 'unwritten', isDenial: true }
+    ])
+    const createWith = async (name: string, list: string): Promise<Stream> =>
+      await client.createStream(name, { replication: 1, segmentBytes: 1024 * 1024, [list]: [other.peerId] })
+
+    expect([
+      await refusalOf(createWith('unread', 'readers')),
+      await refusalOf(createWith('unread', 'admins')),
+      await refusalOf(createWith('unwritten', 'writers')),
+      await refusalOf(createWith('unwritten', 'admins'))
+    ]).to.deep.equal([
+      'READ on the topic unread',
+      'READ on the topic unread',
+      'WRITE on the topic unwritten',
+      'WRITE on the topic unwritten'
+    ])
+    await createWith('unread', 'writers')
+    await createWith('unwritten', 'readers')
   })
 
   it('deny a key by the address of its connection', async () => {
@@ -222,6 +257,28 @@ describe('ACLs on a running node', () => {
     for (let from = 0; from < ACLS_MAX >> 6; from += 512) {
       const ofUsers = range(512, index => ({ ...ANY_ACL, principalFilter: `User:${from + index}` }))
       await node.admin.ask('DeleteAcls', 1, { filters: ofUsers })
+    }
+  })
+})
+
+describe('an admin who has used up its share of commands', () => {
+  it('revokes many grants concurrently', async () => {
+    const cluster = await VirtualCluster.start(1, { closed: true })
+    try {
+      const operator = await cluster.operator()
+      const admin = await cluster.connect(undefined, { privateKey: cluster.newKey() })
+      await operator.access.grant({ subject: admin.peerId, rights: ['admin'], streams: '*' })
+      const users = range(32, index => `User:${index}`)
+      for (let given = 0; given < AUTHORS_JUDGED_MAX; given += users.length) {
+        await Promise.all(
+          users.map(async subject => await admin.access.grant({ subject, rights: ['read'], streams: 'orders' }))
+        )
+      }
+      await Promise.all(users.map(async subject => await admin.access.revoke({ subject, streams: 'orders' })))
+
+      expect((await admin.access.list({ pattern: 'orders' })).filter(({ right }) => right === 'read')).to.deep.equal([])
+    } finally {
+      await cluster.stop()
     }
   })
 })

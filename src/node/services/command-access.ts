@@ -1,9 +1,10 @@
 /** What a node checks about a command besides the catalog's own checks: whether an ACL denies it. */
 import { ALL } from '../../access/rules.js'
+import { kindOf } from '../../chain/index.js'
 import { idOf, takesAccessAway } from '../../cluster/state/revocations.js'
 import type { Access } from '../../access/access.js'
 import type { Right } from '../../access/rights.js'
-import type { CatalogChange } from '../../chain/index.js'
+import type { CatalogChange, Settings } from '../../chain/index.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 
 /** the rights whose DENY stops a command about one stream */
@@ -54,5 +55,23 @@ export function demandUndenied (
   }
   if (streamListed != null && !takesAccessAway(catalog, change)) {
     access.demandMayPassOn(author, { stream: idOf(streamListed.streamId) })
+  }
+}
+
+/**
+ * Checks that the lists of a new stream don't let other keys read or append if an ACL denies that to its creator. The
+ * creator could otherwise escape the DENY with a second key.
+ *
+ * @throws {NotAllowedError} naming the ACL
+ */
+export function demandListsUndenied (access: Access, settings: Settings, creator: string): void {
+  const { name, writers, readers, admins } = settings
+  if (kindOf(name).holds !== 'data') {
+    return
+  }
+  for (const [right, listed] of [['read', readers], ['append', writers]] as const) {
+    if ([...listed, ...admins].some(peer => peer !== creator)) {
+      access.demandUndenied(creator, creator, right, { name })
+    }
   }
 }

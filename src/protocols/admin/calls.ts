@@ -30,7 +30,8 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
     right: 'alter',
     does: 'change',
     charge: 'changes',
-    need: ({ stream, change }) => ({ right: rightToChange(change), stream })
+    // A DENY can take `alter` from a key that may still trim.
+    need: ({ stream, change }) => [{ right: rightToChange(change), stream }, { right: 'alter', stream }]
   },
   trimStream: { right: 'trim', does: 'change', charge: 'budget', need: ({ stream }) => ({ right: 'trim', stream }) },
   status: { right: 'describe', does: 'report', charge: 'budget' },

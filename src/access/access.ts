@@ -3,12 +3,12 @@
  * followed them, and is computed again when they change. A DENY wins over every ALLOW and every grant, except for nodes
  * and operators.
  */
-import { CREDENTIAL_MS_MAX, isStreamName, kindOf } from '../chain/index.js'
+import { CREDENTIAL_MS_MAX, groupStreamName, isStreamName, kindOf } from '../chain/index.js'
 import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
 import { aclNeedOf, nativeRightsOf } from './acl-needs.js'
-import { RESOURCE_TYPES } from './acls.js'
+import { OPERATIONS, RESOURCE_TYPES } from './acls.js'
 import { GrantJudge, objectOf, askedNameOf } from './grant-judge.js'
 import { Rates } from './quotas.js'
 import { refusalOf } from './refusal.js'
@@ -32,6 +32,10 @@ const WALL_EVERY_MS = 60_000
 export const CREDENTIALS_MAX = 65_536
 /** how often to remove expired credentials, in ms */
 const LOOK_EVERY_MS = 500
+
+/** The streams of Kafka's groups are named like those of a stream's groups, but without a stream. */
+const KAFKA_GROUPS_PREFIX = groupStreamName('', '')
+const DESCRIBE_GROUP: AclOperation = { resourceType: RESOURCE_TYPES.group, operation: OPERATIONS.DESCRIBE }
 
 /** the rights that no longer apply to a removed stream */
 const OF_WHAT_IS_THERE: readonly Right[] = [
@@ -321,6 +325,11 @@ export class Access {
     }
   }
 
+  /** Returns true if an ACL denies a right to a peer, whatever the peer's grants are. */
+  isDenied (peer: string, right: Right, asked: Asked = {}): boolean {
+    return this.#findDenial(this.#connected(peer), right, asked) != null
+  }
+
   /**
    * Checks that no ACL denies a right to the author of a command. The catalog only checks the author's grants, because
    * it doesn't know from which address a command has come.
@@ -434,10 +443,15 @@ export class Access {
       return undefined
     }
     const isTopic = operation.resourceType === RESOURCE_TYPES.topic
-    if (isTopic && ['catalog', 'coordinator'].includes(kindOf(askedNameOf(rules, asked) ?? '').name)) {
+    const name = askedNameOf(rules, asked) ?? ''
+    if (isTopic && ['catalog', 'coordinator'].includes(kindOf(name).name)) {
       return undefined
     }
-    const denial = rules.acls.findDenial(client, operation, this.#resourceName(operation, asked) ?? ALL)
+    let denial = rules.acls.findDenial(client, operation, this.#resourceName(operation, asked) ?? ALL)
+    if (isTopic && operation.operation === OPERATIONS.READ && name.startsWith(KAFKA_GROUPS_PREFIX)) {
+      // Kafka's groups share these streams, so reading one of them can reveal the offsets of any group.
+      denial ??= rules.acls.findDenial(client, DESCRIBE_GROUP)
+    }
 
     return denial == null || this.#isAboveDenials(client.peer) ? undefined : denial
   }

@@ -131,8 +131,12 @@ export class AclSet {
     return isUserId(peer) && (this.allows.find(peer, name).some(applies) || this.allows.find(USERS, name).some(applies))
   }
 
-  /** Returns a DENY of an operation on a name, or on all names of a pattern; undefined if there is none. */
-  findDenial ({ peer, hosts = [] }: ConnectedPeer, operation: AclOperation, name: string): StoredAcl | undefined {
+  /**
+   * Returns a DENY of an operation on a name, or on all names of a pattern; undefined if there is none.
+   *
+   * @param name - undefined asks for a DENY on any name
+   */
+  findDenial ({ peer, hosts = [] }: ConnectedPeer, operation: AclOperation, name?: string): StoredAcl | undefined {
     if (this.denials.size === 0) {
       return undefined
     }

@@ -66,6 +66,18 @@ describe('an ACL', () => {
     expect(['key', ANONYMOUS, 'node'].map(readable)).to.deep.equal([['other'], ['other'], Object.keys(LISTS)])
   })
 
+  it("denies reading the streams of Kafka's groups to a key that may not describe one of these groups", () => {
+    const denials = [
+      deny('DESCRIBE', { user: 'denied', type: 'group', pattern: 'payroll' }),
+      deny('READ', { user: 'reader', type: 'group', pattern: 'payroll' })
+    ]
+    const access = accessWith(denials, [['*', 'read', '*']])
+    const readable = (peer: string): boolean[] =>
+      [groupStreamName('', 'kafka-3'), LISTS.group.name].map(name => access.may(peer, 'read', { name }))
+
+    expect(['denied', 'reader'].map(readable)).to.deep.equal([[false, true], [true, true]])
+  })
+
   it('names a key by its peer id, and the clients without a login as ANONYMOUS', () => {
     const access = accessWith(
       [deny('ALL', { user: 'key' }), deny('WRITE', { user: 'ANONYMOUS' })],

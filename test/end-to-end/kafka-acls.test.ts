@@ -146,6 +146,17 @@ describe('ACLs on a running node', () => {
     await (await node.operator.openStream('kept')).remove()
   })
 
+  it("hide the users and other peers' permissions from an admin who may not describe the cluster", async () => {
+    const client = await keyWithGrants()
+    const subjects = async (): Promise<string[]> => (await client.access.list()).map(({ subject }) => subject)
+    await createAcls(node.admin, [{ user: 'billing', operation: 'READ', pattern: 'orders' }])
+    expect(await subjects()).to.include('User:billing')
+    await createAcls(node.admin, [{ user: client.peerId, operation: 'DESCRIBE', type: 'cluster', isDenial: true }])
+
+    expect(await subjects()).not.to.include('User:billing')
+    expect(await refusalOf(client.users.list())).to.equal('DESCRIBE on the cluster')
+  })
+
   it("deny a change of a stream's settings, also together with its retention", async () => {
     const client = await keyWithGrants()
     const stream = await client.createStream('fixed', { replication: 1, segmentBytes: 1024 * 1024 })

@@ -110,11 +110,14 @@ describe('open shards that are lost', () => {
 
   it('a follower whose disk fails is retired, and the stream continues with another node', async () => {
     await begin(4)
+    // The shard's state wouldn't show this reliably, because its node soon begins to copy the segment again.
+    const quarantined = new Set<string>()
+    nodes[2].runtime.events.on('shard:quarantined', ({ segment }) => quarantined.add(segment))
     nodes[2].storage.fail('EIO: i/o error, fdatasync', 'syncs')
     await world.append(stream, 'block 5')
 
     expect((await shardsOf(1)).map(node => node.index)).to.deep.equal([0, 1, 3])
-    expect(nodes[2].state(world.segment(stream, 0))).to.equal('quarantined')
+    await eventually('the shard is quarantined', () => quarantined.has(world.segment(stream, 0)))
     await world.append(stream, 'block 6')
     await holdAll([nodes[0], nodes[1]], 7)
   })

@@ -25,11 +25,6 @@ export type CatalogChange = Omit<PbCommand, 'cluster' | 'nonce' | 'issuedAt'>
 export type AnyCatalogChange = CatalogChange & Pick<PbCatalogCommand, 'streamsNamed'>
 export type CatalogChangeName = keyof AnyCatalogChange
 
-/** Returns true for the kinds of command that can take access away. Whether one does depends on the catalog's state. */
-export function mayTakeAccessAway ({ revoked, streamListed, aclsChanged, usersChanged }: CatalogChange): boolean {
-  return (revoked ?? streamListed ?? aclsChanged ?? usersChanged) != null
-}
-
 /** A command as read from the catalog, with its signature verified. */
 export interface CatalogCommand {
   readonly change: AnyCatalogChange

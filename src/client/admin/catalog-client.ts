@@ -1,4 +1,5 @@
-import { firstSegment, mayTakeAccessAway, signCommand } from '../../chain/index.js'
+import { mayTakeAccessAway } from '../../access/access-commands.js'
+import { firstSegment, signCommand } from '../../chain/index.js'
 import {
   BusyError,
   HistoryMismatchError,

@@ -11,8 +11,9 @@ import {
   UpgradeNeededError
 } from '../../base/errors.js'
 import { CATALOG_AHEAD_MAX_MS } from '../../base/peer-claims.js'
-import { BlockKind, decodeGenesis, decodeSeal, mayTakeAccessAway, streamIdOf } from '../../chain/index.js'
+import { BlockKind, decodeGenesis, decodeSeal, streamIdOf } from '../../chain/index.js'
 import { CatalogSnapshot as PbSnapshot } from '../../chain/pb/catalog.pb.js'
+import { mayTakeAccessAway } from '../../access/access-commands.js'
 import { ACLS_LEVEL } from '../../access/acls.js'
 import { isOperator } from '../../access/rules.js'
 import { access, restoreAccess } from './access.js'

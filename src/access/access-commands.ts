@@ -1,0 +1,6 @@
+import type { CatalogChange } from '../chain/index.js'
+
+/** Returns true for the kinds of command that can take access away. Whether one does depends on the catalog's state. */
+export function mayTakeAccessAway ({ revoked, streamListed, aclsChanged, usersChanged }: CatalogChange): boolean {
+  return (revoked ?? streamListed ?? aclsChanged ?? usersChanged) != null
+}

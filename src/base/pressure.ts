@@ -16,6 +16,8 @@ const WEIGHT = 1 / 8
 const SAMPLE_MS_MAX = 120
 /** the node counts as late while the average delay of its timers is at least this long, in ms */
 const LATE_MS = 20
+/** the node counts as starved while the average delay of its timers is at least this long, in ms */
+const STARVED_MS = 60
 /** how long the node still counts as overloaded after it was last late, in ms */
 const CALM_MS = 1_000
 /** how long overload must last before it is reported to operators, in ms. A short burst is no reason for them to act */
@@ -40,6 +42,11 @@ export class Pressure {
   /** true while the node's timers fire late, by at least `LATE_MS` on average */
   get isLate (): boolean {
     return this.delayMs >= LATE_MS
+  }
+
+  /** true while the node gets so little CPU time that a single turn of its event loop can take many seconds */
+  get isStarved (): boolean {
+    return this.delayMs >= STARVED_MS
   }
 
   /** true if `isLate` was true at any time within the last second */

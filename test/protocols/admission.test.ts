@@ -62,6 +62,17 @@ describe('a node under pressure', () => {
     await clock.advance(0)
   }
 
+  it('is only starved if its timers are at least 60 ms late', async () => {
+    const states = []
+    for (const lateMs of [50, 70]) {
+      clock.lateMs = lateMs
+      await clock.advance(5_000)
+      states.push([pressure.isOverloaded, pressure.isStarved])
+    }
+
+    expect(states).to.deep.equal([[true, false], [true, true]])
+  })
+
   it('is not overloaded by a single stall', async () => {
     clock.lateMs = 5_000
     await clock.advance(450)

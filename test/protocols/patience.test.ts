@@ -28,11 +28,14 @@ describe('the patience with another node', () => {
     expect(graces).to.deep.equal([0, 6_000, 9_400])
   })
 
-  it('expects stalls while its own node is overloaded', () => {
-    const patience = new Patience()
-    patience.decay(0, true)
+  it('expects stalls while its own node is overloaded, and the longest ones while it is starved', () => {
+    const graces = [false, true].map(isStarved => {
+      const patience = new Patience()
+      patience.decay(0, { isOverloaded: true, isStarved })
+      return patience.graceMs
+    })
 
-    expect(patience.graceMs).to.equal(3_400)
+    expect(graces).to.deep.equal([3_400, 9_400])
   })
 
   it('is gone after 280 heartbeats without a late message', () => {

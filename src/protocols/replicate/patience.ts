@@ -34,6 +34,12 @@ const GAP_MS_PER_SHARD = 0.5
  */
 const OVERLOADED_GAP_MS = 1_000
 
+/** How short of CPU time a node is, as `Pressure` reports it. */
+export interface Shortage {
+  readonly isOverloaded: boolean
+  readonly isStarved: boolean
+}
+
 export class Patience {
   #gapMs = USUAL_GAP_MS
 
@@ -50,10 +56,17 @@ export class Patience {
     this.#gapMs = Math.max(this.#gapMs, Math.min(gapMs, GROWTH_MAX * this.#gapMs, GAP_MS_MAX))
   }
 
-  /** Call this once per heartbeat, with the number of this node's open shards and whether it is overloaded. */
-  decay (shards: number, isOverloaded = false): void {
-    const usualMs = isOverloaded ? OVERLOADED_GAP_MS : USUAL_GAP_MS
-    const expectedMs = usualMs + Math.max(0, shards - FEW_SHARDS) * GAP_MS_PER_SHARD
+  /** Call this once per heartbeat, with the number of this node's open shards and its shortage of CPU time. */
+  decay (shards: number, shortage?: Shortage): void {
+    const expectedMs = usualGapMsOf(shortage) + Math.max(0, shards - FEW_SHARDS) * GAP_MS_PER_SHARD
     this.#gapMs = Math.max(Math.min(expectedMs, GAP_MS_MAX), this.#gapMs * DECAY)
   }
+}
+
+function usualGapMsOf (shortage: Shortage | undefined): number {
+  if (shortage?.isStarved === true) {
+    return GAP_MS_MAX // With a tenth of a core, a node can stall for longer than any earlier message has suggested.
+  }
+
+  return shortage?.isOverloaded === true ? OVERLOADED_GAP_MS : USUAL_GAP_MS
 }

@@ -60,6 +60,7 @@ describe('the Kafka gateway', () => {
       }
     }
     runtime = {
+      self: 'self',
       clock: new ManualClock(),
       logger: () => log,
       meter: { gauge: () => {}, total: () => {} },

@@ -1,6 +1,8 @@
 import { expect } from 'chai'
+import { Pressure } from '../../../src/base/pressure.js'
 import { Reassignments } from '../../../src/features/kafka/admin/reassignments.js'
 import { Metadata } from '../../../src/features/kafka/topics/metadata.js'
+import { Admission, Lane } from '../../../src/protocols/wire/admission.js'
 import { memoryLog } from '../../actors/fixtures.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
@@ -8,23 +10,27 @@ import type { RequestOf } from '../../../src/features/kafka/wire/apis.js'
 import type { GatewayRuntime } from '../../../src/features/kafka/runtime.js'
 import type { Session } from '../../../src/features/kafka/session.js'
 
-/** Returns the errors that a node logs if a topic's master, which has these listeners, connects during a request. */
-async function errorsWith (listeners: readonly string[]): Promise<string[]> {
-  const log = memoryLog()
+const REQUEST = { topics: [{ name: 'orders', topicId: '' }] } as unknown as RequestOf<'Metadata'>
+const SESSION = { peer: 'client', listener: 0, version: 7 } as Session
+
+/** Returns a node with one topic, whose master connects when it is looked up. */
+function runtimeWith (partitions: number, changes: object): GatewayRuntime {
+  const clock = new ManualClock()
   const descriptor = { shards: [], settings: { replication: 1 } }
   const topic = { name: 'orders', stream: someId(1), genesis: { createdAt: -Infinity, descriptor } }
   let isUp = false
-  const runtime = {
+
+  return {
     self: 'self',
-    clock: new ManualClock(),
-    logger: () => log,
+    clock,
+    admission: new Admission({ clock, pressure: new Pressure(clock) }),
     members: { all: () => [{ peerId: 'master', zone: '' }] },
     access: { isFollowed: true, may: () => true },
     catalog: {
-      partitionCount: () => 1,
+      partitionCount: () => partitions,
       byName: () => topic,
       byStream: () => topic,
-      partitionsOf: () => [topic],
+      partitionsOf: () => Array.from({ length: partitions }, () => topic),
       member: () => ({ number: 1 }),
       kafkaDefaults: {}
     },
@@ -35,14 +41,42 @@ async function errorsWith (listeners: readonly string[]): Promise<string[]> {
     findMaster: async () => {
       isUp = true
       return { peerId: 'master' }
-    }
+    },
+    ...changes
   } as unknown as GatewayRuntime
-  const metadata = new Metadata(runtime, { listenersOf: () => isUp ? listeners : [], create: async () => {} })
-  const request = { topics: [{ name: 'orders', topicId: '' }] } as unknown as RequestOf<'Metadata'>
-  await metadata.handlers.Metadata(request, { peer: 'client', listener: 0, version: 7 } as Session)
+}
+
+/** Returns the errors that a node logs if a topic's master, which has these listeners, connects during a request. */
+async function errorsWith (listeners: readonly string[]): Promise<string[]> {
+  const log = memoryLog()
+  const runtime = runtimeWith(1, { logger: () => log })
+  const listenersOf = (peer: string): readonly string[] => runtime.hub.isUp(peer) ? listeners : []
+  await new Metadata(runtime, { listenersOf, create: async () => {} }).handlers.Metadata(REQUEST, SESSION)
 
   return log.errors
 }
+
+describe('a node that describes many partitions', () => {
+  it('describes one slice in a turn of its event loop, however many clients ask', async () => {
+    let described = 0
+    const tail = (): object => {
+      described++
+      return { master: 'master' }
+    }
+    const runtime = runtimeWith(600, { shards: { isLocked: () => false, tail } })
+    const { handlers } = new Metadata(runtime, { listenersOf: () => ['master:9092'], create: async () => {} })
+    const asking = ['a', 'b', 'c'].map(async client =>
+      await handlers.Metadata(REQUEST, { ...SESSION, lane: new Lane(client) })
+    )
+    const inFirstTurn = await new Promise(resolve => runtime.clock.defer(() => resolve(described)))
+
+    expect(inFirstTurn).to.equal(256)
+    for (const response of await Promise.all(asking)) {
+      const indexes = response!.topics![0]!.partitions!.map(({ partitionIndex }) => partitionIndex)
+      expect(indexes).to.deep.equal([...Array(600).keys()])
+    }
+  })
+})
 
 describe('the log of a node that describes topics', () => {
   it('has no error for a master that connects during a request', async () => {

@@ -72,9 +72,9 @@ const KEY_END = 6
 const HEADER_BYTES_MIN = 10
 /**
  * The requests that count as in progress for the node's `Admission` until they are answered. For other requests, only
- * the beginning counts, because they are cheap or may wait a long time for records or for other clients.
+ * the beginning counts, because they are cheap, work in slices, or may wait a long time for records or other clients.
  */
-const COUNTED: readonly ApiName[] = ['ListOffsets', 'Metadata', 'CreateTopics', 'CreatePartitions']
+const COUNTED: readonly ApiName[] = ['ListOffsets', 'CreateTopics', 'CreatePartitions']
 /** The requests that don't wait for a turn. Heartbeats keep groups alive, and Produce lets each batch wait instead. */
 const IMMEDIATE: readonly ApiName[] = ['Heartbeat', 'ConsumerGroupHeartbeat', 'Produce']
 

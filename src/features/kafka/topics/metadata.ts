@@ -27,6 +27,10 @@ const LOOKUPS_MAX = 16
 const LOOKUP_WAIT_MS = 2_000
 /** the maximum number of partitions in a response to DescribeTopicPartitions, as in Kafka */
 const PAGE_PARTITIONS_MAX = 2_000
+/** how many partitions are described before the node's other work gets a turn */
+const SLICE_PARTITIONS = 256
+/** Describing this many partitions counts as one request for the node's `Admission`. */
+const PARTITIONS_PER_REQUEST = 8
 /** Kafka's numbers for the kinds of nodes that DescribeCluster can ask for */
 const BROKERS = 1
 const CONTROLLERS = 2
@@ -45,6 +49,7 @@ type Runtime = Pick<
   | 'cluster'
   | 'members'
   | 'access'
+  | 'admission'
   | 'catalog'
   | 'catalogStream'
   | 'census'
@@ -66,6 +71,7 @@ export interface MetadataOptions {
 
 type Broker = Required<ItemOf<ResponseOf<'Metadata'>['brokers']>>
 type TopicResponse = ItemOf<ResponseOf<'Metadata'>['topics']>
+type PartitionResponse = ItemOf<TopicResponse['partitions']>
 type DescribedTopic = ItemOf<ResponseOf<'DescribeTopicPartitions'>['topics']>
 
 /** Partitions of a topic that a response describes. */
@@ -118,6 +124,10 @@ export class Metadata {
    * looked up on other nodes.
    */
   async leaderOf (stream: string, session?: Session): Promise<string | undefined> {
+    return this.#knownLeaderOf(stream) ?? (session == null ? undefined : await this.#lookUp(stream))
+  }
+
+  #knownLeaderOf (stream: string): string | undefined {
     const { self, shards, catalog, clock, directory } = this.#runtime
     if (shards.isLocked(stream)) {
       return self // A locked stream has no master, and any node can read it.
@@ -128,7 +138,7 @@ export class Metadata {
       return descriptor?.shards[descriptor.master]?.peerId
     }
 
-    return known ?? (session == null ? undefined : await this.#lookUp(stream))
+    return known
   }
 
   /** Returns the shards of a partition's newest segment, as far as this node knows. */
@@ -211,7 +221,8 @@ export class Metadata {
     }))
     await this.#countCopies(found)
     const nodes = this.nodes(session.listener)
-    const answers = await Promise.all(found.map(async (topic): Promise<TopicResponse> => {
+    const partitions = await this.#partitions(found.filter(isFound), nodes, session)
+    const answers = found.map((topic): TopicResponse => {
       if (!isFound(topic)) {
         return topic
       }
@@ -219,12 +230,12 @@ export class Metadata {
       return {
         name: topic.name,
         topicId: topicId(topic.all),
-        partitions: await this.#partitions(topic, nodes, session),
+        partitions: partitions.get(topic),
         topicAuthorizedOperations: includeTopicAuthorizedOperations
           ? topicOperations(this.#runtime, session, topic.all[0]!)
           : undefined
       }
-    }))
+    })
 
     return {
       brokers: [...nodes.values()],
@@ -289,16 +300,16 @@ export class Metadata {
     }
     await this.#countCopies(found)
     const nodes = this.nodes(session.listener)
-    const described = await Promise.all(found.map(async (topic): Promise<DescribedTopic> => {
+    const partitions = await this.#partitions(found.filter(isFound), nodes, session)
+    const described = found.map((topic): DescribedTopic => {
       if (!isFound(topic)) {
         return topic
       }
-      const partitions = await this.#partitions(topic, nodes, session)
 
       return {
         name: topic.name,
         topicId: topicId(topic.all),
-        partitions: partitions.map(partition => ({
+        partitions: partitions.get(topic)?.map(partition => ({
           ...partition,
           errorCode: KAFKA.none,
           eligibleLeaderReplicas: [],
@@ -306,7 +317,7 @@ export class Metadata {
         })),
         topicAuthorizedOperations: topicOperations(this.#runtime, session, topic.all[0]!)
       }
-    }))
+    })
 
     return { topics: described, nextCursor }
   }
@@ -316,14 +327,34 @@ export class Metadata {
     await this.counts.refresh(topics.filter(isFound).flatMap(({ page }) => page.map(({ stream }) => stream)))
   }
 
+  /**
+   * Describes the partitions of each topic, in slices. All requests that have waited for the same count continue at the
+   * same moment, and would otherwise stop the node's other work until the last of them is answered.
+   */
   async #partitions (
-    { from, page }: FoundTopic,
+    topics: readonly FoundTopic[],
     nodes: ReadonlyMap<string, Broker>,
     session: Session
-  ): Promise<Array<ItemOf<TopicResponse['partitions']>>> {
-    return await Promise.all(
-      page.map(async (named, index) => await this.#partition(named, from + index, nodes, session))
-    )
+  ): Promise<Map<FoundTopic, PartitionResponse[]>> {
+    const asked = topics.flatMap(({ from, page }) => page.map((named, offset) => ({ named, index: from + offset })))
+    const slices = []
+    for (let from = 0; from < asked.length; from += SLICE_PARTITIONS) {
+      const slice = asked.slice(from, from + SLICE_PARTITIONS)
+      const demand = { weight: slice.length / PARTITIONS_PER_REQUEST }
+      const describe = async (): Promise<PartitionResponse[]> =>
+        await Promise.all(slice.map(async ({ named, index }) => await this.#partition(named, index, nodes, session)))
+      slices.push(this.#runtime.admission.slice(session.lane, demand, describe))
+    }
+    const described = (await Promise.all(slices)).flat()
+
+    const byTopic = new Map<FoundTopic, PartitionResponse[]>()
+    let from = 0
+    for (const topic of topics) {
+      byTopic.set(topic, described.slice(from, from + topic.page.length))
+      from += topic.page.length
+    }
+
+    return byTopic
   }
 
   #visibleTopics (session: Session): string[] {
@@ -364,8 +395,9 @@ export class Metadata {
     partitionIndex: number,
     nodes: ReadonlyMap<string, Broker>,
     session: Session
-  ): Promise<ItemOf<TopicResponse['partitions']>> {
-    const master = await this.leaderOf(named.stream, session)
+  ): Promise<PartitionResponse> {
+    // Nothing is awaited for a known leader, so that the work is done within its slice.
+    const master = this.#knownLeaderOf(named.stream) ?? await this.#lookUp(named.stream)
     const leader = master == null ? undefined : nodes.get(master)?.nodeId
     // The condition below doesn't use `nodes`, because that list was made before the leader was looked up, and the
     // master may have connected since.

@@ -6,6 +6,7 @@
 import { AddressBook } from './address-book.js'
 import { TailCache } from './cache.js'
 import { tailCheck } from './check-tail-record.js'
+import { nextTurn } from '../base/clock.js'
 import { TooLargeError } from '../base/errors.js'
 import { DHT_TIMEOUT_MS, Lookup } from './lookup.js'
 import { PacedQueue } from './paced-queue.js'
@@ -359,7 +360,10 @@ export class Directory {
   async #onNews (message: Uint8Array): Promise<Verdict> {
     const records = recordsIn(message)
     let verdict: Verdict = records.length === 0 ? 'reject' : 'ignore'
-    for (const record of records) {
+    for (const [index, record] of records.entries()) {
+      if (index > 0) {
+        await nextTurn(this.#options.clock) // Each record has signatures, and many messages can arrive together.
+      }
       const { standing } = await this.learn(record)
       if (standing === 'bad') {
         return 'reject'

@@ -182,6 +182,18 @@ describe('the directory', () => {
     ]).to.deep.equal(['accept', 'ignore', 'reject', 'reject', 'reject', 'reject'])
   })
 
+  it("lets the node's other work run between the records of a message", async () => {
+    const records = await Promise.all([1, 2].map(async () => await record(firstTail([other, self]), [other])))
+    const events: string[] = []
+    directory.onTail(() => {
+      events.push('record')
+      clock.defer(() => events.push('other work'))
+    })
+    await news.hear(...records)
+
+    expect(events).to.deep.equal(['record', 'other work', 'record'])
+  })
+
   it('announces to gossip immediately, and to the DHT when the epoch or the segment changes', async () => {
     const tail = firstTail(nodes)
     await directory.announce(tail)

@@ -84,7 +84,7 @@ for (const isEarly of [false, true]) {
     it('is answered by a unary call', async () => {
       const node = await start()
       const echo = { protocol: '/test/echo/1', requestBytesMax: KiB, answerBytesMax: KiB, maxConcurrent: 2 }
-      await serveUnary(node.gate, echo, { nodesOnly: false }, bytes => async () => bytes)
+      await serveUnary(node.gate, echo, { nodesOnly: false }, bytes => ({ answer: async () => bytes }))
 
       expect((await ask(node, echo.protocol, Uint8Array.of(7))).map(bytes => [...bytes])).to.deep.equal([[7]])
     })

@@ -30,6 +30,7 @@ export const GROUP = defineCalls('/catenary/group/1', {
     right: 'consume',
     does: 'change',
     charge: 'budget',
+    isHeartbeat: true,
     need: ({ stream }) => ({ right: 'consume', stream })
   },
   groupInfo: { right: 'read', does: 'report', charge: 'budget', need: stream => ({ right: 'read', stream }) },

@@ -1,8 +1,8 @@
 /**
- * The cluster's ACLs, indexed by user and name. An ALLOW only applies to users who log in by name. A DENY also applies
- * to keys: it names a key as `User:` and its peer id, and `User:*` includes all keys.
+ * The cluster's ACLs, indexed by user, host and name. An ALLOW only applies to users who log in by name. A DENY also
+ * applies to keys: it names a key as `User:` and its peer id, and `User:*` includes all keys.
  */
-import { isInRange, parseAddressRange } from '../base/address-range.js'
+import { parseAddressRange, rangeKey, rangeKeysOf } from '../base/address-range.js'
 import { lruCache } from '../base/lru-cache.js'
 import { aclKey, isAbout } from './acls.js'
 import { ALL, covers, SubjectIndex } from './subject-index.js'
@@ -13,6 +13,8 @@ import type { Acl, AclOperation } from '../chain/pb/catalog.pb.js'
 
 /** the maximum number of names whose peer ids are cached. Computing a peer id takes longer than a decision */
 const IDS_KNOWN_MAX = 4_096
+/** the maximum number of addresses whose ranges are cached, for the same reason */
+const HOSTS_KNOWN_MAX = 4_096
 
 /** The command that has added an ACL. */
 export interface AclOrigin {
@@ -44,6 +46,11 @@ export interface ConnectedPeer {
 export class AclSet {
   readonly allows = new SubjectIndex<StoredAcl>()
   readonly denials = new SubjectIndex<StoredAcl>()
+  /** all ACLs by their subject and their range, so that a decision doesn't look at the ACLs for other hosts */
+  readonly #bySource = new SubjectIndex<StoredAcl>()
+  /** the lengths of the ranges' prefixes, in bits. A length stays when its last ACL is deleted */
+  readonly #prefixLengths = new Set<number>()
+  readonly #rangesByHost = lruCache<string, string[]>(HOSTS_KNOWN_MAX)
   readonly #byKey = new Map<string, StoredAcl>()
   readonly #ids = lruCache<string, string>(IDS_KNOWN_MAX)
   #withHost = 0
@@ -79,7 +86,12 @@ export class AclSet {
     this.delete(acl)
     this.#byKey.set(aclKey(acl), stored)
     this.#indexOf(stored).add(stored)
+    this.#bySource.add(stored, sourceOf(stored))
     this.#withHost += Number(acl.host != null)
+    if (stored.range != null && !this.#prefixLengths.has(stored.range.prefixBits)) {
+      this.#prefixLengths.add(stored.range.prefixBits)
+      this.#rangesByHost.clear()
+    }
   }
 
   delete (acl: Acl): void {
@@ -88,6 +100,7 @@ export class AclSet {
     if (stored != null) {
       this.#byKey.delete(key)
       this.#indexOf(stored).delete(stored)
+      this.#bySource.delete(stored, sourceOf(stored))
       this.#withHost -= Number(stored.host != null)
     }
   }
@@ -125,10 +138,12 @@ export class AclSet {
   isAllowed (client: ConnectedPeer, operation: AclOperation, name: string | undefined): boolean {
     const { peer, hosts } = client
     const applies = (acl: StoredAcl): boolean =>
-      isAbout(acl, operation) && (hosts == null || isFrom(acl, hosts)) &&
+      acl.isDenial !== true && isAbout(acl, operation) &&
       (name != null || this.findDenial(client, operation, acl.pattern) == null)
+    const aclsOf = (subject: string): StoredAcl[] =>
+      hosts == null ? this.allows.find(subject, name) : this.#findFrom(subject, hosts, name)
 
-    return isUserId(peer) && (this.allows.find(peer, name).some(applies) || this.allows.find(USERS, name).some(applies))
+    return isUserId(peer) && (aclsOf(peer).some(applies) || aclsOf(USERS).some(applies))
   }
 
   /**
@@ -140,10 +155,10 @@ export class AclSet {
     if (this.denials.size === 0) {
       return undefined
     }
-    const applies = (acl: StoredAcl): boolean => isAbout(acl, operation) && isFrom(acl, hosts)
+    const applies = (acl: StoredAcl): boolean => acl.isDenial === true && isAbout(acl, operation)
 
-    return this.denials.find(this.subjectOfPeer(peer), name).find(applies) ??
-      this.denials.find(USERS, name).find(applies)
+    return this.#findFrom(this.subjectOfPeer(peer), hosts, name).find(applies) ??
+      this.#findFrom(USERS, hosts, name).find(applies)
   }
 
   /** Returns a DENY that names the peer itself, for any operation and host, and for at least one name of a pattern. */
@@ -153,11 +168,25 @@ export class AclSet {
     )
   }
 
+  /** Returns those ALLOWs and DENYs of a subject on a name that are for any host, or for one of the given hosts. */
+  #findFrom (subject: string, hosts: readonly string[], name: string | undefined): StoredAcl[] {
+    const sources = hosts.flatMap(host => this.#rangesOf(host)).map(range => `${subject} ${range}`)
+
+    return [subject, ...sources].flatMap(source => this.#bySource.find(source, name))
+  }
+
+  #rangesOf (host: string): string[] {
+    const ranges = this.#rangesByHost.get(host) ?? rangeKeysOf(host, this.#prefixLengths)
+    this.#rangesByHost.set(host, ranges)
+
+    return ranges
+  }
+
   #indexOf ({ isDenial }: Acl): SubjectIndex<StoredAcl> {
     return isDenial === true ? this.denials : this.allows
   }
 }
 
-function isFrom ({ range }: StoredAcl, hosts: readonly string[]): boolean {
-  return range == null || hosts.some(host => isInRange(range, host))
+function sourceOf ({ subject, range }: StoredAcl): string {
+  return range == null ? subject : `${subject} ${rangeKey(range)}`
 }

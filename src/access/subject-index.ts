@@ -29,8 +29,9 @@ export class SubjectIndex<Entry extends Indexed> {
     return this.#size
   }
 
-  add (entry: Entry): void {
-    const { subject, pattern } = entry
+  /** @param subject - the key under which the entry is found */
+  add (entry: Entry, subject = entry.subject): void {
+    const { pattern } = entry
     const own: OfSubject<Entry> = this.#bySubject.get(subject) ?? { byPattern: new Map(), prefixLengths: [] }
     this.#bySubject.set(subject, own)
     const same = own.byPattern.get(pattern)
@@ -45,16 +46,16 @@ export class SubjectIndex<Entry extends Indexed> {
     this.#size++
   }
 
-  /** @param entry - an object that was added before */
-  delete (entry: Entry): void {
-    const { byPattern } = this.#bySubject.get(entry.subject)!
+  /** @param entry - an object that was added before, under the same `subject` */
+  delete (entry: Entry, subject = entry.subject): void {
+    const { byPattern } = this.#bySubject.get(subject)!
     const same = byPattern.get(entry.pattern)!
     same.splice(same.indexOf(entry), 1)
     if (same.length === 0) {
       byPattern.delete(entry.pattern)
     }
     if (byPattern.size === 0) {
-      this.#bySubject.delete(entry.subject)
+      this.#bySubject.delete(subject)
     }
     this.#size--
   }

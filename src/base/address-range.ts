@@ -35,10 +35,21 @@ export function parseAddressRange (text: string): AddressRange | undefined {
   return { bits, value, prefixBits }
 }
 
-/** Returns true if a range includes the address of a socket. A range of IPv6 includes no address of IPv4. */
-export function isInRange ({ bits, value, prefixBits }: AddressRange, host: string): boolean {
-  const address = parseAddressRange(host.replace(/%.*/, '')) // A link-local address ends with its interface.
-  const restBits = BigInt(bits - prefixBits)
+/** Returns a text that is the same for all ways to write a range, such as `10.0.0.0/8` and `10.1.2.3/8`. */
+export function rangeKey ({ bits, value, prefixBits }: AddressRange): string {
+  return `${bits}/${prefixBits}/${value >> BigInt(bits - prefixBits)}`
+}
 
-  return address?.bits === bits && address.value >> restBits === value >> restBits
+/**
+ * Returns the keys of the ranges that include the address of a socket: one for each of the given lengths of a prefix. A
+ * range of IPv6 includes no address of IPv4.
+ */
+export function rangeKeysOf (host: string, prefixLengths: Iterable<number>): string[] {
+  const address = parseAddressRange(host.replace(/%.*/, '')) // A link-local address ends with its interface.
+  if (address == null) {
+    return []
+  }
+
+  return [...prefixLengths].filter(length => length <= address.bits)
+    .map(prefixBits => rangeKey({ ...address, prefixBits }))
 }

@@ -149,6 +149,26 @@ describe('an ACL', () => {
     )
   })
 
+  it("isn't looked at for another host", () => {
+    const blocked = Array.from({ length: 100 }, (_, index) => deny('ALL', { user: '*', host: `192.0.2.${index}` }))
+    const rules = withAcls(rulesOf([], LISTS), [allow('READ'), ...blocked])
+    const lookedAt = new Set<string | undefined>()
+    for (const acl of rules.acls.all()) {
+      const { operation } = acl
+      Object.defineProperty(acl, 'operation', {
+        get: () => {
+          lookedAt.add(acl.host)
+          return operation
+        }
+      })
+    }
+    const access = accessTo(rules)
+
+    expect(['10.1.2.3', '192.0.2.7'].map(host => access.may({ ...BILLING, host }, 'read', { stream: 'orders' })))
+      .to.deep.equal([true, false])
+    expect([...lookedAt]).to.deep.equal([undefined, '192.0.2.7'])
+  })
+
   it("isn't looked at for another user or another name, and neither is a grant", () => {
     const others = Array.from({ length: 100 }, (_, index) => `other-${index}`)
     const acls = others.flatMap(other => [allow('READ', { user: other }), deny('READ', { pattern: `${other}*` })])

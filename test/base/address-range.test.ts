@@ -1,5 +1,5 @@
 import { expect } from 'chai'
-import { isInRange, parseAddressRange } from '../../src/base/address-range.js'
+import { parseAddressRange, rangeKey, rangeKeysOf } from '../../src/base/address-range.js'
 
 describe('a range of addresses', () => {
   const HOSTS = ['10.0.0.1', '::ffff:10.0.0.1', '10.0.1.0', '::1', '2001:db8::1', 'fe80::1%eth0', '']
@@ -17,7 +17,9 @@ describe('a range of addresses', () => {
     }
 
     for (const [range, included] of Object.entries(expected)) {
-      expect(HOSTS.filter(host => isInRange(parseAddressRange(range)!, host)), range).to.deep.equal(included)
+      const parsed = parseAddressRange(range)!
+      const isIncluded = (host: string): boolean => rangeKeysOf(host, [parsed.prefixBits]).includes(rangeKey(parsed))
+      expect(HOSTS.filter(isIncluded), range).to.deep.equal(included)
     }
   })
 

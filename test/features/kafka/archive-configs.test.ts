@@ -55,4 +55,13 @@ describe("Kafka's configs for tiered storage", () => {
     await client.cluster.archive.configureStream(first!.id, { archive: false, keepLocalMs: 5 })
     expect(await described('tiered')).to.deep.equal(['false', '5'])
   })
+
+  it('read back as they were written', async () => {
+    await (await cluster.operator()).cluster.archive.enable({ keepLocalMs: 7_000 })
+    expect(await create('written', {})).to.equal(KAFKA.none)
+    for (const localMs of ['-2', '9223372036854775807']) {
+      expect(await alter('written', { [ENABLE]: 'true', [LOCAL_MS]: localMs })).to.equal(KAFKA.none)
+      expect(await described('written')).to.deep.equal(['true', localMs])
+    }
+  })
 })

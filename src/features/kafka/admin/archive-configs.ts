@@ -66,17 +66,24 @@ export async function setArchiveConfigs (
     streamArchiving: {
       streamId,
       isOff: names.includes(ENABLE) ? configs.get(ENABLE)?.toLowerCase() === 'false' : undefined,
-      keepLocalMs: localMs == null || localMs === DEFAULT
-        ? undefined
-        : Math.min(UNLIMITED_MS, localMs === UNLIMITED ? Infinity : localMs),
+      keepLocalMs: keepLocalMsOf(localMs ?? DEFAULT),
       resetsKeepLocal: localMs === DEFAULT
     }
   })
 }
 
+/** Returns the stream's option for a value of `local.retention.ms`; undefined for the cluster's default. */
+function keepLocalMsOf (localMs: number): number | undefined {
+  if (localMs === DEFAULT) {
+    return undefined
+  }
+
+  return localMs === UNLIMITED ? UNLIMITED_MS : Math.min(UNLIMITED_MS, localMs)
+}
+
 /**
  * Replaces the values of the archive configs with the values in effect, which operators and native clients can change
- * too.
+ * too. A value that is still in effect stays as the client has written it.
  */
 export function withArchiveConfigs (
   described: readonly DescribedConfig[],
@@ -85,14 +92,20 @@ export function withArchiveConfigs (
   { keyIndex }: Settings
 ): DescribedConfig[] {
   const localMs = archiving?.keepLocalMs ?? archive.keepLocalMs
+  const isEnabled = archiving?.isOff !== true && keyIndex !== true
+  const isInEffect = ({ name, value }: DescribedConfig): boolean =>
+    name === ENABLE ? value?.toLowerCase() === `${isEnabled}` : keepLocalMsOf(Number(value)) === archiving?.keepLocalMs
   const actual = new Map<string, readonly [value: unknown, isSet: boolean]>([
-    [ENABLE, [archiving?.isOff !== true && keyIndex !== true, archiving?.isOff === true]],
+    [ENABLE, [isEnabled, archiving?.isOff === true]],
     [LOCAL_MS, [localMs >= UNLIMITED_MS ? UNLIMITED : localMs, archiving?.keepLocalMs != null]]
   ])
 
   return described.map(config => {
     const [value, isSet] = actual.get(config.name) ?? []
-    return !archive.enabled || isSet == null || (config.value === String(value) && !isSet)
+    if (!archive.enabled || isSet == null || (config.configSource === SOURCE.topic && isInEffect(config))) {
+      return config
+    }
+    return config.value === String(value) && !isSet
       ? config
       : { ...config, value: String(value), configSource: isSet ? SOURCE.topic : SOURCE.cluster }
   })

@@ -3,6 +3,7 @@ import { entriesOf } from '../../src/access/entries.js'
 import { withNeed } from '../../src/base/level.js'
 import { AccessPart, AclsChanged } from '../../src/chain/pb/catalog.pb.js'
 import { access } from '../../src/cluster/state/access.js'
+import { TENANTS_ACLS_MAX } from '../../src/cluster/state/acls.js'
 import {
   AUTHORS_JUDGED_MAX,
   decodeState,
@@ -11,6 +12,8 @@ import {
   partOf
 } from '../../src/cluster/state/catalog-state.js'
 import { members } from '../../src/cluster/state/members.js'
+import { takesAccessAway } from '../../src/cluster/state/revocations.js'
+import { users } from '../../src/cluster/state/users.js'
 import { aclOf } from '../access/open-access.js'
 import { ALICE, apply, BOB, catalogGenesis, grant, OPERATOR, revoke, signed, START } from './commands.js'
 import type { CatalogCommand } from '../../src/chain/index.js'
@@ -60,6 +63,30 @@ describe('the ACLs in the catalog', () => {
       'read READ on a topic',
       'read READ on a topic'
     ])
+  })
+
+  it("leave room for the cluster's admins when an admin of some names has filled the rest", () => {
+    const state = catalogAt(2)
+    apply(state, grant(OPERATOR, ALICE, 'admin', 'ord*'))
+    const origin = { by: ALICE, height: 1, isStoredAsRules: false }
+    for (let index = 1; index < TENANTS_ACLS_MAX; index++) {
+      partOf(state, access).acls.add(aclOf({ ...READ, pattern: `orders-${index}`, isDenial: true }), origin)
+    }
+    const byTenant = (acl: PlainAcl): CatalogCommand =>
+      signed(ALICE, { aclsChanged: { added: [aclOf(acl)], removed: [] } })
+    const another = { ...DENY, user: 'another' }
+
+    expect(apply(state, byTenant(DENY), byTenant(another), add(another), byTenant(READ)).map(err => err?.name))
+      .to.deep.equal([undefined, 'CatalogFullError', undefined, undefined])
+  })
+
+  it('are not free of quotas if a command repeats a DENY', () => {
+    const state = catalogAt(2)
+    const catalog = { rules: partOf(state, access), users: partOf(state, users) }
+    const isFree = (...acls: PlainAcl[]): boolean =>
+      takesAccessAway(catalog, { aclsChanged: { added: acls.map(aclOf), removed: [] } })
+
+    expect([isFree(DENY), isFree(DENY, DENY)]).to.deep.equal([true, false])
   })
 
   it('keep a DENY when everything is revoked', () => {

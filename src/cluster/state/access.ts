@@ -23,7 +23,7 @@ import {
   wholeOf
 } from '../../access/rules.js'
 import { isUserId, resolveSubject, USERS } from '../../access/users.js'
-import { aclsAsRules, aclsByCommand, checkRoomForAcls, restoreAcls } from './acls.js'
+import { ACLS_MAX, aclsAsRules, aclsByCommand, checkRoomForAcls, restoreAcls, TENANTS_ACLS_MAX } from './acls.js'
 import { sorted } from './catalog-module.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Granted, Height, StreamId } from '../../chain/index.js'
@@ -133,9 +133,11 @@ export const access: CatalogModule<Rules> = {
         return refused ?? new InvalidArgumentError(invalid!)
       }
       const origin = { by, height, requester, isStoredAsRules: standing.level < ACLS_LEVEL }
+      const isTenant = checkAdmins(part, [ALL], requester, standing) != null
+      const most = isTenant ? TENANTS_ACLS_MAX : ACLS_MAX
       const full = origin.isStoredAsRules
         ? checkRoom(part, added.flatMap(acl => rulesOfAcl(part.acls.toStored(acl, origin))), standing)
-        : checkRoomForAcls(part.acls, added)
+        : checkRoomForAcls(part.acls, added, most)
 
       return full ?? (() => {
         forgetEnded(part, standing)

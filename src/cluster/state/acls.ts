@@ -14,18 +14,19 @@ import type { Acl, AclsAdded } from '../../chain/pb/catalog.pb.js'
  * access can still be taken away when there is no room for another ALLOW.
  */
 export const ACLS_MAX = 131_072
+/** An admin of only some names can't add ACLs beyond this number, so that the cluster's admins always have room. */
+export const TENANTS_ACLS_MAX = 114_688
 
-/** Checks that the catalog has room for these ACLs, from level 2 on. */
-export function checkRoomForAcls (acls: AclSet, added: readonly Acl[]): CatenaryError | undefined {
+/** Checks that the catalog has room for these ACLs, from level 2 on. `most` limits the ALLOWs, and also the DENYs. */
+export function checkRoomForAcls (acls: AclSet, added: readonly Acl[], most: number): CatenaryError | undefined {
   const fresh = [...new Map(added.filter(acl => !acls.has(acl)).map(acl => [aclKey(acl), acl])).values()]
   const denials = fresh.filter(({ isDenial }) => isDenial === true).length
-  if (acls.denials.size + denials > ACLS_MAX) {
-    return new CatalogFullError('ACLs that deny', ACLS_MAX)
+  const allows = fresh.length - denials
+  if (denials > 0 && acls.denials.size + denials > most) {
+    return new CatalogFullError('ACLs that deny', most)
   }
 
-  return acls.allows.size + fresh.length - denials > ACLS_MAX
-    ? new CatalogFullError('ACLs that allow', ACLS_MAX)
-    : undefined
+  return allows > 0 && acls.allows.size + allows > most ? new CatalogFullError('ACLs that allow', most) : undefined
 }
 
 /** Returns the rules by which a snapshot represents the ACLs that were added at level 1. */

@@ -1,4 +1,5 @@
 /** Recognizes revocations: the commands that only take access away. */
+import { aclKey } from '../../access/acls.js'
 import { hashToId } from '../../chain/index.js'
 import { passwordKey } from './users.js'
 import type { Rules } from '../../access/rules.js'
@@ -17,7 +18,9 @@ export function takesAccessAway (
   const { revoked, streamListed, aclsChanged, usersChanged } = change
   if (aclsChanged != null) {
     const { added, removed } = aclsChanged
-    return added.length + removed.length > 0 && added.every(acl => acl.isDenial === true && !rules.acls.has(acl)) &&
+    const keys = [...added, ...removed].map(aclKey)
+    const isPadded = new Set(keys).size < keys.length
+    return keys.length > 0 && !isPadded && added.every(acl => acl.isDenial === true && !rules.acls.has(acl)) &&
       removed.every(acl => acl.isDenial !== true && rules.acls.has(acl))
   }
   if (usersChanged != null) {

@@ -138,8 +138,7 @@ export class ConfigAdmin {
       async ({ configurationKeys, ...resource }): Promise<DescribedResource> => {
         const all = await this.#configsOf(resource, session)
         if (typeof all === 'number') {
-          const errorMessage = 'There are no configs for this resource, or the client may not read them'
-          return { ...resource, errorCode: all, errorMessage }
+          return { ...resource, errorCode: all, errorMessage: this.#whyNotDescribed(all, resource, session) }
         }
         const keys = new Set(configurationKeys)
         const configs = all.filter(({ name }) => keys.size === 0 || keys.has(name)).map(config => ({
@@ -153,6 +152,20 @@ export class ConfigAdmin {
     )
 
     return { results: [...results, ...await this.#proofs.describe(asked.filter(isRecordResource), session)] }
+  }
+
+  #whyNotDescribed (errorCode: number, { resourceName: name }: Resource, session: Session): string {
+    const { access } = this.#runtime
+    switch (errorCode) {
+      case KAFKA.topicAuthorizationFailed:
+        return access.refusal(session, 'readConfigs', { name }).message
+      case KAFKA.groupAuthorizationFailed:
+        return access.refusal(session, 'readGroupConfigs', { name }).message
+      case KAFKA.clusterAuthorizationFailed:
+        return access.refusal(session, 'readNodeConfigs').message
+      default:
+        return 'This node has no configs for this resource. Check its type and its name'
+    }
   }
 
   /** Returns all configs of a resource, or the error code for the client. */

@@ -35,7 +35,16 @@ const LOOK_EVERY_MS = 500
 
 /** The streams of Kafka's groups are named like those of a stream's groups, but without a stream. */
 const KAFKA_GROUPS_PREFIX = groupStreamName('', '')
-const DESCRIBE_GROUP: AclOperation = { resourceType: RESOURCE_TYPES.group, operation: OPERATIONS.DESCRIBE }
+/**
+ * Kafka's groups share these streams, so an operation on such a stream can reveal or delete the offsets of any group.
+ * This maps each such operation to the operation on groups whose DENY stops it.
+ */
+const ON_KAFKA_GROUPS: ReadonlyMap<number, number> = new Map([
+  [OPERATIONS.READ, OPERATIONS.DESCRIBE],
+  [OPERATIONS.DELETE, OPERATIONS.DELETE],
+  [OPERATIONS.ALTER, OPERATIONS.DELETE],
+  [OPERATIONS.ALTER_CONFIGS, OPERATIONS.DELETE]
+])
 
 /** the rights that no longer apply to a removed stream */
 const OF_WHAT_IS_THERE: readonly Right[] = [
@@ -448,9 +457,9 @@ export class Access {
       return undefined
     }
     let denial = rules.acls.findDenial(client, operation, this.#resourceName(operation, asked) ?? ALL)
-    if (isTopic && operation.operation === OPERATIONS.READ && name.startsWith(KAFKA_GROUPS_PREFIX)) {
-      // Kafka's groups share these streams, so reading one of them can reveal the offsets of any group.
-      denial ??= rules.acls.findDenial(client, DESCRIBE_GROUP)
+    const onGroups = ON_KAFKA_GROUPS.get(operation.operation)
+    if (isTopic && onGroups != null && name.startsWith(KAFKA_GROUPS_PREFIX)) {
+      denial ??= rules.acls.findDenial(client, { resourceType: RESOURCE_TYPES.group, operation: onGroups })
     }
 
     return denial == null || this.#isAboveDenials(client.peer) ? undefined : denial

@@ -10,6 +10,8 @@ import { NotAllowedError } from '../../src/base/errors.js'
 import { ACLS_MAX } from '../../src/cluster/state/acls.js'
 import { AUTHORS_JUDGED_MAX } from '../../src/cluster/state/catalog-state.js'
 import { backup } from '../../src/features/backup/backup.js'
+import { streamNameOfGroup } from '../../src/features/kafka/group-streams.js'
+import { RESOURCE } from '../../src/features/kafka/topics/config-definitions.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -189,6 +191,64 @@ describe('ACLs on a running node', () => {
     ])
     await createWith('unread', 'writers')
     await createWith('unwritten', 'readers')
+  })
+
+  it('keep a key from naming an admin who could delete a stream for it', async () => {
+    const client = await keyWithGrants()
+    const other = await keyWithGrants()
+    await createAcls(node.admin, [{ user: client.peerId, operation: 'DELETE', pattern: 'audit', isDenial: true }])
+
+    expect(await refusalOf(client.createStream('audit', { replication: 1, admins: [other.peerId] })))
+      .to.equal('DELETE on the topic audit')
+  })
+
+  it("keep a key from removing the stream with a denied group's offsets", async () => {
+    await eventually(
+      'the group has a stream',
+      async () => (await node.admin.ask('FindCoordinator', 2, { key: 'payroll' })).errorCode === KAFKA.none
+    )
+    const client = await keyWithGrants()
+    const stream = await client.openPartition(streamNameOfGroup('payroll'))
+    await createAcls(node.admin, [
+      { user: client.peerId, operation: 'DELETE', type: 'group', pattern: 'payroll', isDenial: true }
+    ])
+
+    expect(await refusalOf(stream.remove())).to.equal('DELETE on the group payroll')
+  })
+
+  it('hide the transactions of a denied transactional id from a key', async () => {
+    const transactionalId = 'payroll'
+    const { producerId, producerEpoch } = await eventually('the producer has an id', async () => {
+      await node.admin.ask('FindCoordinator', 1, { key: transactionalId, keyType: 1 })
+      const response = await node.admin.ask('InitProducerId', 1, { transactionalId, transactionTimeoutMs: 600_000 })
+      return response.errorCode === KAFKA.none && response
+    })
+    const producer = { transactionalId, producerId, producerEpoch }
+    await node.admin.ask('AddPartitionsToTxn', 1, { ...producer, topics: [{ name: 'copy', partitions: [0] }] })
+    const client = await keyWithGrants()
+    const listed = async (): Promise<string[]> => (await client.transactions.list()).map(({ id }) => id)
+    expect(await listed()).to.deep.equal([transactionalId])
+    await createAcls(node.admin, [{ user: client.peerId, operation: 'ALL', type: 'transactionalId', isDenial: true }])
+
+    expect(await listed()).to.deep.equal([])
+    await node.admin.ask('EndTxn', 1, { ...producer, committed: false })
+  })
+
+  it('are named if a user may not read configs', async () => {
+    await createAcls(node.admin, [{ user: 'billing', operation: 'READ' }])
+    const resources = [
+      { resourceType: RESOURCE.topic, resourceName: 'orders' },
+      { resourceType: RESOURCE.group, resourceName: 'payroll' },
+      { resourceType: RESOURCE.node, resourceName: '' }
+    ]
+    const { results } = await (await logIn(node.port, 'billing')).ask('DescribeConfigs', 4, { resources })
+
+    expect(results!.map(({ errorMessage }) => /User:billing .* needs an ACL for ([^,]*)/.exec(errorMessage!)?.[1]))
+      .to.deep.equal([
+        'DESCRIBE_CONFIGS on the topic orders',
+        'DESCRIBE_CONFIGS on the group payroll',
+        'DESCRIBE_CONFIGS on the cluster'
+      ])
   })
 
   it('deny a key by the address of its connection', async () => {

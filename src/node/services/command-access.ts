@@ -59,8 +59,8 @@ export function demandUndenied (
 }
 
 /**
- * Checks that the lists of a new stream don't let other keys read or append if an ACL denies that to its creator. The
- * creator could otherwise escape the DENY with a second key.
+ * Checks that the lists of a new stream don't let other keys do what an ACL denies to its creator. The creator
+ * could otherwise escape the DENY with a second key.
  *
  * @throws {NotAllowedError} naming the ACL
  */
@@ -73,5 +73,8 @@ export function demandListsUndenied (access: Access, settings: Settings, creator
     if ([...listed, ...admins].some(peer => peer !== creator)) {
       access.demandUndenied(creator, creator, right, { name })
     }
+  }
+  if (admins.some(peer => peer !== creator)) {
+    access.demandMayPassOn(creator, { name })
   }
 }

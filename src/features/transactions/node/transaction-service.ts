@@ -224,8 +224,10 @@ export class NodeTransactionService implements TransactionService {
 
   async listTransactions (stream: StreamId, peer: string): Promise<TransactionReport[]> {
     const coordinator = await this.coordinator(stream, peer)
+    const reports = await coordinator.answer(() => coordinator.reports())
+    const { access } = this.#options
 
-    return await coordinator.answer(() => coordinator.reports())
+    return reports.filter(({ id, producer }) => producer == null || !access.isDenied(peer, 'describeId', { name: id }))
   }
 
   async pauseCommits ({ coordinator: stream, ms, since }: PauseRequest, peer: string): Promise<Decisions> {

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { NoRoomError } from '../../src/base/errors.js'
 import { Room } from '../../src/storage/room/room.js'
+import { SegmentFiles } from '../../src/storage/segments/segment-files.js'
 
 describe('the free space of a disk', () => {
   it('is queried again every second, even if the clock was set back', () => {
@@ -26,6 +27,36 @@ describe('the free space of a disk', () => {
 
     expect([small.availableBytes, small.capacityBytes]).to.deep.equal([0.5e9, 9.5e9])
     expect([large.availableBytes, large.capacityBytes]).to.deep.equal([45e9 - 2 ** 31, 1e12 - 2 ** 31])
+  })
+
+  it('is known without a look at any segment', () => {
+    const room = new Room(5_000, () => undefined, () => 0)
+    let looks = 0
+    for (let count = 0; count < 1_000; count++) {
+      room.add({
+        get bytes () {
+          looks++
+          return 2
+        },
+        writtenBytes: 2
+      })
+    }
+    looks = 0
+
+    expect([room.availableBytes, looks]).to.deep.equal([3_000, 0])
+  })
+
+  it("follows the sizes of a segment's files until they are released", () => {
+    const room = new Room(1_000, () => ({ freeBytes: 2_000, totalBytes: 0 }), () => 0)
+    const files = new SegmentFiles(room, 'segment', { bytes: 500 })
+    room.promise(files)
+    files.resize({ writtenBytes: 200, indexBytes: 10, packedBytes: 1 })
+    expect(room.left()).to.deep.equal({ belowLimit: 489, onDisk: 1_700 })
+
+    room.release(files)
+    files.resize({ bytes: 300 })
+    room.release(files)
+    expect(room.left()).to.deep.equal({ belowLimit: 1_000, onDisk: 2_000 })
   })
 
   for (

@@ -42,7 +42,8 @@ import type { Certificate, Height, Timestamp } from '../../chain/index.js'
 import type { Disk, ReadableFile } from '../disk/disk.js'
 import type { FramePlace, SealPlace, SegmentHeader, Verified } from '../segment-store.js'
 import type { Extent, PackedDirectory, Part } from './packed-format.js'
-import type { SegmentContext, SegmentFiles } from './segment-context.js'
+import type { SegmentContext } from './segment-context.js'
+import type { SegmentFiles } from './segment-files.js'
 import type { SegmentContent } from './segment-recovery.js'
 
 /** One load unpacks at most this many bytes of frames, which delays other work by a millisecond or two. */
@@ -115,7 +116,7 @@ export class PackedSegment {
       return false
     }
     this.#directory = directory
-    this.#files.packedBytes = size
+    this.#files.resize({ packedBytes: size })
 
     return true
   }

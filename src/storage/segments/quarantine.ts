@@ -9,7 +9,7 @@ import { readSegmentHeader } from './segment-recovery.js'
 import type { Disk } from '../disk/disk.js'
 import type { Held, Room } from '../room/room.js'
 import type { QuarantinedFile } from '../segment-store.js'
-import type { SegmentFiles } from './segment-context.js'
+import type { SegmentFiles } from './segment-files.js'
 
 export const QUARANTINED_FOLDER = 'quarantined'
 

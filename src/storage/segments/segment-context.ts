@@ -9,22 +9,6 @@ import type { SealPlace } from '../segment-store.js'
 import type { SyncWatch } from './sync-watch.js'
 import type { TailCache } from './tail-cache.js'
 
-/** The location of a segment's files, and the disk space they take; shared with the storage, which accounts for it. */
-export interface SegmentFiles {
-  /** path in the data directory, without an extension */
-  readonly path: string
-  /** bytes reserved for the data file; 0 once a packed file has replaced it */
-  bytes: number
-  /** how many of these already take disk space */
-  writtenBytes: number
-  /** size of the index file; 0 while the segment is open */
-  indexBytes: number
-  /** the extension of the file with packs, which is `packed` once it is complete; undefined without that file */
-  packFile?: 'packing' | 'packed' | undefined
-  /** size of that file */
-  packedBytes: number
-}
-
 /** What a segment needs from its storage. */
 export interface SegmentContext {
   readonly disk: Disk

@@ -14,7 +14,8 @@ import { failure, zeroPieces } from '../disk/disk.js'
 import { FileRoom } from './file-room.js'
 import type { Frame, Height } from '../../chain/index.js'
 import type { DiskFile } from '../disk/disk.js'
-import type { SegmentFiles, SegmentContext } from './segment-context.js'
+import type { SegmentContext } from './segment-context.js'
+import type { SegmentFiles } from './segment-files.js'
 import type { SegmentHeader } from '../segment-store.js'
 import type { LogEnd } from './segment-walk.js'
 import type { SyncWatch } from './sync-watch.js'
@@ -437,7 +438,7 @@ export function writerOf (
     writtenBytes: files.writtenBytes,
     open: async () => await context.disk.open(file.path, 'write'),
     grew: writtenBytes => {
-      files.writtenBytes = writtenBytes
+      files.resize({ writtenBytes })
     }
   })
 

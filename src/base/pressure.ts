@@ -14,6 +14,8 @@ const IDLE_SAMPLE_MS = 450
 const WEIGHT = 1 / 8
 /** longest delay that one sample contributes to the average, in ms, so that a single stall isn't taken for overload */
 const SAMPLE_MS_MAX = 120
+/** the node counts as busy while the average delay of its timers is at least this long, in ms */
+const BUSY_MS = 2
 /** the node counts as late while the average delay of its timers is at least this long, in ms */
 const LATE_MS = 20
 /** the node counts as starved while the average delay of its timers is at least this long, in ms */
@@ -30,13 +32,18 @@ export class Pressure {
   readonly #clock: Clock
   readonly #listeners = new Set<() => void>()
   #disarm: (() => void) | undefined
-  #isBusy = false
+  #samplesOften = false
   #dueMs = 0
   #beganMs = 0
   #lateAtMs = -Infinity
 
   constructor (clock: Clock) {
     this.#clock = clock
+  }
+
+  /** true while the node has no CPU time to spare, so that it should do its work in fewer, larger steps */
+  get isBusy (): boolean {
+    return this.delayMs >= BUSY_MS
   }
 
   /** true while the node's timers fire late, by at least `LATE_MS` on average */
@@ -81,14 +88,14 @@ export class Pressure {
 
   /** Call this when much work is coming, so that the timers' delay is measured again soon. */
   expectWork (): void {
-    if (!this.#isBusy && this.#disarm != null) {
+    if (!this.#samplesOften && this.#disarm != null) {
       this.#disarm()
       this.#arm(BUSY_SAMPLE_MS)
     }
   }
 
   #arm (ms: number): void {
-    this.#isBusy = ms === BUSY_SAMPLE_MS
+    this.#samplesOften = ms === BUSY_SAMPLE_MS
     this.#dueMs = this.#clock.nowMs() + ms
     this.#disarm = this.#clock.after(ms, () => {
       this.#sample()

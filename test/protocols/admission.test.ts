@@ -62,6 +62,17 @@ describe('a node under pressure', () => {
     await clock.advance(0)
   }
 
+  it('is busy if its timers are at least 2 ms late', async () => {
+    const states = []
+    for (const lateMs of [1, 3]) {
+      clock.lateMs = lateMs
+      await clock.advance(5_000)
+      states.push([pressure.isBusy, pressure.isOverloaded])
+    }
+
+    expect(states).to.deep.equal([[false, false], [true, false]])
+  })
+
   it('is only starved if its timers are at least 60 ms late', async () => {
     const states = []
     for (const lateMs of [50, 70]) {

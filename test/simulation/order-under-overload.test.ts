@@ -124,6 +124,7 @@ describe("Kafka producers' requests of mixed sizes, under overload and quotas", 
           await Promise.all(streams.map(async stream => await stream.append({ value: 'first' })))
           if (isOverloaded) {
             mock.getter(Pressure.prototype, 'isLate', () => true) // Virtual timers are never late.
+            mock.getter(Pressure.prototype, 'isBusy', () => true)
             await cluster.sleep(500)
           }
 

@@ -14,6 +14,7 @@ import { ApiVersionsApi } from '../wire/messages/api-versions.js'
 import { ProduceApi } from '../wire/messages/produce.js'
 import { BARE_HEADER, encodeBare } from '../users/bare-messages.js'
 import { ReceivedBytes } from './received-bytes.js'
+import { Rounds } from './rounds.js'
 import { hasVersion } from '../wire/schema.js'
 import type { Socket } from 'node:net'
 import type { Clock } from '../../../base/clock.js'
@@ -93,6 +94,8 @@ export interface ConnectionOptions {
   readonly principalOf?: (client: Pick<Session, 'connection' | 'peer'>) => string
   readonly onLogin?: (peer: string) => void
   readonly admission: Pick<Admission, 'run' | 'slice'>
+  /** returns true while Produce requests should begin in rounds (see `Rounds`) @default never */
+  readonly needsRounds?: () => boolean
   readonly memory: RequestMemory
   readonly budget: RequestBudget
   readonly onResponse: (api: string, errors: readonly number[]) => void
@@ -127,6 +130,7 @@ export class Connection {
   #afterResponse: (() => void) | undefined
   #interrupt = (): void => {}
   readonly #received = new ReceivedBytes()
+  readonly #rounds: Rounds
   #lane: Lane
   #inFlight = 0
   #inFlightBytes = 0
@@ -147,6 +151,7 @@ export class Connection {
     const { socket, clock, peer } = options
     this.openedMs = clock.nowMs()
     this.#options = options
+    this.#rounds = new Rounds(clock, options.needsRounds ?? (() => false))
     this.#peer = peer
     this.#host = socket.remoteAddress ?? ''
     this.#lane = new Lane(`${peer} ${this.#host}`) // Until they log in, clients are told apart by their addresses.
@@ -495,7 +500,7 @@ export class Connection {
       return response == null || throttleMs === 0 ? response : { ...response, throttleTimeMs: throttleMs }
     }
     if (api.name === 'Produce') {
-      this.#send(api, header, run(), size)
+      this.#send(api, header, this.#rounds.run(size, run), size)
       this.#produced = this.#sent
     } else if (api.name === 'Heartbeat') {
       this.#send(api, header, run(), size)

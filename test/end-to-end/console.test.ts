@@ -531,7 +531,7 @@ describe('the console', () => {
     for (const isReloaded of [false, true]) {
       await (isReloaded ? browser.open(`${server.url}?again#/stream/people?block=${token}`) : undefined)
       const text = await browser.textWith(/Its data was erased[^]*tombstone[^]*erased[^]*1, at height 0[^]*TICKET-9/)
-      expect(text).to.not.contain('1669859068457630012').and.not.contain('ada')
+      expect(text).to.not.contain('1669859068457630012').and.not.match(/\bada\b/) // A hash can contain these letters.
     }
     await browser.run("location.hash = '#/events'")
     await browser.textWith(

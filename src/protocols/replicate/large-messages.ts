@@ -11,13 +11,11 @@ import type { InboundMessage } from '../../replication/types.js'
 import type { Channel, Pieces } from '../wire/channel.js'
 
 export const MESSAGE_PART_BYTES = 256 * 1024
-/** the maximum total size of the parts of large messages that the other node may have in flight, in bytes */
-export const PARTS_WINDOW_BYTES = 1024 * 1024
 /**
- * how much of that window this node uses, in bytes. Any other message on the link waits behind these bytes, and the
- * other node handles them in one turn of its event loop
+ * the maximum total size of the parts of large messages that are in flight, in bytes. This limits how long any other
+ * message on the link has to wait behind them
  */
-const SENT_WINDOW_BYTES = MESSAGE_PART_BYTES
+export const PARTS_WINDOW_BYTES = 1024 * 1024
 /**
  * the maximum number of bytes that wait to be sent. Further messages are dropped, which the replication core treats
  * like a loss on the network
@@ -34,7 +32,7 @@ export class LargeMessages {
    * in flight
    */
   #progressMs = 0
-  readonly #window = new SendWindow(SENT_WINDOW_BYTES)
+  readonly #window = new SendWindow(PARTS_WINDOW_BYTES)
   readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
   readonly #queue: Uint8Array[] = []
   #queuedBytes = 0

@@ -111,6 +111,17 @@ describe('a block of 8 MiB on a slow link', () => {
     })
   }
 
+  for (const name of ['doctors', 'nurses', 'students', 'auditors']) {
+    // Some of these groups have their coordinator on the node that sends the block, so its answers wait behind it.
+    it(`doesn't end the session of a member of the group "${name}"`, async () => {
+      await cluster.until(stream.append({ key: 'scan', value }))
+      limit([OPERATOR], ONE_MBIT)
+      const delivery = stream.group(name, { from: 'start' }).next()
+
+      expect(await crossingsOf(delivery.then(async first => await first!.ack()))).to.equal(1)
+    })
+  }
+
   it('is received once from each of the two shards that a table asks', async () => {
     await cluster.until(stream.append({ key: 'scan', value }))
     limit([OPERATOR], ONE_MBIT)

@@ -5,7 +5,7 @@ import { DeadlineError, UnreachableError } from '../../../base/errors.js'
 import { joined, without } from '../../../chain/heights.js'
 import { Attempts, isRetryableForKnownStream } from '../../../client/routing/attempts.js'
 import { GROUP, SUBSCRIBE } from '../protocol/calls.js'
-import { TransferAwareClock } from '../../../base/slow-transfers.js'
+import { SlowTransfers, TransferAwareClock } from '../../../base/slow-transfers.js'
 import type { Run } from '../../../chain/heights.js'
 import type { GroupPause } from '../rules/types.js'
 import type { SubscriptionEvent, SubscriberMessage, SettledLease } from '../protocol/service.js'
@@ -98,6 +98,13 @@ export class CoordinatorLink {
     return this.#heardMs
   }
 
+  /** true if the member waits for an answer that may be behind a large block on a slow link */
+  get isBehindTransfer (): boolean {
+    const { clock, requestTimeoutMs } = this.#options.context.options
+
+    return this.#answers.size > 0 && clock.nowMs() - SlowTransfers.of(clock).movedMs() <= requestTimeoutMs
+  }
+
   /**
    * Receives messages from whichever node is currently the group's coordinator, until the member has left.
    *
@@ -152,8 +159,26 @@ export class CoordinatorLink {
     this.#coordinator?.abort(new UnreachableError(this.#options.context.stream, 'its coordinator is silent'))
   }
 
+  /**
+   * Sends a heartbeat, and waits for its answer. On a slow link, that answer can wait behind a large block for longer
+   * than the session lasts. So further heartbeats are sent every `intervalMs` while a slow transfer makes progress.
+   */
+  async keepAlive (intervalMs: number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options.context.options
+    const stopRepeating = clock.every(intervalMs, () => {
+      if (this.isBehindTransfer) {
+        this.heartbeatSoon()
+      }
+    })
+    try {
+      await this.#heartbeat(signal)
+    } finally {
+      stopRepeating()
+    }
+  }
+
   /** Sends a heartbeat with the member's credit: the number of unsettled blocks that it accepts. */
-  async heartbeat (signal: AbortSignal): Promise<void> {
+  async #heartbeat (signal: AbortSignal): Promise<void> {
     const { context, member } = this.#options
     const { stream, connector, metadata, router, options: { requestTimeoutMs, clock } } = context
     const askedMs = clock.nowMs()
@@ -182,7 +207,7 @@ export class CoordinatorLink {
   /** Sends a heartbeat immediately. A failure is ignored, because the next regular heartbeat follows anyway. */
   heartbeatSoon (): void {
     const { clock, requestTimeoutMs } = this.#options.context.options
-    this.heartbeat(clock.timeout(requestTimeoutMs)).catch(() => {/* the next heartbeat follows soon */})
+    this.#heartbeat(clock.timeout(requestTimeoutMs)).catch(() => {/* the next heartbeat follows soon */})
   }
 
   #answered (askedMs: number): void {
@@ -244,7 +269,13 @@ export class CoordinatorLink {
     }
     const { promise, resolve } = Promise.withResolvers<readonly Run[] | undefined>()
     const id = ++this.#messageId
-    this.#answers.set(id, resolve)
+    const askedMs = this.#options.context.options.clock.nowMs()
+    this.#answers.set(id, runs => {
+      if (runs != null) {
+        this.#answered(askedMs) // The callers that this answer wakes must see that the session is still alive.
+      }
+      resolve(runs)
+    })
     this.#post({ id, leases, credit: this.#options.member.credit })
 
     return await promise

@@ -455,6 +455,9 @@ export class Member implements Holder {
   /** Adds blocks that can be delivered now to `taken`, up to `most`. */
   #handOut (taken: Delivery[], most: number): Delivery[] {
     if (this.nowMs() - this.#link.heardMs >= this.#options.group.sessionTimeoutMs) {
+      if (this.#link.isBehindTransfer) {
+        return taken // The answers that follow the transfer will show whether the session is still alive.
+      }
       this.#loseAll() // The session has expired, for example because this process was suspended.
     }
     const before = taken.length
@@ -567,7 +570,7 @@ export class Member implements Holder {
         this.#giveBack(this.#leased.giveUpBeyond(this.#credit.blocks))
       }
       try {
-        await this.#link.heartbeat(signal)
+        await this.#link.keepAlive(leastMs, signal)
       } catch {
         signal.throwIfAborted()
         pauseMs = leastMs

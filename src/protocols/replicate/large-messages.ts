@@ -17,6 +17,11 @@ export const MESSAGE_PART_BYTES = 256 * 1024
  */
 export const PARTS_WINDOW_BYTES = 1024 * 1024
 /**
+ * A node that has once granted credit within this time is nearby, and only gets one part at a time. More parts would
+ * hardly arrive sooner, but other messages would wait behind them. It is in ms.
+ */
+const NEARBY_MS = 10
+/**
  * the maximum number of bytes that wait to be sent. Further messages are dropped, which the replication core treats
  * like a loss on the network
  */
@@ -32,6 +37,9 @@ export class LargeMessages {
    * in flight
    */
   #progressMs = 0
+  /** true until the first part of a message is confirmed, if nothing was in flight before it */
+  #isFirstPart = false
+  #isNearby = false
   readonly #window = new SendWindow(PARTS_WINDOW_BYTES)
   readonly #decoder = new MessageDecoder(LARGE_FRAME_BYTES_MAX + REPLICATE_BYTES_MAX)
   readonly #queue: Uint8Array[] = []
@@ -68,6 +76,7 @@ export class LargeMessages {
     }
     if (this.#ends.size === 0) {
       this.#progressMs = this.#channel.clock.nowMs()
+      this.#isFirstPart = true
     }
     const prefix = lengthPrefix(length)
     this.#queue.push(prefix, ...pieces)
@@ -95,7 +104,8 @@ export class LargeMessages {
         this.#ends.delete(segment)
       }
     }
-    while (this.#window.bytes > 0) {
+    const unusedBytes = this.#isNearby ? PARTS_WINDOW_BYTES - MESSAGE_PART_BYTES : 0
+    while (this.#window.bytes > unusedBytes) {
       const piece = this.#queue.shift()
       if (piece == null) {
         return
@@ -118,6 +128,9 @@ export class LargeMessages {
     const { clock } = this.#channel
     const ms = clock.nowMs() - this.#progressMs
     this.#progressMs = clock.nowMs()
+    // A message's first part is only its length, so the time until its credit arrives is one round trip.
+    this.#isNearby ||= this.#isFirstPart && ms <= NEARBY_MS
+    this.#isFirstPart = false
     if (ms >= SLOW_MESSAGE_MS) {
       SlowTransfers.of(clock).excuse({ peerId: this.#peerId, isNode: true }, Math.min(ms, slowestTransferMs(bytes)))
     }

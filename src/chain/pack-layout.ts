@@ -47,6 +47,8 @@ export class Pack {
   readonly codec: Codec
   /** the content type of the blocks in the pack's Kafka batch; undefined if the pack has no batch */
   readonly content: Content | undefined
+  /** the CRC-32C of the frames that came out of this pack, if this process has unpacked it to store it */
+  framesChecksum: number | undefined
 
   /** Doesn't check `bytes`: use `parsePack` for untrusted bytes. */
   constructor (bytes: Uint8Array) {

@@ -3,6 +3,7 @@ import { InvalidFrameError } from '../base/errors.js'
 import { canPack } from './codecs.js'
 import { frameLengthAt } from './frame-parser.js'
 import { framesOf } from './frames.js'
+import { crc32c } from './native.js'
 import { framesBytesOf, isPack, Pack, partsOf, unpackFrames } from './pack.js'
 import { PACK_AT, PACK_HEADER_BYTES } from './pack-layout.js'
 import type { Frame } from './frame.js'
@@ -29,8 +30,11 @@ export function receivedFrames (bytes: Uint8Array, bytesMax: number): Frame[] {
     if (part instanceof Pack) {
       for (const frame of framesOf(unpackFrames(part))) {
         frame.codec = part.codec
-        // The pack is copied, because a view would keep the whole message in memory.
-        frame.pack = canPack && frame.count === part.count ? new Pack(new Uint8Array(part.bytes)) : undefined
+        if (canPack && frame.count === part.count) {
+          // The pack is copied, because a view would keep the whole message in memory.
+          frame.pack = new Pack(new Uint8Array(part.bytes))
+          frame.pack.framesChecksum = crc32c(frame.bytes)
+        }
         frames.push(frame)
       }
     } else {

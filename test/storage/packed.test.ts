@@ -9,6 +9,7 @@ import {
   concat,
   Pack,
   packFrames,
+  receivedFrames,
   seedOf,
   sha256,
   verifyFrame
@@ -218,6 +219,28 @@ describe('a packed segment', () => {
     expect(texts(store).slice(0, -1)).to.deep.equal(lines(500, 201))
     expect((await packsOf(store))[0]!.codec).to.equal(Codec.none)
   })
+
+  const wrongPacks: Record<string, (own: Pack, other: Pack) => Pack | undefined> = {
+    'has other data': (_own, other) => other,
+    'another frame came out of': (_own, other) => receivedFrames(other.bytes, Infinity)[0]!.pack,
+    'was damaged after its frame came out': own => {
+      const pack = receivedFrames(own.bytes, Infinity)[0]!.pack!
+      pack.bytes[pack.length - 1]! ^= 1
+      return pack
+    }
+  }
+  for (const [fault, wrongPack] of Object.entries(wrongPacks)) {
+    it(`doesn't keep a pack that ${fault}`, async () => {
+      const frame = frameAfter(tipOf(store), lines(500, 200), BlockKind.data, systemClock)
+      const other = frameAfter(tipOf(store), lines(500, 200).reverse(), BlockKind.data, systemClock)
+      const packOf = ({ bytes }: Frame): Pack => packFrames(bytes, { content: 'bytes' })!
+      store.append(Object.assign(frame, { codec: Codec.zstd, pack: wrongPack(packOf(frame), packOf(other)) }))
+      await seal(store)
+
+      expect([extensions(storage), await scrub(store), warnings]).to.deep.equal([['packed'], false, []])
+      expect(texts(store).slice(0, -1)).to.deep.equal(lines(500, 200))
+    })
+  }
 
   it('leaves its seal out of packs, so that readers of packs find the next segment', async () => {
     append(store, lines(10, 100))

@@ -1,4 +1,5 @@
 import { StreamNotFoundError, StreamUnavailableError } from '../../base/errors.js'
+import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../base/clock.js'
 import type { StreamId } from '../../chain/index.js'
 import type { Directory } from '../../directory/directory.js'
@@ -10,6 +11,8 @@ const LOOKUP_TIMEOUT_MS = 5_000
 export interface FindMasterOptions {
   readonly directory: Directory
   readonly existence: StreamExistenceCache
+  readonly shards: Pick<ShardManager, 'firstMasterOf'>
+  readonly addressesOf: (peer: string) => readonly string[]
   readonly clock: Clock
 }
 
@@ -17,9 +20,19 @@ export interface FindMasterOptions {
 export async function findMaster (
   stream: StreamId,
   peer: string,
-  { directory, existence, clock }: FindMasterOptions
+  { directory, existence, shards, addressesOf, clock }: FindMasterOptions
 ): Promise<PeerAddresses | undefined> {
-  return directory.masterOf(stream) ?? await existence.lookFor(peer, async () => {
+  const announced = directory.masterOf(stream)
+  if (announced != null) {
+    return announced
+  }
+  // Partitions are created by the hundred, and their first writes would each make this node ask all other nodes.
+  const first = shards.firstMasterOf(stream)
+  if (first != null) {
+    return { peerId: first, addresses: addressesOf(first) }
+  }
+
+  return await existence.lookFor(peer, async () => {
     await existence.demandForWriting(stream)
     const { master } = await directory.lookup(
       { key: { stream }, limit: 1 },

@@ -244,6 +244,21 @@ tests:
       - eval_time: 25m
         alertname: CatenaryRoomLow
         exp_alerts: []
+  - name: CatenarySystemLimitNear fires only for a limit of which more than 80 % is used
+    interval: 1m
+    input_series:
+      - series: 'catenary_system_limit_usage_ratio{instance="a:9464",limit="files"}'
+        values: '0.81x30'
+      - series: 'catenary_system_limit_usage_ratio{instance="a:9464",limit="maps"}'
+        values: '0.8x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenarySystemLimitNear
+        exp_alerts:
+          - exp_labels: { instance: "a:9464", limit: files, severity: warning }
+            exp_annotations:
+              summary: "a:9464 is near its limit for files"
+              runbook: "docs/operations/runbooks.md#catenarysystemlimitnear"
   - name: CatenaryDiskSlow fires
     interval: 1m
     input_series:

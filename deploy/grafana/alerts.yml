@@ -102,6 +102,13 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" }
+      - alert: CatenarySystemLimitNear
+        expr: catenary_system_limit_usage_ratio > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is near its limit for {{ $labels.limit }}"
+          runbook: "docs/operations/runbooks.md#catenarysystemlimitnear"
       - alert: CatenaryDiskSlow
         expr: histogram_quantile(0.99, rate(catenary_sync_seconds_bucket[5m])) > 0.5
         for: 10m

@@ -17,7 +17,7 @@ import { connect } from '../../src/api/connect.js'
 import { CLUSTER_FILE, initCluster, nodeFolder, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { Prometheus } from './alerts/prometheus.js'
-import { provokeFork, provokeLosses, provokeSlowDisk } from './alerts/provoke.js'
+import { provokeFileLimit, provokeFork, provokeLosses, provokeSlowDisk } from './alerts/provoke.js'
 import type { Node } from '../../src/api/node/create-node.js'
 
 const RULES = fileURLToPath(new URL('../../../deploy/grafana/', import.meta.url))
@@ -93,3 +93,4 @@ await checkScrape()
 await provokeLosses()
 await provokeFork()
 await provokeSlowDisk()
+await provokeFileLimit()

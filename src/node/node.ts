@@ -6,6 +6,7 @@ import { Options } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
 import { DiskWatch } from './components/disk-watch.js'
 import { IdleMemory } from './components/idle-memory.js'
+import { SystemLimitWatch } from './components/system-limits.js'
 import { trusting } from '../chain/index.js'
 import { MemberList } from '../cluster/member-list.js'
 import { HttpEndpoint } from '../observe/http.js'
@@ -145,7 +146,8 @@ export async function startNode<C> (
         },
         beside: runtime => {
           disk = new DiskWatch({ storage, hub: runtime.hub, clock: systemClock, log })
-          const services = [disk, new IdleMemory(runtime), metricHistory]
+          const limits = new SystemLimitWatch({ clock: systemClock, log, meter: metricHistory })
+          const services = [disk, limits, new IdleMemory(runtime), metricHistory]
           if (firstPeers == null) {
             return services
           }

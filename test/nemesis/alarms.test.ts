@@ -18,6 +18,7 @@ describe("the nemesis's alert rules", () => {
     expect(rules.ignored).to.deep.equal([
       'CatenaryNodeDown',
       'CatenaryRoomLow',
+      'CatenarySystemLimitNear',
       'CatenaryDiskSlow',
       'CatenaryOverloaded',
       'CatenaryUpgradeUnfinished',

@@ -26,6 +26,7 @@ const RETRY_MS = 200
 const SYNC_MS = 2_000
 /** each may have 2 MiB on the way, and 64 may wait for a node's disk */
 const CLIENTS = 40
+const FILES_MAX = 1_000
 
 /** Three nodes whose directories, disk space and processes a test controls. */
 class Nodes {
@@ -246,6 +247,28 @@ export async function provokeSlowDisk (): Promise<void> {
     await Promise.all(clients.map(async client => {
       await client.close({ timeoutMs: 0 }).catch(() => {/* pending appends are abandoned on purpose */})
     }))
+    await prometheus.stop()
+    await testnet.stop()
+    await rm(folder, { recursive: true, force: true })
+  }
+}
+
+/** Gives a node so many partitions that it nearly runs out of file descriptors. */
+export async function provokeFileLimit (): Promise<void> {
+  const folder = await mkdtemp(join(tmpdir(), 'catenary-alerts-'))
+  const [port = 0] = await freePorts(1)
+  const testnet = await startTestnet({
+    nodes: 1,
+    data: folder,
+    settings: () => ['--http', String(port)],
+    command: () => ['prlimit', `--nofile=${FILES_MAX}`]
+  })
+  const prometheus = await Prometheus.start([`http://127.0.0.1:${port}`], true)
+  try {
+    await using client = await connect({ peers: testnet.peers })
+    await client.createStream('many', { content: 'records', partitions: 0.8 * FILES_MAX, segmentBytes: SEGMENT_BYTES })
+    await prometheus.fires('CatenarySystemLimitNear')
+  } finally {
     await prometheus.stop()
     await testnet.stop()
     await rm(folder, { recursive: true, force: true })

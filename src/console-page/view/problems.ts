@@ -24,6 +24,7 @@ const NAMED_MAX = 5
 const FREE_BYTES_MIN = 2 ** 30
 const OLDEST_MS_MAX = 15 * 60_000
 const SYNC_SECONDS_MAX = 0.5
+const LIMIT_SHARE_MAX = 0.8
 const ERASURE_SECONDS_MAX = 3_600
 const COMPACTION_SECONDS_MAX = 3_600
 const DECIDED_SECONDS_MAX = 60
@@ -188,6 +189,7 @@ export function problemsOfNode (
     capacityBytes = 0,
     fullInMs = Infinity,
     syncSeconds = 0,
+    limitShare = 0,
     refused = 0,
     invalidAnswers = 0,
     missingSegments = 0,
@@ -246,6 +248,13 @@ export function problemsOfNode (
       `${size(free)} are left for new segments${
         isFullSoon ? `, which lasts ${duration(fullInMs)} at the current rate` : ''
       }.`
+    ),
+    ...found(
+      limitShare > LIMIT_SHARE_MAX,
+      false,
+      'CatenarySystemLimitNear',
+      'is near a limit of its system',
+      'Its log on the page Events names the limit.'
     ),
     ...found(
       syncSeconds > SYNC_SECONDS_MAX,

@@ -16,6 +16,8 @@ export interface Health {
   readonly fullInMs: number | undefined
   /** the 99th percentile of syncs that is typical of the last minutes */
   readonly syncSeconds: number
+  /** the highest share that the node uses of any limit of its process */
+  readonly limitShare: number
   /** appends that were rejected within the last minutes */
   readonly refused: number
   /** answers of other nodes within the last hour that failed verification */
@@ -90,6 +92,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     capacityBytes: last('capacity_bytes'),
     fullInMs: trendMs < TREND_MS_MIN || used <= 0 ? undefined : room.at(-1)! / used * trendMs,
     syncSeconds: syncs.length < SYNC_INTERVALS_MIN ? 0 : syncs[syncs.length >> 1]!,
+    limitShare: Math.max(0, ...lastOfEach('system_limit_usage_ratio')),
     refused: Math.round(grown('busy_total', RECENT_MS)),
     invalidAnswers: Math.round(grown('invalid_data_total', Infinity)),
     missingSegments: last('missing_segments'),

@@ -57,12 +57,15 @@ describe("the console's worker", () => {
         catenary_invalid_data_total: [0, 0.2, 0, 0, 0, 0],
         catenary_busy_total: [0, 0, 1, 0, 0, 0],
         'catenary_members:no': [1, 0, 0, 0, 1, 1],
+        'catenary_system_limit_usage_ratio:files': [1, 1, 1, 1, 1, 0.25],
+        'catenary_system_limit_usage_ratio:maps': [0, 0, 0, 0, 0, 0.5],
         catenary_room_bytes: [9, 8, 7, 6, 5, 4]
       }))
     ).to.deep.include({
       copying: { left: 20, of: 40, leftMs: 10_000, leftBytes: 20_000 },
       scrubbing: undefined,
       syncSeconds: 2,
+      limitShare: 0.5,
       refused: 5,
       invalidAnswers: 1,
       awayMs: 10_000,

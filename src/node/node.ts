@@ -6,6 +6,7 @@ import { Options } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
 import { DiskWatch } from './components/disk-watch.js'
 import { IdleMemory } from './components/idle-memory.js'
+import { withSignatureCache } from './components/signature-cache.js'
 import { SystemLimitWatch } from './components/system-limits.js'
 import { trusting } from '../chain/index.js'
 import { MemberList } from '../cluster/member-list.js'
@@ -122,7 +123,7 @@ export async function startNode<C> (
         members,
         storage,
         signer: signerOf(privateKey),
-        verify: trusting(verifySignature, cluster.trustKeys),
+        verify: trusting(withSignatureCache(verifySignature), cluster.trustKeys),
         clock: systemClock,
         network: new Libp2pNetwork(host.libp2p),
         host: {

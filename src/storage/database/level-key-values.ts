@@ -51,6 +51,9 @@ const TALLY_KEY = '\u{10ffff}tally'
 /** created to check for free space, and removed before anything else is written */
 const ROOM_FILE = 'room'
 const WRITE_BUFFER_BYTES = 4 * 1024 * 1024
+/** most bytes and entries that LevelDB's thread hands over at a time */
+const READ_BYTES = 512 * 1024
+const READ_ENTRIES = 1000
 const ROOM_PIECE_BYTES = 1024 * 1024
 
 /**
@@ -120,7 +123,9 @@ export class LevelKeyValues implements KeyValues {
     const range = { gte: from > prefix ? from : prefix, lt: `${prefix}\uffff`, limit: limit === Infinity ? -1 : limit }
 
     return await this.#read(async () =>
-      (await this.#level.iterator(range).all()).map(([key, kept]) => [key, this.#listed(key, kept)])
+      (await this.#level.iterator({ ...range, highWaterMarkBytes: READ_BYTES }).all()).map((
+        [key, kept]
+      ) => [key, this.#listed(key, kept)])
     )
   }
 
@@ -313,18 +318,31 @@ async function readFiles (folder: string): Promise<SeenTallies> {
   return seen
 }
 
+async function* pagesOfLevel (level: Level): AsyncGenerator<Array<[string, Uint8Array]>> {
+  const iterator = level.iterator({ highWaterMarkBytes: READ_BYTES })
+  try {
+    for (let page = await iterator.nextv(READ_ENTRIES); page.length > 0; page = await iterator.nextv(READ_ENTRIES)) {
+      yield page
+    }
+  } finally {
+    await iterator.close()
+  }
+}
+
 /** @throws {Error} if an entry is missing or was changed */
 async function countAll (level: Level, loose: string | undefined, seen: SeenTallies): Promise<Tally> {
   let sums = 0n
   let isEmpty = true
   let tally: Tally | undefined
-  for await (const [key, kept] of level.iterator()) {
+  for await (const page of pagesOfLevel(level)) {
     isEmpty = false
-    if (key === TALLY_KEY) {
-      tally = decodeTally(kept)
-    } else {
-      checked(key, kept)
-      sums = isLoose(key, loose) ? sums : counted(sums, kept)
+    for (const [key, kept] of page) {
+      if (key === TALLY_KEY) {
+        tally = decodeTally(kept)
+      } else {
+        checked(key, kept)
+        sums = isLoose(key, loose) ? sums : counted(sums, kept)
+      }
     }
   }
   if (tally == null && (sums !== 0n || (isEmpty && seen.any))) {

@@ -8,7 +8,7 @@
  * distinguished from a write that a power cut interrupted.
  */
 import { bytesEqual } from '../../chain/bytes.js'
-import { sha256 } from '../../chain/sha256.js'
+import { HASH_BYTES, sha256Into } from '../../chain/sha256.js'
 import { systemClock } from '../../base/clock.js'
 
 const SUM_BYTES = 8
@@ -20,6 +20,11 @@ const WRITES_AT = ID_AT + ID_BYTES
 const SUMS_AT = WRITES_AT + 8
 const SUM_AT = SUMS_AT + SUM_BYTES
 const TALLY_BYTES = SUM_AT + SUM_BYTES
+
+/** A start verifies several entries for each segment, and new buffers would cost more than their hashes. */
+const hashInput = Buffer.alloc(4096)
+const hashOutput = Buffer.alloc(HASH_BYTES)
+const lastSum = hashOutput.subarray(0, SUM_BYTES)
 
 export interface Tally {
   /** the database's random id, in hex, so that no value can be forged that looks like its tally */
@@ -35,8 +40,17 @@ export function newTally (clock = systemClock): Tally {
   return { id: clock.randomHex(ID_BYTES), writes: 0n, sums: 0n }
 }
 
+/** Returns the checksum of an entry. It is only valid until the next call. */
 function sumOf (key: string, value: Uint8Array): Uint8Array {
-  return sha256(Buffer.concat([Buffer.from(`${key}\0`), value])).subarray(0, SUM_BYTES)
+  const valueAt = Buffer.byteLength(key) + 1
+  const length = valueAt + value.length
+  const bytes = length <= hashInput.length ? hashInput : Buffer.allocUnsafe(length)
+  bytes.write(key)
+  bytes[valueAt - 1] = 0
+  bytes.set(value, valueAt)
+  sha256Into(new Uint8Array(bytes.buffer, bytes.byteOffset, length), hashOutput, 0)
+
+  return lastSum
 }
 
 /** Returns `value` as stored under `key`, followed by its checksum. */

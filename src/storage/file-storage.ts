@@ -91,9 +91,7 @@ export async function openFileStorage (
 ): Promise<DiskStorage> {
   const values = await openState(folder)
   try {
-    const archive = new LazyKeyValues(async () =>
-      await LevelKeyValues.open(join(folder, ARCHIVE_FOLDER), folder, { make: true, isCounted: false })
-    )
+    const archive = new LazyKeyValues(async () => await openKeptSeals(folder))
     const parts = {
       folder,
       values,
@@ -120,6 +118,11 @@ export async function openFileStorage (
 /** Opens the database of a data directory. @throws {DirectoryLockedError | WrongDirectoryError | StorageError} */
 export async function openState (folder: string): Promise<LevelKeyValues> {
   return await LevelKeyValues.open(join(folder, STATE_FOLDER), folder, { make: false, loose: MARKS })
+}
+
+/** Opens a data directory's second database, which has the seals of earlier segments. @throws {StorageError} */
+export async function openKeptSeals (folder: string): Promise<LevelKeyValues> {
+  return await LevelKeyValues.open(join(folder, ARCHIVE_FOLDER), folder, { make: true, isCounted: false })
 }
 
 /** Returns undefined if the system doesn't report it: then every start counts as one after a reboot. */

@@ -36,6 +36,10 @@ export interface NodeProcessOptions {
    * @default none
    */
   readonly command?: readonly string[]
+  /** the file of the command line, for running another build @default that of this build */
+  readonly main?: string
+  /** limit for the node to start, in ms @default 60,000 */
+  readonly servingTimeoutMs?: number
 }
 
 /** The line that a node prints when it serves. */
@@ -96,7 +100,7 @@ export class NodeProcess {
         ...this.#serving == null ? first : [],
         ...settings
       ]
-      const words = [...command, process.execPath, MAIN] as const
+      const words = [...command, process.execPath, this.#options.main ?? MAIN] as const
       const [program, ...before] = words
       // in a group of its own, so that a terminal's Ctrl-C reaches this process alone, which then stops its nodes;
       // the channel notifies a node when this process is gone, however it ended
@@ -161,11 +165,12 @@ export class NodeProcess {
       throw new InternalError('the process of a node has no standard output')
     }
 
+    const { servingTimeoutMs = SERVING_TIMEOUT_MS } = this.#options
     const lines = createInterface({ input: stdout })
     const { promise, resolve, reject } = Promise.withResolvers<ServingLine>()
     const timer = setTimeout(() => {
-      reject(new DeadlineError(`node ${this.peerId} did not start within ${SERVING_TIMEOUT_MS} ms`))
-    }, SERVING_TIMEOUT_MS)
+      reject(new DeadlineError(`node ${this.peerId} did not start within ${servingTimeoutMs} ms`))
+    }, servingTimeoutMs)
     lines.on('line', line => {
       const serving = servingLine(line)
       if (serving != null) {

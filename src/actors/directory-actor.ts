@@ -41,7 +41,7 @@ export interface TailNews {
 /** The part of the directory that the actor uses. */
 export interface TailAnnouncer {
   announce(...news: readonly TailNews[]): Promise<void>
-  provide(segment: SegmentId, before: boolean): void
+  provide(segment: SegmentId): void
 }
 
 export interface DirectoryActorOptions {
@@ -63,7 +63,7 @@ export interface AnnouncementTimes {
 type DirectoryMessage =
   | { readonly type: 'master', readonly owner: SegmentOwner }
   // an open segment is announced with its stream's tail
-  | { readonly type: 'kept', readonly segment: SegmentId, readonly before: boolean }
+  | { readonly type: 'kept', readonly segment: SegmentId }
 
 /**
  * Announces the segments that this node is master of, and the sealed segments that it keeps: immediately after a
@@ -89,8 +89,8 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
         this.#say({ type: 'master', owner })
       }
     })
-    options.events.on('segment:held', ({ segment, before }) => {
-      this.#say({ type: 'kept', segment, before })
+    options.events.on('segment:held', ({ segment }) => {
+      this.#say({ type: 'kept', segment })
     })
     this.#stopTimer = options.clock.every(times.announceIntervalMs, () => {
       this.#announceChanged()
@@ -101,7 +101,7 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     const owners = new Set<SegmentOwner>()
     for (const message of messages) {
       if (message.type === 'kept') {
-        this.#options.directory.provide(message.segment, message.before)
+        this.#options.directory.provide(message.segment)
       } else {
         owners.add(message.owner)
       }

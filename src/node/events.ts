@@ -1,3 +1,4 @@
+import type { SegmentFilterEvents } from '../actors/sealed/segment-filter.js'
 import type { ShardManagerEvents } from '../actors/lifecycle/shard-manager.js'
 import type { Member } from '../base/members.js'
 import type { SegmentId, StreamId } from '../chain/index.js'
@@ -5,7 +6,7 @@ import type { CatalogEvents } from '../cluster/catalog.js'
 import type { ShardRecord } from '../storage/segment-store.js'
 
 /** Everything that a node's components tell one another without knowing who listens. */
-export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents>, CatalogEvents {
+export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents>, CatalogEvents, SegmentFilterEvents {
   /** a segment failed verification and isn't served any longer */
   'shard:quarantined': ShardRecord
   /** this node no longer has a segment */
@@ -25,6 +26,4 @@ export interface NodeEvents extends Omit<ShardManagerEvents, keyof CatalogEvents
   'caches:drop': undefined
   /** the catalog has removed this node */
   'node:removed': string
-  /** a removed stream is permanently deleted, whether this node had any of its data or not */
-  'stream:purged': StreamId
 }

@@ -126,6 +126,8 @@ export abstract class ShardRuntime {
     this.segments = new SegmentList(storage, {
       archivedBelow: stream => this.catalog.archivedBelow(stream),
       assignedTo: stream => this.catalog.assignedTo(stream)
+    }, listed => {
+      this.events.emit('segment:changed', listed)
     })
     this.sealedSegments = new SealedSegments(this)
     this.offers = new SegmentOffers(this)
@@ -165,7 +167,7 @@ export abstract class ShardRuntime {
     this.log(
       'recovered catalog; opening %d active segments, %d sealed',
       this.shards.unopened.size,
-      [...this.sealedSegments.records].length
+      this.sealedSegments.held.served.length
     )
   }
 

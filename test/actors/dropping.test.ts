@@ -90,7 +90,7 @@ describe('surplus copies of segments', () => {
     const other = world.segment(stream, 1)
     await eventually('the fourth node has a copy of that, too', () => nodes[3].state(other) === 'sealed')
     const { storage, runtime: { sealedSegments } } = nodes[3]
-    const [first, second] = [...sealedSegments.records].map(record => record.segment) as [SegmentId, SegmentId]
+    const [first, second] = sealedSegments.held.of(stream).map(record => record.segment) as [SegmentId, SegmentId]
     const remove = storage.remove.bind(storage)
     storage.remove = async segment => {
       if (segment === first) {

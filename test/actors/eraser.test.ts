@@ -5,6 +5,7 @@ import { Eraser, READERS_MS } from '../../src/actors/maintenance/eraser.js'
 import { withDefaults } from '../../src/node/start/options.js'
 import { ManualClock } from '../manual-clock.js'
 import { memoryLog } from './fixtures.js'
+import { heldShardOf, HeldShards } from '../../src/actors/sealed/held-shards.js'
 import type { EraserOptions } from '../../src/actors/maintenance/eraser.js'
 import type { QuarantinedFile, ShardRecord } from '../../src/storage/segment-store.js'
 
@@ -79,14 +80,18 @@ describe('a node with data that must be destroyed', () => {
       },
       segments: {
         newest: (stream: string) => stream === 'table' ? { compacted: {}, settings: { name: stream } } : undefined,
+        firstKept: () => undefined,
         isTrimmed: (stream: string) => stream === 'table',
         get: () => ({ baseHeight: 0 })
       },
       sealedSegments: {
-        get records () {
-          return [...others, record]
+        get held () {
+          return new HeldShards([...others, record].map(heldShardOf))
         },
-        record: () => record,
+        get unserved () {
+          return [...others, record].filter(({ state }) => state !== 'sealed')
+        },
+        record: () => heldShardOf(record),
         serves: (segment: string) => segment !== 'compacted',
         markErased: async (_: ShardRecord, erasedTo: number) => {
           record = { ...record, erasedTo }

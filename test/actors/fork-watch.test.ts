@@ -35,7 +35,7 @@ describe('two certificates of one segment', () => {
   function watch (): ForkWatch {
     return new ForkWatch(
       { storage, verify: verifySignature, clock: new ManualClock(), log: memoryLog() } as unknown as ForkWatchOptions,
-      () => held
+      async () => held
     )
   }
 

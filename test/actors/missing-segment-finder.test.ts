@@ -132,14 +132,14 @@ describe('a node that has just started', () => {
     await eventually('it is half copied', async () => {
       await clock.advance(100)
       await stopped.advance(100)
-      return [...node.runtime.sealedSegments.records].some(({ state }) => state === 'copying')
+      return [...node.runtime.sealedSegments.unserved].some(({ state }) => state === 'copying')
     })
     expect(node.runtime.repairer.missing.soon).to.be.above(0)
     await eventually('it is no longer waited for', async () => {
       await stopped.advance(5_000)
       return node.runtime.repairer.missing.soon === 0
     })
-    expect([...node.runtime.sealedSegments.records].some(({ state }) => state === 'copying')).to.equal(true)
+    expect([...node.runtime.sealedSegments.unserved].some(({ state }) => state === 'copying')).to.equal(true)
   })
 })
 

@@ -255,8 +255,8 @@ describe('open shards that are lost', () => {
     await nodes[2].stop()
 
     expect((await shardsOf(1)).map(node => node.index)).to.deep.equal([0, 1, 4])
-    const { store, certificate } = await eventually('segment 0 is sealed', () => {
-      const record = nodes[0].runtime.sealedSegments.record(world.segment(stream, 0))
+    const { store, certificate } = await eventually('segment 0 is sealed', async () => {
+      const record = await nodes[0].runtime.sealedSegments.readRecord(world.segment(stream, 0))
       return record?.certificate == null
         ? undefined
         : { certificate: record.certificate, store: nodes[0].runtime.sealedSegments.store(record.segment) }

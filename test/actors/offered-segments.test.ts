@@ -28,13 +28,15 @@ describe('the offered segment of a short stream', () => {
     const repairer = new Repairer({
       self: self.peerId,
       segments: {
-        all: () => listed,
+        streams: [LONG, EMPTY],
+        holderInputsOf: () => [],
+        getKept: (id: string) => listed.find(({ segment }) => segment === id),
         get: (id: string) => listed.find(({ segment }) => segment === id),
         of: (id: StreamId) => listed.filter(({ stream }) => stream === id),
         isArchived: () => false,
         holdersOf
       },
-      sealedSegments: { records: [], record: () => undefined, serves: () => false },
+      sealedSegments: { unserved: [], readRecord: async () => undefined, record: () => undefined, serves: () => false },
       shards: { isOpen: () => false },
       peers: { members: () => [self], isUp: () => false },
       nodeOptions: { repairBytesPerSecond: 1 },

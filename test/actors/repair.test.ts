@@ -76,7 +76,10 @@ describe('a damaged sealed shard', () => {
     const segment = world.segment(stream, 0)
     const isOpen = shards.isOpen.bind(shards)
     shards.isOpen = () => true
-    await sealedSegments.quarantine(sealedSegments.record(segment)!, new CorruptSegmentError(segment, 'a test', 0))
+    await sealedSegments.quarantine(
+      (await sealedSegments.readRecord(segment))!,
+      new CorruptSegmentError(segment, 'a test', 0)
+    )
     shards.isOpen = isOpen
 
     expect(repairer.missing).to.deep.equal({ soon: 1, inVain: 0 })
@@ -115,7 +118,7 @@ describe('a damaged sealed shard', () => {
     const segment = world.segment(stream, 0)
     await Promise.all([first.wipe(), second.wipe()])
     await node.runtime.sealedSegments.quarantine(
-      node.runtime.sealedSegments.record(segment)!,
+      (await node.runtime.sealedSegments.readRecord(segment))!,
       new FileFailedError('a sync failed')
     )
     expect(node.state(segment)).to.equal('quarantined')
@@ -134,7 +137,7 @@ describe('a damaged sealed shard', () => {
         line.includes('will retry: %e copy segment') && line.includes('have lost committed blocks')
       )
     await node.runtime.sealedSegments.quarantine(
-      node.runtime.sealedSegments.record(segment)!,
+      (await node.runtime.sealedSegments.readRecord(segment))!,
       new CommittedBlocksLostError(segment, 0, 5)
     )
     await eventually('the others have a copy', isRefused)

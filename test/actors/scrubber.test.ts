@@ -50,6 +50,7 @@ describe('a scrubber', () => {
       openProof: new Uint8Array(0),
       certificate
     }
+    await storage.putShard(record)
   })
 
   afterEach(async () => {
@@ -61,14 +62,15 @@ describe('a scrubber', () => {
     let looks = 0
     let reads = 0
     const watched = {
-      get records () {
+      get held () {
         looks++
-        return sealedSegments.records
+        return sealedSegments.held
       },
       serves: (segment: SegmentId) => sealedSegments.serves(segment),
-      store: async (segment: SegmentId) => {
+      record: (segment: SegmentId) => sealedSegments.record(segment),
+      open: async (segment: SegmentId) => {
         reads++
-        return await sealedSegments.store(segment)
+        return await sealedSegments.open(segment)
       }
     } as unknown as SealedSegments
     const scrubber = new Scrubber({
@@ -113,6 +115,7 @@ describe('a scrubber', () => {
       end: damaged.end,
       hash: Buffer.from(damaged.lastHash)
     }
+    await storage.putShard({ ...record, ...header, certificate })
     sealedSegments.hold({ ...record, ...header, certificate }, damaged)
     const file = storage.memory.bytes(
       storage.memory.paths.find(path => path.startsWith(`streams/${header.stream}`) && path.endsWith('.data'))!

@@ -6,6 +6,7 @@ import { SealHistory } from '../../src/actors/sealed/seal-history.js'
 import { MemoryStorage } from '../storage/memory-storage.js'
 import { verifySignature } from '../chain/examples.js'
 import { SignedStream } from '../chain/signed-stream.js'
+import { HeldShards } from '../../src/actors/sealed/held-shards.js'
 import type { StreamPosition } from '../../src/actors/sealed/seal-history.js'
 import type { ShardPeers } from '../../src/actors/ports.js'
 
@@ -59,7 +60,7 @@ describe('the newest segment, found by the seals', () => {
       features: { coldStorage: undefined },
       storage,
       segments,
-      sealedSegments: { records: [], record: () => undefined } as never,
+      sealedSegments: { held: new HeldShards(), readRecord: async () => undefined } as never,
       shards: { owner: () => undefined },
       catalog: { genesisOf: () => ours.genesisBytes, archivedBelow: () => 2 },
       peers,

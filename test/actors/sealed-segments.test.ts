@@ -109,10 +109,23 @@ describe('the sealed segments of a node', () => {
     const openProof = encodeOpenProof({ producersFrames: [Buffer.alloc(50_000, 1)] })
     await storage.putShard({ ...RECORD, openProof })
     sealedSegments.hold({ ...RECORD, openProof })
-    await sealedSegments.quarantine(sealedSegments.record(segment)!, FAILED)
+    await sealedSegments.quarantine((await sealedSegments.readRecord(segment))!, FAILED)
 
     expect((await storage.shard(segment))!.openProof).to.deep.equal(openProof)
     expect(await stored()).to.equal('quarantined')
+  })
+
+  it('does not open a segment that is quarantined while its record is read from the database', async () => {
+    sealedSegments.drop(segment)
+    sealedSegments.hold(RECORD)
+    const read = storage.shard.bind(storage)
+    storage.shard = async () => {
+      storage.shard = read
+      await sealedSegments.quarantine(RECORD, FAILED)
+      return RECORD
+    }
+
+    expect(await sealedSegments.open(segment).catch((err: unknown) => err)).to.be.instanceOf(CorruptSegmentError)
   })
 
   it('does not save a record that is outdated', async () => {
@@ -124,7 +137,7 @@ describe('the sealed segments of a node', () => {
     expect(await stored()).to.equal('sealed')
   })
 
-  it('keeps no more of a message in memory than the record that it contained', () => {
+  it('keeps no more of a message in memory than the record that it contained', async () => {
     const lastData = Buffer.alloc(32, 7)
     const opened = encodeOpenProof({ lastData, producersFrames: [Buffer.alloc(50_000, 1)] })
     const message = new Uint8Array(100_000)
@@ -139,9 +152,9 @@ describe('the sealed segments of a node', () => {
       root: Buffer.alloc(32),
       signatures: [{ peerId: 'p', incarnation: 'a'.repeat(32), signature: view(32, 96) }]
     }
-    sealedSegments.hold({ ...RECORD, openProof: view(100, 100 + opened.length), certificate })
+    sealedSegments.hold({ ...RECORD, state: 'copying', openProof: view(100, 100 + opened.length), certificate })
 
-    const kept = sealedSegments.record(segment)!
+    const kept = (await sealedSegments.readRecord(segment))!
     expect(kept.certificate).to.deep.equal(certificate)
     expect(decodeOpenProof(kept.openProof)).to.deep.include({ lastData, producersFrames: [] })
     for (const bytes of [kept.openProof, kept.certificate!.hash, kept.certificate!.signatures[0]!.signature]) {

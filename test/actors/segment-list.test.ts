@@ -65,6 +65,40 @@ describe('the list of segments', () => {
     expect(ids.flatMap(id => list.get(id)?.number ?? [])).to.deep.equal([3, 4, 5])
   })
 
+  it('finds its first gap and its last move, after a restart with more entries than one read returns', async () => {
+    const storage = await MemoryStorage.make()
+    const idOf = (number: number): string => hashToId(Buffer.from(`${number}`.padStart(32)))
+    const stream = idOf(0)
+    const numbers = Array.from({ length: 1_100 }, (_, index) => 1_100 - index).filter(number => number !== 1_050)
+    let archivedBelow = 7
+    const catalog = { archivedBelow: () => archivedBelow, assignedTo: () => undefined }
+    const list = new SegmentList(storage, catalog)
+    await list.learn(numbers.map(number => {
+      const shards = laterDescriptor.shards.slice(number === 7 ? 1 : 0)
+      const descriptor = {
+        ...laterDescriptor,
+        streamId: stream,
+        number,
+        predecessor: idOf(number - 1),
+        baseHeight: number * 10,
+        shards,
+        master: 0,
+        firstKept: undefined
+      }
+      return { stream, segment: idOf(number), number, descriptorBytes: encodeDescriptor(descriptor) }
+    }))
+    const again = new SegmentList(storage, catalog)
+    await again.load()
+    await storage.close()
+
+    for (const each of [list, again]) {
+      expect(each.of(stream).map(({ number }) => number)).to.deep.equal(numbers.toReversed())
+      expect([each.firstUnlisted(stream), each.hasMoved(stream)]).to.deep.equal([1_050, true])
+    }
+    archivedBelow = 8
+    expect([list.hasMoved(stream), again.hasMoved(stream)]).to.deep.equal([false, false])
+  })
+
   it('lists a segment once that two concurrent calls learn', async () => {
     const storage = await MemoryStorage.make()
     const stream = hashToId(Buffer.alloc(32, 1))

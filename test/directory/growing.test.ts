@@ -8,9 +8,9 @@ import { ManualClock } from '../manual-clock.js'
 import type { CreateDirectoryOptions } from '../../src/node/components/create-directory.js'
 
 describe('a node of a growing cluster', () => {
-  it('announces its sealed segments in the DHT once lookups no longer ask every node', async () => {
+  it('announces its sealed segments in the DHT once lookups no longer ask every node, and after a start', async () => {
     const clock = new ManualClock()
-    const events = new Events<{ 'members:changed': unknown }>()
+    const events = new Events<{ 'members:changed': unknown, 'segments:loaded': unknown }>()
     const members = Array.from({ length: CONNECTED_MAX }, () => ({}))
     const provided: string[] = []
     const content = {
@@ -22,7 +22,7 @@ describe('a node of a growing cluster', () => {
       signer: { peerId: 'self' },
       members: { all: () => members },
       host: { content },
-      sealedSegments: { records: [{ segment: 'whole', state: 'sealed' }, { segment: 'half', state: 'copying' }] },
+      sealedSegments: { held: { served: ['whole'] } },
       events,
       clock
     } as unknown as CreateDirectoryOptions)
@@ -39,6 +39,10 @@ describe('a node of a growing cluster', () => {
     await join()
     await join()
     expect(provided).to.deep.equal(['whole'])
+
+    events.emit('segments:loaded', undefined)
+    await join()
+    expect(provided).to.deep.equal(['whole', 'whole'])
     await directory.stop()
   })
 })

@@ -39,7 +39,7 @@ describe("a node's service for observers", () => {
       listeners: [],
       pressure: {},
       host: { addresses: () => [] },
-      sealedSegments: { records: [] },
+      sealedSegments: { held: { served: [] }, unserved: [] },
       shardReplacer: { shortage: () => undefined },
       certificateVerifier: { forks: [] },
       storage: { roomBytes: 1 }

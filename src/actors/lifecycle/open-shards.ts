@@ -6,6 +6,7 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 export class OpenShards implements Iterable<SegmentOwner> {
   readonly #owners = new Map<SegmentId, SegmentOwner>()
   readonly #tails = new Map<StreamId, SegmentOwner>()
+  readonly #byStream = new Map<StreamId, readonly SegmentOwner[]>()
 
   get size (): number {
     return this.#owners.size
@@ -13,6 +14,11 @@ export class OpenShards implements Iterable<SegmentOwner> {
 
   get (segment: SegmentId): SegmentOwner | undefined {
     return this.#owners.get(segment)
+  }
+
+  /** Returns the owners of a stream's shards, ordered by number. */
+  of (stream: StreamId): readonly SegmentOwner[] {
+    return this.#byStream.get(stream) ?? []
   }
 
   [Symbol.iterator] (): Iterator<SegmentOwner> {
@@ -31,6 +37,8 @@ export class OpenShards implements Iterable<SegmentOwner> {
   add (owner: SegmentOwner): void {
     const before = this.#tails.get(owner.stream)
     this.#owners.set(owner.segment, owner)
+    const others = this.of(owner.stream).filter(({ segment }) => segment !== owner.segment)
+    this.#byStream.set(owner.stream, others.concat(owner).sort((a, b) => a.descriptor.number - b.descriptor.number))
     if (before == null || before.descriptor.number <= owner.descriptor.number) {
       this.#tails.set(owner.stream, owner)
       if (before != null && before !== owner) {
@@ -43,12 +51,22 @@ export class OpenShards implements Iterable<SegmentOwner> {
 
   /** Removes a failed owner that is about to be replaced. */
   drop (segment: SegmentId): void {
+    const owner = this.#owners.get(segment)
+    if (owner == null) {
+      return
+    }
     this.#owners.delete(segment)
+    const others = this.of(owner.stream).filter(other => other !== owner)
+    if (others.length === 0) {
+      this.#byStream.delete(owner.stream)
+    } else {
+      this.#byStream.set(owner.stream, others)
+    }
   }
 
   /** Removes a retired shard, whether its owner is running or has failed. */
   end ({ stream, segment }: Pick<ShardRecord, 'stream' | 'segment'>): void {
-    this.#owners.delete(segment)
+    this.drop(segment)
     if (this.#tails.get(stream)?.segment === segment) {
       this.#tails.delete(stream)
     }

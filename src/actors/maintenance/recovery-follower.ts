@@ -25,7 +25,7 @@ export interface RecoveryFollowerOptions {
   readonly catalog: Pick<ShardCatalog, 'lastRecoveryOf' | 'isPurged'>
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'segment' | 'addToList' | 'list' | 'forget'>
-  readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
+  readonly sealedSegments: Pick<SealedSegments, 'record' | 'readRecord' | 'serves'>
   readonly shards: Pick<ShardManager, 'owner' | 'retireLost'>
   readonly offers: Pick<SegmentOffers, 'of'>
   readonly repairer: Pick<Repairer, 'retry'>
@@ -110,7 +110,7 @@ export class RecoveryFollower extends KeyedJob<StreamId> {
     const { stream, segment, number, resumeAt } = recovery
     const lost = segments.of(stream).filter(listed => listed.number > number && listed.baseHeight < resumeAt)
     const [kept] = await sealHistory.list(stream, number, 1)
-    const certificate = shards.owner(segment)?.certificate ?? sealedSegments.record(segment)?.certificate
+    const certificate = shards.owner(segment)?.certificate ?? (await sealedSegments.readRecord(segment))?.certificate
     const isOther = (own = seal.certificate): boolean => !bytesEqual(own.hash, seal.certificate.hash)
 
     if (lost.length > 0 || isOther(kept?.certificate) || isOther(certificate)) {

@@ -23,6 +23,8 @@ import { activeMembers } from '../../placement/holders.js'
 import { KeyedJob } from '../runtime/keyed-job.js'
 import { copyFrames } from '../lifecycle/catch-up.js'
 import { copiedHead, copyOf, paced } from '../lifecycle/copy-of.js'
+import { SegmentFilter } from '../sealed/segment-filter.js'
+import type { SegmentFilterEvents } from '../sealed/segment-filter.js'
 import type { WorkOutcome } from '../runtime/keyed-job.js'
 import type { Clock } from '../../base/clock.js'
 import type { Descriptor, SegmentId, StreamId } from '../../chain/index.js'
@@ -80,15 +82,17 @@ export interface RepairerOptions {
   readonly log: Logger
   readonly shards: Pick<ShardManager, 'isOpen'>
   readonly sealHistory: Pick<SealHistory, 'segment'>
-  readonly events: Events<{
-    'archive:changed': unknown,
-    'members:changed': unknown,
-    'segment:copied': ShardRecord,
-    'segment:missed': StreamId,
-    'shard:opened': StreamId,
-    'shard:quarantined': ShardRecord,
-    'stream:assigned': StreamId
-  }>
+  readonly events: Events<
+    SegmentFilterEvents & {
+      'archive:changed': unknown,
+      'members:changed': unknown,
+      'segment:copied': ShardRecord,
+      'segment:missed': StreamId,
+      'shard:opened': StreamId,
+      'shard:quarantined': ShardRecord,
+      'stream:assigned': StreamId
+    }
+  >
   readonly nodeOptions: { readonly repairBytesPerSecond: number }
 }
 
@@ -102,6 +106,8 @@ export class Repairer extends KeyedJob<SegmentId> {
   readonly #inVainSinceMs = new Map<SegmentId, number>()
   /** quarantined segments that were read again without success, with growing pauses */
   readonly #readInVain: Backoffs<SegmentId>
+  /** the segments that are open here or assigned to this node, and that aren't complete here */
+  readonly #incomplete: SegmentFilter<ListedSegment>
   #wanted: ListedSegment[] | undefined
   #lookedMs = 0
   /** when the members last changed, and when a segment that has to move was last seen */
@@ -111,6 +117,15 @@ export class Repairer extends KeyedJob<SegmentId> {
   constructor (options: RepairerOptions) {
     super('repair', { everyMs: RETRY.firstMs, concurrency: COPIES_MAX, retry: RETRY, isPrioritized: true }, options)
     this.#options = options
+    this.#incomplete = new SegmentFilter({
+      events: options.events,
+      of: stream => options.segments.of(stream),
+      get: segment => options.segments.getKept(segment),
+      matches: listed =>
+        !options.sealedSegments.serves(listed.segment) &&
+        (options.shards.isOpen(listed.segment) || this.#isAssignedHere(listed)),
+      inputsOf: stream => options.segments.holderInputsOf(stream, options.peers.members())
+    })
     this.#readInVain = new Backoffs(options.clock, READ_AGAIN)
     const perSecond = options.nodeOptions.repairBytesPerSecond
     this.#limiter = new RateLimiter({ clock: options.clock, perSecond, most: perSecond * BURST_S })
@@ -139,7 +154,7 @@ export class Repairer extends KeyedJob<SegmentId> {
    */
   get missing (): { readonly soon: number, readonly inVain: number } {
     const nowMs = this.#options.clock.nowMs()
-    const lacking = this.#wanted ?? this.#lacking(this.#options.segments.all())
+    const lacking = this.#wanted ?? this.#lacking(this.#options.segments.streams)
     const wanted = lacking.filter(listed => !this.#isOpenElsewhere(listed))
     const inVain = wanted.filter(({ segment }) => nowMs - (this.#inVainSinceMs.get(segment) ?? nowMs) >= HOPE_MS).length
 
@@ -165,7 +180,7 @@ export class Repairer extends KeyedJob<SegmentId> {
     if (this.#wanted != null) {
       this.#wanted = newestFirst([
         ...this.#wanted.filter(listed => listed.stream !== stream),
-        ...this.#lacking(this.#options.segments.of(stream))
+        ...this.#lacking([stream])
       ])
     }
     super.wake()
@@ -183,7 +198,7 @@ export class Repairer extends KeyedJob<SegmentId> {
   protected due (): SegmentId[] {
     const nowMs = this.#options.clock.nowMs()
     if (this.#wanted == null || nowMs - this.#lookedMs >= LOOK_EVERY_MS) {
-      this.#wanted = newestFirst(this.#lacking(this.#options.segments.all()))
+      this.#wanted = newestFirst(this.#lacking(this.#options.segments.streams))
       this.#lookedMs = nowMs
       this.#giveUp(this.#wanted)
     }
@@ -235,31 +250,34 @@ export class Repairer extends KeyedJob<SegmentId> {
     return nowMs - this.#movingMs < MOVES_FIRST.afterMs
   }
 
-  /** Returns those of these segments that are assigned to this node, and neither complete here nor archived. */
-  #lacking (segments: Iterable<ListedSegment>): ListedSegment[] {
-    const { self, sealedSegments, shards, peers } = this.#options
+  /** Returns the segments of these streams that are assigned to this node, and neither complete here nor archived. */
+  #lacking (streams: Iterable<StreamId>): ListedSegment[] {
+    const { segments, sealedSegments, shards } = this.#options
     const lacking: ListedSegment[] = []
-    const members = peers.members()
 
-    for (const listed of segments) {
-      // a shard that has failed counts as open for a moment after it is quarantined
-      const isOpen = shards.isOpen(listed.segment) && sealedSegments.record(listed.segment)?.state !== 'quarantined'
-      if (
-        !sealedSegments.serves(listed.segment) && !isOpen &&
-        !this.#options.segments.isArchived(listed.stream, listed.number) &&
-        this.#options.segments.holdersOf(listed, members).some(({ peerId }) => peerId === self)
-      ) {
-        lacking.push(listed)
+    for (const stream of streams) {
+      for (const listed of this.#incomplete.find(stream)) {
+        // a shard that has failed counts as open for a moment after it is quarantined
+        const isOpen = shards.isOpen(listed.segment) && sealedSegments.record(listed.segment)?.state !== 'quarantined'
+        if (!isOpen && !segments.isArchived(stream, listed.number) && this.#isAssignedHere(listed)) {
+          lacking.push(listed)
+        }
       }
     }
 
     return lacking
   }
 
+  #isAssignedHere (listed: ListedSegment): boolean {
+    const { self, segments, peers } = this.#options
+
+    return segments.holdersOf(listed, peers.members()).some(({ peerId }) => peerId === self)
+  }
+
   /** Deletes partial copies of segments that are now assigned to other nodes. */
   #giveUp (wanted: readonly ListedSegment[]): void {
     const { sealedSegments, segments, log } = this.#options
-    for (const { segment, stream, number, state } of [...sealedSegments.records]) {
+    for (const { segment, stream, number, state } of [...sealedSegments.unserved]) {
       if (
         state !== 'copying' || this.active.has(segment) || this.#removing.has(segment) ||
         segments.get(segment) == null ||
@@ -308,7 +326,7 @@ export class Repairer extends KeyedJob<SegmentId> {
   /** Copies a segment from one holder after the other. @throws the last error unless the segment is complete here */
   async #copy (listed: ListedSegment): Promise<void> {
     const { self, peers, offers, log, sealedSegments, events } = this.#options
-    const record = sealedSegments.record(listed.segment)
+    const record = await sealedSegments.readRecord(listed.segment)
     if (record?.isLastCopy === true && await this.#isFileThere(listed.segment)) {
       throw new CorruptSegmentError(listed.segment, record.reason ?? '', 0)
     }
@@ -359,7 +377,7 @@ export class Repairer extends KeyedJob<SegmentId> {
    */
   async #verifyAgain (segment: SegmentId): Promise<boolean> {
     const { sealedSegments, storage, log } = this.#options
-    const record = sealedSegments.record(segment)
+    const record = await sealedSegments.readRecord(segment)
     if (record?.state !== 'quarantined' || record.certificate == null || !this.#readInVain.isDue(segment)) {
       return false
     }

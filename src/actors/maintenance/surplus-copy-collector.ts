@@ -8,6 +8,10 @@
 import { activeMembers } from '../../placement/holders.js'
 import { Job } from '../runtime/job.js'
 import { STATED_MAX } from '../../chain/pb/options.pb.js'
+import { SegmentFilter } from '../sealed/segment-filter.js'
+import type { HeldShard } from '../sealed/held-shards.js'
+import type { Events } from '../../base/events.js'
+import type { SegmentFilterEvents } from '../sealed/segment-filter.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { SegmentId, Statement, StreamId } from '../../chain/index.js'
@@ -39,6 +43,7 @@ export interface SurplusCopyCollectorOptions {
   readonly catalog: Pick<ShardCatalog, 'assignedTo' | 'end'>
   readonly shards: { takesPart(stream: StreamId): boolean }
   readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
+  readonly events: Events<SegmentFilterEvents>
   readonly clock: Clock
   readonly log: Logger
   readonly maintenance?: Pick<MaintenanceOptions, 'dropEveryMs'>
@@ -54,10 +59,18 @@ export class SurplusCopyCollector extends Job {
   readonly #options: SurplusCopyCollectorOptions
   /** deleted segments whose files the disk failed to remove */
   readonly #left = new Set<SegmentId>()
+  readonly #unassigned: SegmentFilter<HeldShard>
 
   constructor (options: SurplusCopyCollectorOptions) {
     super('dropping', options.maintenance?.dropEveryMs ?? DROP_EVERY_MS, options)
     this.#options = options
+    this.#unassigned = new SegmentFilter({
+      events: options.events,
+      of: stream => options.sealedSegments.held.of(stream),
+      get: segment => options.sealedSegments.record(segment),
+      matches: ({ segment }) => this.#isAssignedElsewhere(segment),
+      inputsOf: stream => options.segments.holderInputsOf(stream, options.peers.members())
+    })
   }
 
   protected override readonly canWait = (): boolean => true
@@ -81,7 +94,9 @@ export class SurplusCopyCollector extends Job {
   }
 
   #allSuperfluous (): ListedSegment[] {
-    return [...this.#options.sealedSegments.records].flatMap(({ segment }) => this.#superfluous(segment) ?? [])
+    return [...this.#options.sealedSegments.held.streams]
+      .flatMap(stream => this.#unassigned.find(stream))
+      .flatMap(({ segment }) => this.#superfluous(segment) ?? [])
   }
 
   /** Learns a stream's present settings if it has moved off this node: it may have got more copies since. */
@@ -105,20 +120,27 @@ export class SurplusCopyCollector extends Job {
     return segments.hasLater(listed.stream, listed) || listed.shards.every(({ peerId }) => peerId !== self)
   }
 
-  /**
-   * Returns the segment if it is complete here and assigned to other nodes. A node that is leaving, or isn't known to
-   * be back yet, keeps its copies.
-   */
+  /** Returns the segment if it is complete here and assigned to other nodes. */
   #superfluous (segment: SegmentId): ListedSegment | undefined {
-    const { self, sealedSegments, segments, peers } = this.#options
-    const members = peers.members()
+    const { sealedSegments, segments } = this.#options
     const listed = segments.get(segment)
     const isOurs = listed == null || !sealedSegments.serves(segment) ||
-      listed.number < segments.firstNeeded(listed.stream) ||
-      !activeMembers(members).some(({ peerId, isLost }) => peerId === self && isLost !== true) ||
-      segments.holdersOf(listed, members).some(({ peerId }) => peerId === self)
+      listed.number < segments.firstNeeded(listed.stream) || !this.#isAssignedElsewhere(segment)
 
     return isOurs ? undefined : listed
+  }
+
+  /**
+   * Returns true if only other nodes have to store a segment. A node that is leaving, or isn't known to be back yet,
+   * keeps its copies.
+   */
+  #isAssignedElsewhere (segment: SegmentId): boolean {
+    const { self, segments, peers } = this.#options
+    const members = peers.members()
+    const listed = segments.get(segment)
+
+    return listed != null && activeMembers(members).some(({ peerId, isLost }) => peerId === self && isLost !== true) &&
+      segments.holdersOf(listed, members).every(({ peerId }) => peerId !== self)
   }
 
   async #drop (page: readonly ListedSegment[]): Promise<void> {

@@ -9,6 +9,7 @@ import { NoRoomError } from '../../base/errors.js'
 import { forgetPurged } from '../runtime/forget-purged.js'
 import { Job } from '../runtime/job.js'
 import { mayTrimBefore } from '../sealed/retention.js'
+import type { HeldShard } from '../sealed/held-shards.js'
 import type { Clock } from '../../base/clock.js'
 import type { Settings, StreamId } from '../../chain/index.js'
 import type { Events } from '../../base/events.js'
@@ -28,7 +29,7 @@ import type { ShardManager } from '../lifecycle/shard-manager.js'
 
 /** interval between checks, in ms */
 const LOOK_EVERY_MS = 60_000
-/** the shortest interval, in ms: each check goes through all sealed segments of the node */
+/** the shortest interval, in ms: each check goes through all streams of the node */
 const LOOK_EVERY_MS_MIN = 50
 /** pause between two files, in ms */
 const PACE_MS = 50
@@ -43,7 +44,7 @@ export interface TrimmerOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
-  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'retire'>
+  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'ownersOf' | 'retire'>
   readonly catalog: Pick<ShardCatalog, 'archivedBelow'>
   readonly events: Pick<
     Events<{ 'master:elected': SegmentOwner, 'shard:quarantined': ShardRecord, 'stream:purged': StreamId }>,
@@ -229,7 +230,7 @@ export class Trimmer extends Job {
   }
 
   /** Deletes a trimmed segment, even before its delay is over. */
-  async removeNow (record: ShardRecord): Promise<void> {
+  async removeNow (record: HeldShard): Promise<void> {
     await this.#inTurn(async () => {
       await this.#remove(record)
     })
@@ -257,9 +258,8 @@ export class Trimmer extends Job {
   /** Returns the size of this node's files for a stream's segments before a number, including an open one. */
   #bytesBefore (stream: StreamId, before: number): number {
     const { sealedSegments, shards, storage } = this.#options
-    const gone = [...sealedSegments.records, ...[...shards.owners].map(({ record }) => record)].filter(record =>
-      record.stream === stream && record.number < before
-    )
+    const open = shards.ownersOf(stream).filter(({ record }) => record.number < before)
+    const gone = [...sealedSegments.held.between(stream, 0, before), ...open]
 
     return gone.reduce((sum, { segment }) => sum + (storage.fileBytes(segment) ?? 0), 0)
   }
@@ -390,7 +390,7 @@ export class Trimmer extends Job {
     }
   }
 
-  async #removeAll (stream: StreamId, before: number, records: readonly ShardRecord[]): Promise<void> {
+  async #removeAll (stream: StreamId, before: number, records: readonly HeldShard[]): Promise<void> {
     const { clock, segments } = this.#options
     for (const record of records) {
       this.signal.throwIfAborted()
@@ -404,15 +404,15 @@ export class Trimmer extends Job {
   }
 
   /** Returns this node's shards that a committed seal has trimmed, the oldest first. */
-  #trimmed (): ShardRecord[] {
+  #trimmed (): HeldShard[] {
     const { sealedSegments, segments } = this.#options
 
-    return [...sealedSegments.records].filter(({ stream, number }) => segments.isTrimmed(stream, number)).sort((a, b) =>
-      a.number - b.number
-    )
+    return [...segments.trimmedStreams]
+      .flatMap(stream => sealedSegments.held.between(stream, 0, segments.firstKept(stream)!.number))
+      .sort((a, b) => a.number - b.number)
   }
 
-  async #remove ({ stream, segment, number }: ShardRecord): Promise<void> {
+  async #remove ({ stream, segment, number }: HeldShard): Promise<void> {
     const { sealedSegments, sealHistory } = this.#options
     if (sealedSegments.record(segment) == null) {
       return

@@ -6,11 +6,13 @@ import { equals } from 'uint8arrays/equals'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { CorruptSegmentError } from '../../base/errors.js'
 import { Job } from '../runtime/job.js'
+import { firstIndexIn } from '../../base/first-index.js'
+import type { HeldShard } from './held-shards.js'
 import type { Clock } from '../../base/clock.js'
 import type { SegmentId } from '../../chain/index.js'
 import type { ShardRecord, Storage } from '../../storage/segment-store.js'
 import type { Logger } from '../../base/log.js'
-import type { SealedSegments } from './sealed-segments.js'
+import type { OpenSealed, SealedSegments } from './sealed-segments.js'
 import type { Events } from '../../base/events.js'
 
 /** how long a verification counts on a node that only scrubs on request, in ms */
@@ -56,7 +58,7 @@ export class Scrubber extends Job {
   readonly #periodMs: number
   readonly #reportedMs = new Map<SegmentId, number>()
   /** time of the last complete verification by record: another copy has another record */
-  readonly #wholeMs = new WeakMap<ShardRecord, number>()
+  readonly #wholeMs = new WeakMap<HeldShard, number>()
   #run: ScrubCounts = { running: false, segments: 0, of: 0, bytes: 0, damaged: 0, indexesMade: 0 }
   #reports: Promise<void> = Promise.resolve()
 
@@ -83,9 +85,10 @@ export class Scrubber extends Job {
   /** Starts a run over all segments without pauses, unless one is active. */
   now (): void {
     if (!this.#run.running) {
-      this.#run = { running: true, segments: 0, of: this.#sealed().length, bytes: 0, damaged: 0, indexesMade: 0 }
+      const all = [...this.#options.sealedSegments.held.served]
+      this.#run = { running: true, segments: 0, of: all.length, bytes: 0, damaged: 0, indexesMade: 0 }
       this.beside(
-        this.#readAll().finally(() => {
+        this.#readAll(all).finally(() => {
           this.#run = { ...this.#run, running: false }
         })
       )
@@ -145,12 +148,15 @@ export class Scrubber extends Job {
     this.beside(this.#reports)
   }
 
-  async #readAll (): Promise<void> {
-    for (const record of this.#sealed()) {
+  async #readAll (all: readonly SegmentId[]): Promise<void> {
+    for (const segment of all) {
       if (this.signal.aborted) {
         return
       }
-      const { segments, bytes, damaged, indexesMade } = await this.#read(record, 0)
+      const { segments, bytes, damaged, indexesMade } = await this.#read(
+        this.#options.sealedSegments.record(segment),
+        0
+      )
       const run = this.#run
       this.#run = {
         ...run,
@@ -166,20 +172,20 @@ export class Scrubber extends Job {
 
   /** Verifies all segments in rounds as long as the node runs. */
   protected async run (signal: AbortSignal): Promise<void> {
-    const { storage, clock, log } = this.#options
+    const { sealedSegments, storage, clock, log } = this.#options
     const kept = await storage.getValue(CURSOR_VALUE)
     let cursor = kept == null ? '' : bytesToString(kept)
 
     while (!signal.aborted) {
-      const all = this.#sealed()
-      const next = all.find(record => record.segment > cursor) ?? all[0]
+      const all = sealedSegments.held.served
+      const next = all[firstIndexIn(all, segment => segment > cursor)] ?? all[0]
       if (next == null) {
         await clock.delay(Math.min(IDLE_MS, this.#periodMs), signal)
         continue
       }
 
-      await this.#read(next, this.#periodMs / all.length)
-      cursor = next.segment
+      await this.#read(sealedSegments.record(next), this.#periodMs / all.length)
+      cursor = next
       await this.giveWay()
       if (!signal.aborted) {
         // a full disk must not prevent the verification of its data
@@ -191,7 +197,7 @@ export class Scrubber extends Job {
   }
 
   /** Verifies one segment in about `shareMs`; quarantines it if it is damaged. */
-  async #read (record: ShardRecord | undefined, shareMs: number): Promise<ScrubFindings> {
+  async #read (record: HeldShard | undefined, shareMs: number): Promise<ScrubFindings> {
     const { sealedSegments, clock, log } = this.#options
     const { signal } = this
     const found: ScrubFindings = { segments: 1, bytes: 0, damaged: 0, indexesMade: 0 }
@@ -199,9 +205,10 @@ export class Scrubber extends Job {
       return found
     }
 
+    let opened: OpenSealed | undefined
     try {
-      const store = await sealedSegments.store(record.segment)
-      const { certificate } = record
+      opened = await sealedSegments.open(record.segment)
+      const { store, record: { certificate } } = opened
       if (
         certificate == null || certificate.end !== store.end || !equals(store.lastHash, certificate.hash)
       ) {
@@ -229,7 +236,10 @@ export class Scrubber extends Job {
     } catch (err) {
       if (err instanceof CorruptSegmentError) {
         found.damaged++
-        await sealedSegments.quarantine(record, err)
+        // A segment that can't be opened is quarantined already.
+        if (opened != null) {
+          await sealedSegments.quarantine({ ...opened.record, erasedTo: record.erasedTo }, err)
+        }
       } else if (!signal.aborted) {
         found.segments = 0
         log.error('could not verify segment %s again: %e', record.segment, err)
@@ -246,11 +256,5 @@ export class Scrubber extends Job {
     for (let leftMs = ms; leftMs > 0 && !this.signal.aborted; leftMs -= IDLE_MS) {
       await clock.delay(Math.min(leftMs, IDLE_MS), this.signal)
     }
-  }
-
-  #sealed (): ShardRecord[] {
-    return [...this.#options.sealedSegments.records].filter(record => record.state === 'sealed').sort((a, b) =>
-      a.segment < b.segment ? -1 : 1
-    )
   }
 }

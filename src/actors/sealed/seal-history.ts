@@ -98,9 +98,8 @@ export class SealHistory {
   async list (stream: StreamId, from: number, limit: number): Promise<CertifiedSeal[]> {
     const { storage, segments } = this.#options
     const seals = await storage.keptSeals(stream, from, limit)
-    const next = new Map(segments.of(stream).map(({ number, segment }) => [number - 1, segment]))
     while (seals.length < limit) {
-      const seal = this.#openedWith(next.get(from + seals.length))
+      const seal = await this.#openedWith(segments.numbered(stream, from + seals.length + 1)?.segment)
       if (seal == null) {
         break
       }
@@ -125,13 +124,12 @@ export class SealHistory {
       return
     }
 
-    const own = this.#own(stream)
     let at = await this.#segmentAt(stream, number)
     let page: CheckedSeal[] = []
     let fresh: CertifiedSeal[] = []
     while (number < before) {
       signal.throwIfAborted()
-      const ours = own(number) ?? (await storage.keptSeals(stream, number, 1))[0]
+      const ours = await this.#own(stream, number) ?? (await storage.keptSeals(stream, number, 1))[0]
       if (ours == null && page.length === 0) {
         page = await this.#next(at, signal)
       }
@@ -396,38 +394,26 @@ export class SealHistory {
     return seal && namedBySeal(stream, seal.frameBytes)
   }
 
-  /**
-   * Returns a lookup of the seals in the openings of this node's own shards, by the number of the segment that each
-   * ended.
-   */
-  #own (stream: StreamId): (number: number) => CertifiedSeal | undefined {
+  /** Returns the seal that ended a segment, from the opening of this node's own shard of the next segment. */
+  async #own (stream: StreamId, number: number): Promise<CertifiedSeal | undefined> {
     const { sealedSegments, segments } = this.#options
-    const listed = new Map(segments.of(stream).map(({ number, segment }) => [number, segment]))
-    /**
-     * segments that this node still holds although they are trimmed and no longer listed; found by a search through
-     * everything, which is rarely needed
-     */
-    let held: Map<number, SegmentId> | undefined
-
-    const heldSegment = (number: number): SegmentId | undefined => {
-      held ??= new Map(
-        [...sealedSegments.records]
-          .filter(record => record.stream === stream && record.isLastCopy !== true)
-          .map(({ number, segment }) => [number, segment])
-      )
-      return held.get(number)
+    const listed = await this.#openedWith(segments.numbered(stream, number + 1)?.segment)
+    if (listed != null) {
+      return listed
     }
+    // This node may still hold a segment that is trimmed, and therefore no longer listed.
+    const held = sealedSegments.held.between(stream, number + 1, number + 2)
 
-    return number => this.#openedWith(listed.get(number + 1)) ?? this.#openedWith(heldSegment(number + 1))
+    return await this.#openedWith(held.findLast(({ isLastCopy }) => isLastCopy !== true)?.segment)
   }
 
-  #openedWith (segment: SegmentId | undefined): CertifiedSeal | undefined {
+  async #openedWith (segment: SegmentId | undefined): Promise<CertifiedSeal | undefined> {
     if (segment == null) {
       return undefined
     }
-    const record = this.#options.sealedSegments.record(segment)
-    const openProof = this.#options.shards.owner(segment)?.openProof ??
-      (record == null ? undefined : decodeOpenProof(record.openProof))
+    const owner = this.#options.shards.owner(segment)
+    const record = owner == null ? await this.#options.sealedSegments.readRecord(segment) : undefined
+    const openProof = record == null ? owner?.openProof : decodeOpenProof(record.openProof)
 
     return openProof?.sealFrame == null || openProof.certificate == null
       ? undefined

@@ -57,13 +57,13 @@ export interface ForkWatchOptions extends ShardHolders {
 export class ForkWatch implements CertificateVerifier {
   readonly verify: VerifySignature
   readonly #options: ForkWatchOptions
-  readonly #held: (segment: SegmentId) => HeldSeal | undefined
+  readonly #held: (segment: SegmentId) => Promise<HeldSeal | undefined>
   readonly #forks: Fork[] = []
 
   /** @param held - returns the seal of a segment, as this node knows it */
   constructor (
     options: ForkWatchOptions,
-    held = (segment: SegmentId): HeldSeal | undefined => heldSeal(options, segment)
+    held = async (segment: SegmentId): Promise<HeldSeal | undefined> => await heldSeal(options, segment)
   ) {
     this.verify = options.verify
     this.#options = options
@@ -89,7 +89,7 @@ export class ForkWatch implements CertificateVerifier {
    * @throws {InvalidCertificateError} if they contradict each other. A fork has been saved by then
    */
   async checkForFork (certificate: Certificate): Promise<void> {
-    const held = this.#held(certificate.segment)
+    const held = await this.#held(certificate.segment)
     if (held == null) {
       return
     }
@@ -166,21 +166,21 @@ interface ShardHolders {
       | undefined
   }
   readonly sealedSegments: {
-    record(segment: SegmentId): ShardRecord | undefined,
+    readRecord(segment: SegmentId): Promise<ShardRecord | undefined>,
     store(segment: SegmentId): Promise<SegmentStore>,
     serves(segment: SegmentId): boolean
   }
   readonly segments: {
     get(segment: SegmentId): { readonly stream: StreamId, readonly number: number } | undefined,
-    of(stream: StreamId): ReadonlyArray<{ readonly segment: SegmentId, readonly number: number }>
+    numbered(stream: StreamId, number: number): { readonly segment: SegmentId } | undefined
   }
 }
 
 /** Returns a node's certificate of a segment: its own shard's, or the one in the next segment's open proof. */
-function heldSeal (components: ShardHolders, segment: SegmentId): HeldSeal | undefined {
+async function heldSeal (components: ShardHolders, segment: SegmentId): Promise<HeldSeal | undefined> {
   const { shards, sealedSegments, segments } = components
-  const own = shards.owner(segment)?.certificate ?? sealedSegments.record(segment)?.certificate
-  const certificate = own ?? openedWith()
+  const own = shards.owner(segment)?.certificate ?? (await sealedSegments.readRecord(segment))?.certificate
+  const certificate = own ?? await openedWith()
   if (certificate == null) {
     return undefined
   }
@@ -201,19 +201,19 @@ function heldSeal (components: ShardHolders, segment: SegmentId): HeldSeal | und
     }
   }
 
-  function openedWith (): Certificate | undefined {
+  async function openedWith (): Promise<Certificate | undefined> {
     const listed = segments.get(segment)
-    const next = listed == null
-      ? undefined
-      : segments.of(listed.stream).find(({ number }) => number === listed.number + 1)
+    const next = listed == null ? undefined : segments.numbered(listed.stream, listed.number + 1)
     if (next == null) {
       return undefined
     }
-    const record = sealedSegments.record(next.segment)
-    const openProof = shards.owner(next.segment)?.openProof ??
-      (record == null ? undefined : decodeOpenProof(record.openProof))
+    const owner = shards.owner(next.segment)
+    if (owner != null) {
+      return owner.openProof.certificate
+    }
+    const record = await sealedSegments.readRecord(next.segment)
 
-    return openProof?.certificate
+    return record == null ? undefined : decodeOpenProof(record.openProof).certificate
   }
 }
 

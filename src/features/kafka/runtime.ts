@@ -73,10 +73,10 @@ export interface GatewayRuntime {
   readonly vault: PasswordVault
   readonly storage: Pick<Storage, 'capacityBytes' | 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'isLocked' | 'bytesOf'>
-  readonly segments: Pick<SegmentList, 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
+  readonly segments: Pick<SegmentList, 'page' | 'firstKept' | 'newest' | 'descriptorOf' | 'of'>
   readonly sealHistory: Pick<SealHistory, 'find'>
   readonly evictedProducers: Pick<EvictedProducers, 'recall'>
-  readonly sealedSegments: Pick<SealedSegments, 'serves'>
+  readonly sealedSegments: Pick<SealedSegments, 'held'>
   readonly directory: Pick<Directory, 'masterOf' | 'cache'>
   /** counts the copies of partitions */
   readonly census: Pick<CopyCensus, 'count' | 'newestOf'>

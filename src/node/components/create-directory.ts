@@ -24,9 +24,11 @@ export interface CreateDirectoryOptions {
   readonly host: HostPorts
   readonly catalog: CatalogActor
   readonly segments: SegmentList
-  readonly sealedSegments: Pick<SealedSegments, 'records'>
+  readonly sealedSegments: Pick<SealedSegments, 'held'>
   readonly finder: MissingSegmentFinder
-  readonly events: Events<{ 'stream:purged': StreamId, 'segment:dropped': SegmentId, 'members:changed': unknown }>
+  readonly events: Events<
+    { 'stream:purged': StreamId, 'segment:dropped': SegmentId, 'segments:loaded': unknown, 'members:changed': unknown }
+  >
   readonly clock: Clock
   readonly log: Logger
 }
@@ -78,14 +80,16 @@ export function createDirectory (node: CreateDirectoryOptions): Directory {
     directory.prune(other => node.catalog.isPurged(other))
   })
   events.on('segment:dropped', segment => directory.withdraw(segment))
+  const provideAll = (): void => {
+    for (const segment of node.sealedSegments.held.served) {
+      directory.provide(segment, true)
+    }
+  }
+  events.on('segments:loaded', provideAll)
   let wasSmall = isSmall()
   events.on('members:changed', () => {
     if (wasSmall && !isSmall()) {
-      for (const { segment, state } of node.sealedSegments.records) {
-        if (state === 'sealed') {
-          directory.provide(segment, true)
-        }
-      }
+      provideAll()
     }
     wasSmall = isSmall()
   })

@@ -345,10 +345,7 @@ export class NodeDirectoryService implements DirectoryService {
     const from = Math.max(fromNumber, segments.firstKept(stream)?.number ?? 0)
     const archived = await sealHistory.between(stream, from, Math.min(from + limit, catalog.archivedBelow(stream)))
 
-    return [...archived, ...segments.of(stream).filter(({ number }) => number >= from + archived.length)].slice(
-      0,
-      limit
-    )
+    return [...archived, ...segments.page(stream, from + archived.length, limit - archived.length)]
   }
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {

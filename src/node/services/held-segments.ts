@@ -7,7 +7,7 @@ import type { CatalogActor } from '../../cluster/catalog.js'
 import type { AskHeld, HeldSegment } from '../../protocols/admin/service.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
-import type { SegmentList } from '../../actors/sealed/segment-list.js'
+import type { ListedSegment, SegmentList } from '../../actors/sealed/segment-list.js'
 
 export interface HeldOptions {
   readonly shards: Pick<ShardManager, 'owner' | 'owners'>
@@ -28,12 +28,10 @@ export async function heldBy (
   options: HeldOptions
 ): Promise<HeldSegment[]> {
   const { catalog, storage, self } = options
-  const listed = listedSegments(peer, options)
+  const listed = listedSegments(peer, after, options)
   const planned = await plannedSegments(peer, options)
   const unlisted = unlistedSegments(peer, options)
-  const page = [...listed, ...planned, ...unlisted].filter(({ segment }) => segment > after).sort((a, b) =>
-    a.segment < b.segment ? -1 : 1
-  ).slice(0, HELD_PAGE)
+  const page = firstPageOf([...listed, ...planned, ...unlisted].filter(({ segment }) => segment > after))
 
   return await Promise.all(page.map(async ({ stream, ...held }) => ({
     ...held,
@@ -43,21 +41,26 @@ export async function heldBy (
   })))
 }
 
-/** Returns the peer's segments among those in this node's lists. */
+function firstPageOf (found: readonly Found[]): Found[] {
+  return found.toSorted((a, b) => a.segment < b.segment ? -1 : 1).slice(0, HELD_PAGE)
+}
+
+/** Returns at least the first page of the peer's segments after an id, among those in this node's lists. */
 function listedSegments (
   peer: string,
+  after: string,
   { shards: manager, segments, sealedSegments, members, self }: HeldOptions
 ): Found[] {
   // treat a draining node as if it stayed, to get the segments that it holds now
   const all = members.all().map(member => member.peerId === peer ? { ...member, isDraining: false } : member)
 
-  return [...segments.all()].flatMap(entry => {
+  const describe = (entry: ListedSegment): Found[] => {
     const { segment, stream, number, shards } = entry
     if (segments.isArchived(stream, number)) {
       return []
     }
     const owner = manager.owner(segment)
-    const isOpen = owner?.certificate == null && sealedSegments.record(segment)?.certificate == null &&
+    const isOpen = owner?.certificate == null && sealedSegments.record(segment)?.certifiedEnd == null &&
       segments.of(stream).at(-1)!.number === number
     const isHolder = !isOpen && segments.holdersOf(entry, all).some(({ peerId }) => peerId === peer)
     // a copy that is on its way to other nodes may still be the only one
@@ -76,7 +79,22 @@ function listedSegments (
       copiesAsOf: segments.newest(stream)?.baseHeight,
       shards: shards.length
     }]
-  })
+  }
+
+  let found: Found[] = []
+  // Once a page is full, the holders of segments with higher ids don't have to be computed.
+  let last: string | undefined
+  for (const entry of segments.all()) {
+    if (entry.segment > after && (last == null || entry.segment < last)) {
+      found.push(...describe(entry))
+    }
+    if (found.length === 2 * HELD_PAGE) {
+      found = firstPageOf(found)
+      last = found.at(-1)!.segment
+    }
+  }
+
+  return found
 }
 
 /** Returns the peer's segments that are about to open. They will need a majority of their shards. */

@@ -123,7 +123,7 @@ export class NodeStatusReader {
       roomBytes: storage.roomBytes,
       catalogEnd: catalog.state.end,
       nowMicros,
-      sealed: this.#sealed,
+      sealed: this.#options.sealedSegments.held.served.length,
       ...(access.may(caller, 'maintain') ? { tickets: ticketsOf(catalog.state, nowMicros) } : {}),
       ...(this.#options.listeners.length === 0 ? {} : { servesKafka: true }),
       ...(overloadedMs == null ? {} : { overloadedMs }),
@@ -135,36 +135,25 @@ export class NodeStatusReader {
     }
   }
 
-  get #sealed (): number {
-    let sealed = 0
-    for (const { state } of this.#options.sealedSegments.records) {
-      sealed += state === 'sealed' ? 1 : 0
-    }
-
-    return sealed
-  }
-
   /** Iterates over the shards of open segments, and over those of sealed ones that aren't complete. */
   *shards (): Iterable<ShardStatus> {
     const { shards, sealedSegments, shardReplacer, catalog } = this.#options
-    for (const record of sealedSegments.records) {
-      if (record.state !== 'sealed') {
-        yield {
-          stream: record.stream,
-          name: catalog.ownNameOf(record.stream) ?? '',
-          segment: record.segment,
-          number: record.number,
-          state: record.state,
-          role: 'none',
-          epoch: record.hardState.epoch,
-          end: 0,
-          durableEnd: 0,
-          commitEnd: 0,
-          endKnown: true,
-          bytes: 0,
-          lastTimestamp: 0,
-          reason: record.reason
-        }
+    for (const record of sealedSegments.unserved) {
+      yield {
+        stream: record.stream,
+        name: catalog.ownNameOf(record.stream) ?? '',
+        segment: record.segment,
+        number: record.number,
+        state: record.state,
+        role: 'none',
+        epoch: record.hardState.epoch,
+        end: 0,
+        durableEnd: 0,
+        commitEnd: 0,
+        endKnown: true,
+        bytes: 0,
+        lastTimestamp: 0,
+        reason: record.reason
       }
     }
     for (const owner of shards.owners) {

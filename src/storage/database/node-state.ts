@@ -7,6 +7,7 @@ import { systemClock } from '../../base/clock.js'
 import { decodeCertificate, encodeCertificate, hashToId, idToHash, toSafeInteger, toText } from '../../chain/index.js'
 import { ClosedError, StorageError, UnknownSegmentError } from '../../base/errors.js'
 import { StoredEntry, StoredHardState, StoredSeal, StoredShard, StoredTrimmed } from './pb/state.pb.js'
+import { interned } from '../../base/interned.js'
 import type { CertifiedSeal, Height, SegmentEntry, SegmentId, StreamId } from '../../chain/index.js'
 import type { HardState } from '../../replication/types.js'
 import type { Change, KeyValues } from './key-values.js'
@@ -31,6 +32,8 @@ const KEY = {
   trimmedId: (segment: SegmentId) => `trimmed-id/${segment}`,
   value: (name: string) => `value/${name}`
 }
+/** number of values that are read at a time from a list that grows with the node's segments */
+const PAGE_VALUES = 256
 const FORMAT_VERSION = '3'
 /** of builds before the first release */
 const PRERELEASE_VERSIONS = ['1', '2']
@@ -72,8 +75,11 @@ export class NodeState {
     }
 
     const state = new NodeState(values, archive, text(incarnation))
-    for (const [key] of await values.list(KEY.shard(''))) {
-      state.#known.add(key.slice(KEY.shard('').length))
+    // Every record has a hard state, which is much shorter than the record.
+    for await (const page of pagesOfValues(values, KEY.hardState(''))) {
+      for (const [key] of page) {
+        state.#known.add(interned(key.slice(KEY.hardState('').length)))
+      }
     }
 
     return state
@@ -98,13 +104,27 @@ export class NodeState {
   }
 
   async shards (): Promise<ShardRecord[]> {
-    // in this order: a shard that is added meanwhile has its hard state by the time its record is visible
-    const records = await this.#values.list(KEY.shard(''))
-    const hardStates = new Map(await this.#values.list(KEY.hardState('')))
+    const records: ShardRecord[] = []
+    for await (const page of this.shardPages()) {
+      records.push(...page)
+    }
 
-    return records
-      .map(([key, bytes]) => named(key, () => decodeRecord(bytes, segment => hardStates.get(KEY.hardState(segment)))))
-      .sort((a, b) => compareText(a.stream, b.stream) || a.number - b.number)
+    return records.sort((a, b) => compareText(a.stream, b.stream) || a.number - b.number)
+  }
+
+  async *shardPages (): AsyncGenerator<ShardRecord[]> {
+    const hardKeyOf = (key: string): string => KEY.hardState(key.slice(KEY.shard('').length))
+    // in this order: a shard that is added meanwhile has its hard state by the time its record is visible
+    for await (const page of pagesOfValues(this.#values, KEY.shard(''))) {
+      const hardStates = new Map(await this.#values.list(KEY.hardState(''), hardKeyOf(page[0]![0]), page.length))
+      const records: ShardRecord[] = []
+      for (const [key, bytes] of page) {
+        // A shard that was added meanwhile pushes another hard state out of the list.
+        const hardState = hardStates.get(hardKeyOf(key)) ?? await this.#values.get(hardKeyOf(key))
+        records.push(named(key, () => decodeRecord(bytes, segment => key.endsWith(segment) ? hardState : undefined)))
+      }
+      yield records
+    }
   }
 
   async shard (segment: SegmentId): Promise<ShardRecord | undefined> {
@@ -118,7 +138,7 @@ export class NodeState {
   /** @param mark - written along with it, if given */
   async putShard (record: ShardRecord, mark?: Height): Promise<void> {
     const { segment } = record
-    this.#known.add(segment)
+    this.#known.add(interned(segment))
     await this.#values.write([
       [KEY.shard(segment), encodeRecord(record)],
       ...hardStateChanges(segment, record.hardState, mark)
@@ -221,9 +241,15 @@ export class NodeState {
   }
 
   async removeSegmentEntries (stream: StreamId, before: number): Promise<void> {
-    const keys = (await this.#values.list(KEY.entries(stream), KEY.entries(stream), before)).map(([key]) => key).filter(
-      key => key < KEY.entry(stream, before)
-    )
+    const end = KEY.entry(stream, before)
+    const keys: string[] = []
+    for await (const page of pagesOfValues(this.#values, KEY.entries(stream))) {
+      const earlier = page.map(([key]) => key).filter(key => key < end)
+      keys.push(...earlier)
+      if (earlier.length < page.length) {
+        break
+      }
+    }
     if (keys.length > 0) {
       await this.#values.write(keys.map((key): Change => [key, undefined]), true)
     }
@@ -328,6 +354,16 @@ export class NodeState {
     const bytes = await this.#values.get(key)
 
     return bytes == null ? undefined : named(key, () => toSafeInteger(BigInt(text(bytes)), 'mark'))
+  }
+}
+
+/** Yields all values whose keys have a prefix, in pages that aren't empty. */
+async function* pagesOfValues (values: KeyValues, prefix: string): AsyncGenerator<Array<[string, Uint8Array]>> {
+  let page = await values.list(prefix, prefix, PAGE_VALUES)
+  while (page.length > 0) {
+    yield page
+    const [lastKey] = page.at(-1)!
+    page = page.length < PAGE_VALUES ? [] : await values.list(prefix, `${lastKey}\0`, PAGE_VALUES)
   }
 }
 

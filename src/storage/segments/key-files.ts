@@ -45,6 +45,11 @@ export class KeyFiles {
     this.#versions.set(path, this.#nextVersion++)
   }
 
+  /** number of files that were added, and have been removed, replaced or found damaged since */
+  get lost (): number {
+    return this.#nextVersion - this.#versions.size
+  }
+
   has (path: string): boolean {
     return this.#versions.has(path)
   }

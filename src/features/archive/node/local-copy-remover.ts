@@ -9,8 +9,8 @@ import { ArchiveUnavailableError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { bytesEqual } from '../../../chain/index.js'
 import { isShortOfRoom, policyOf } from './archive-runtime.js'
+import type { HeldShard } from '../../../actors/sealed/held-shards.js'
 import type { SegmentId, StreamId, Timestamp } from '../../../chain/index.js'
-import type { ShardRecord } from '../../../storage/segment-store.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 import type { SegmentObjects } from './segment-objects.js'
@@ -35,7 +35,7 @@ const CHECKED_FOR_MS = 60_000
 const COMPLETE_MS = 5_000
 
 interface Copy {
-  readonly record: ShardRecord
+  readonly record: HeldShard
   /** the time of the segment's last block */
   readonly endedAt: Timestamp
   /** true if the copy is old or incomplete, so that it is deleted even if the node has room */
@@ -47,7 +47,7 @@ export class LocalCopyRemover extends Job {
   readonly #claim: ArchiveClaim
   readonly #objects: SegmentObjects
   readonly #retries: Backoffs<SegmentId | 'store'>
-  readonly #endedAt = new WeakMap<ShardRecord, Timestamp>()
+  readonly #endedAt = new WeakMap<HeldShard, Timestamp>()
   /** for each shard that is still open: since when its segment is known to be archived */
   readonly #behindMs = new WeakMap<object, number>()
   #searchAtMs = 0
@@ -101,7 +101,7 @@ export class LocalCopyRemover extends Job {
   }
 
   /** Returns true if the catalog allows this node to delete a shard. */
-  isArchived ({ stream, number, isLastCopy }: ShardRecord): boolean {
+  isArchived ({ stream, number, isLastCopy }: HeldShard): boolean {
     const { segments } = this.#runtime
 
     return segments.isArchived(stream, number) && !segments.isTrimmed(stream, number) && isLastCopy !== true &&
@@ -113,9 +113,9 @@ export class LocalCopyRemover extends Job {
     return policyOf(this.#runtime, stream).keepLocalMs
   }
 
-  /** Returns this node's copies of archived segments, the oldest first. */
+  /** Returns this node's copies of archived segments that it may delete now, the oldest first. */
   async #copies (signal: AbortSignal): Promise<Copy[]> {
-    const { sealedSegments, sealHistory, shards, clock, log } = this.#runtime
+    const { sealedSegments, shards, clock, log } = this.#runtime
     const copies: Copy[] = []
     for (const owner of shards.owners) {
       if (this.isArchived(owner.record)) {
@@ -128,15 +128,21 @@ export class LocalCopyRemover extends Job {
         }
       }
     }
-    const records = [...sealedSegments.records].filter(record => this.isArchived(record))
-    for (const [stream, ofStream] of groupBy(records, ({ stream }) => stream)) {
-      const keptFrom = clock.nowMicros() - this.keepLocalMsOf(stream) * 1000
+    const unserved = groupBy(
+      [...sealedSegments.unserved].filter(record => this.isArchived(record)),
+      ({ stream }) => stream
+    )
+    const streams = [...sealedSegments.held.streams]
+    for (const stream of streams) {
       try {
-        for (const record of ofStream) {
-          const endedAt = this.#endedAt.get(record) ??
-            (await sealHistory.segment(stream, record.number + 1, signal)).descriptor.baseTimestamp
-          this.#endedAt.set(record, endedAt)
-          copies.push({ record, endedAt, isDue: endedAt <= keptFrom || record.state !== 'sealed' })
+        for (const record of unserved.get(stream) ?? []) {
+          copies.push({ record, endedAt: await this.#endOf(record, signal), isDue: true })
+        }
+        for await (const copy of this.#completeCopies(stream, signal)) {
+          if (!copy.isDue && !isShortOfRoom(this.#runtime)) {
+            break // The stream's later copies are even younger.
+          }
+          copies.push(copy)
         }
       } catch (err) {
         if (!signal.aborted) {
@@ -148,7 +154,34 @@ export class LocalCopyRemover extends Job {
     return copies.filter(({ record }) => this.#retries.isDue(record.segment)).sort((a, b) => a.endedAt - b.endedAt)
   }
 
-  async #remove (record: ShardRecord, signal: AbortSignal): Promise<void> {
+  /** Yields the complete copies of a stream's archived segments, the oldest first. */
+  async *#completeCopies (stream: StreamId, signal: AbortSignal): AsyncGenerator<Copy> {
+    const { catalog, sealedSegments: { held }, clock } = this.#runtime
+    if (policyOf(this.#runtime, stream).mode !== 'on') {
+      return
+    }
+    const keptFrom = clock.nowMicros() - this.keepLocalMsOf(stream) * 1000
+    for (const { from, to } of held.servedRuns(stream)) {
+      for (let number = from; number < Math.min(to, catalog.archivedBelow(stream)); number++) {
+        const records = held.between(stream, number, number + 1)
+        for (const record of records.filter(record => record.state === 'sealed' && this.isArchived(record))) {
+          const endedAt = await this.#endOf(record, signal)
+          yield { record, endedAt, isDue: endedAt <= keptFrom }
+        }
+      }
+    }
+  }
+
+  /** Returns the time of a segment's last block. */
+  async #endOf (record: HeldShard, signal: AbortSignal): Promise<Timestamp> {
+    const endedAt = this.#endedAt.get(record) ??
+      (await this.#runtime.sealHistory.segment(record.stream, record.number + 1, signal)).descriptor.baseTimestamp
+    this.#endedAt.set(record, endedAt)
+
+    return endedAt
+  }
+
+  async #remove (record: HeldShard, signal: AbortSignal): Promise<void> {
     const { sealedSegments, sealHistory, shards, archiveStore, clock, log } = this.#runtime
     const { stream, number } = record
     const [rule] = await this.#claim.harmfulRules(signal) ?? []
@@ -162,7 +195,8 @@ export class LocalCopyRemover extends Job {
       await sealHistory.fill(stream, number + 2, signal)
     }
     const segment = await this.#objects.certified(stream, number)
-    const { hash } = record.certificate ?? segment.certificate
+    const own = shards.owner(record.segment)?.record ?? await sealedSegments.readRecord(record.segment)
+    const { hash } = own?.certificate ?? segment.certificate
     if (segment.segment !== record.segment || !bytesEqual(hash, segment.certificate.hash)) {
       return // A recovery has cut this copy off, so the archive doesn't have it.
     }
@@ -172,7 +206,7 @@ export class LocalCopyRemover extends Job {
     const owner = shards.owner(record.segment)
     if (owner != null && owner.record === record && this.isArchived(record)) {
       await shards.retire(owner)
-      sealedSegments.hold({ ...record, state: 'copying' }) // The copy is incomplete, so it must not be read.
+      sealedSegments.hold({ ...owner.record, state: 'copying' }) // The copy is incomplete, so it must not be read.
     }
     const current = sealedSegments.record(record.segment)
     if (current != null && this.isArchived(current) && clock.nowMs() - checkedMs < CHECKED_FOR_MS) {
@@ -188,8 +222,10 @@ export class LocalCopyRemover extends Job {
   async #shortenLists (signal: AbortSignal): Promise<void> {
     const { catalog, segments, sealedSegments, sealHistory, shards, log } = this.#runtime
     const oldest = new Map<StreamId, number>()
+    const { held } = sealedSegments
+    const first = [...held.streams].flatMap(stream => held.of(stream).find(shard => shard.isLastCopy !== true) ?? [])
     for (
-      const { stream, number, isLastCopy } of [...sealedSegments.records, ...[...shards.owners].map(o => o.record)]
+      const { stream, number, isLastCopy } of [...first, ...[...shards.owners].map(o => o.record)]
     ) {
       if (isLastCopy !== true) {
         oldest.set(stream, Math.min(number, oldest.get(stream) ?? Infinity))

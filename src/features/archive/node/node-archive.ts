@@ -2,7 +2,6 @@
 import { setMaxListeners } from 'node:events'
 import { ArchiveUnavailableError, CatenaryError, InvalidArgumentError } from '../../../base/errors.js'
 import { ARCHIVE_DAMAGED_MAX, ARCHIVE_PAGE, LEFT_MAX } from '../../../chain/pb/options.pb.js'
-import { groupBy } from '../../../base/group-by.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { ArchiveClaim } from './archive-claim.js'
 import { ArchiveEraser } from './archive-eraser.js'
@@ -198,7 +197,6 @@ export class NodeArchive {
       (this.#parts?.objects.damaged ?? []).filter(segment => segment.stream === stream).sort((a, b) =>
         a.number - b.number
       )
-    const local = groupBy(sealedSegments.records, ({ stream }) => stream)
     const untilMs = clock.nowMs() + PAGE_MS
     const listed = withoutStreams ? [] : [...segments.streams].filter(id => id > (after ?? '')).sort()
     for (const stream of listed) {
@@ -231,7 +229,7 @@ export class NodeArchive {
         archivedBelow: catalog.archivedBelow(stream),
         archived: segments.firstNeeded(stream) - (segments.firstKept(stream)?.number ?? 0),
         uploaded,
-        localCopies: local.get(stream)?.filter(({ number }) => segments.isArchived(stream, number)).length ?? 0,
+        localCopies: sealedSegments.held.countBefore(stream, catalog.archivedBelow(stream)),
         ...this.#waitingOf(stream),
         damagedCount: all.length,
         damaged: all.slice(0, ARCHIVE_DAMAGED_MAX).map(({ number, reason }) => ({ number, reason })),

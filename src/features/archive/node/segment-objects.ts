@@ -97,7 +97,7 @@ export class SegmentObjects {
     await sealHistory.fill(stream, isLast ? number : number + 1, this.#signal)
     const segment = await sealHistory.segment(stream, number, this.#signal)
     const certificate = isLast
-      ? sealedSegments.record(segment.segment)?.certificate
+      ? (await sealedSegments.readRecord(segment.segment))?.certificate
       : (await sealHistory.list(stream, number, 1))[0]?.certificate
     const { recovery, seal } = catalog.lastRecoveryOf(stream) ?? {}
     const isCurrent = (hash: Uint8Array): boolean =>

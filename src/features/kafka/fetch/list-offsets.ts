@@ -174,14 +174,12 @@ export class ListOffsets {
   /** Returns the first height from which this node has all blocks on its own disk, without the archive. */
   async #firstLocal (stream: StreamId): Promise<Height> {
     const { catalog, segments, sealedSegments } = this.#runtime
-    let first = { number: catalog.archivedBelow(stream), baseHeight: await this.#archivedEnd(stream) }
-    if (first.number === 0) {
-      return first.baseHeight
-    }
-    for (const listed of segments.of(stream).toReversed()) {
-      first = listed.number === first.number - 1 && sealedSegments.serves(listed.segment) ? listed : first
-    }
+    const archivedBelow = catalog.archivedBelow(stream)
+    const local = sealedSegments.held.servedRuns(stream).find(({ from, to }) =>
+      from < archivedBelow && archivedBelow <= to
+    )
+    const [first] = local == null ? [] : segments.page(stream, local.from, 1)
 
-    return first.baseHeight
+    return first != null && first.number < archivedBelow ? first.baseHeight : await this.#archivedEnd(stream)
   }
 }

@@ -1,5 +1,5 @@
 /** Reports what this node has of a stream. */
-import { areOnSameNodes } from '../../../placement/holders.js'
+import { joined, without } from '../../../chain/heights.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
@@ -15,35 +15,22 @@ export type InventoryOptions = Pick<Core, 'segments' | 'sealedSegments' | 'shard
 
 /** Returns which segments of a stream this node has; undefined if this node knows no segment of the stream. */
 export function inventoryOf (stream: StreamId, options: InventoryOptions): StreamInventory | undefined {
-  const { segments, sealedSegments, shards, clock } = options
+  const { segments, sealedSegments, shards } = options
   const newest = segments.newest(stream)
   if (newest == null) {
     return undefined
   }
 
-  const settledAt = clock.nowMicros() - LAG_MICROS_MAX
-  const firstNeeded = segments.firstNeeded(stream)
-  const sealed: Array<{ from: number, to: number }> = []
+  const unlisted = { from: -1, to: segments.of(stream)[0]?.number ?? Infinity }
+  const sealed = without(sealedSegments.held.servedRuns(stream), [unlisted])
   const open: OpenShard[] = []
-  let settledEnd = 0
-  let hasMoved = false
-  for (const listed of segments.of(stream)) {
-    const { segment, number } = listed
-    const owner = shards.owner(segment)
-    const previous = sealed.at(-1)
-    if (sealedSegments.serves(segment) || (owner != null && hasSeal(owner))) {
-      if (previous?.to === number) {
-        previous.to++
-      } else {
-        sealed.push({ from: number, to: number + 1 })
-      }
-    } else if (owner != null && !owner.stopped) {
+  for (const owner of shards.ownersOf(stream).filter(({ segment }) => segments.getKept(segment) != null)) {
+    const { number } = owner.descriptor
+    if (hasSeal(owner)) {
+      sealed.push({ from: number, to: number + 1 })
+    } else if (!owner.stopped) {
       open.push({ number, end: Math.min(owner.commitEnd, owner.durableEnd) })
     }
-    if (listed.baseTimestamp <= settledAt) {
-      settledEnd = owner == null || owner.stopped ? listed.baseHeight : committedBefore(owner, settledAt)
-    }
-    hasMoved ||= number >= firstNeeded && !areOnSameNodes(listed.shards, newest.shards)
   }
 
   const { number, baseHeight, settings: { replication } } = newest
@@ -52,11 +39,23 @@ export function inventoryOf (stream: StreamId, options: InventoryOptions): Strea
     stream,
     newest: { number, baseHeight, shards: newest.shards, replication },
     firstKept: segments.firstKept(stream)?.number ?? 0,
-    settledEnd,
-    sealed,
+    settledEnd: settledEndOf(stream, options),
+    sealed: joined(sealed.sort((a, b) => a.from - b.from)),
     open,
-    hasMoved
+    hasMoved: segments.hasMoved(stream)
   }
+}
+
+/** Returns the height below which every copy must have a stream's blocks, as far as this node knows. */
+function settledEndOf (stream: StreamId, { segments, shards, clock }: InventoryOptions): Height {
+  const settledAt = clock.nowMicros() - LAG_MICROS_MAX
+  const listed = segments.of(stream).findLast(({ baseTimestamp }) => baseTimestamp <= settledAt)
+  if (listed == null) {
+    return 0
+  }
+  const owner = shards.owner(listed.segment)
+
+  return owner == null || owner.stopped ? listed.baseHeight : committedBefore(owner, settledAt)
 }
 
 /** Returns true if a shard has all blocks up to its certified seal on disk, even if its file isn't finished yet. */

@@ -27,7 +27,7 @@ export interface ResidueEraserOptions {
   readonly catalog: Pick<CatalogActor, 'byName' | 'nameOf' | 'end' | 'lastDue'>
   readonly client: CoreClient
   readonly storage: Pick<Storage, 'quarantined' | 'removeQuarantined' | 'wipeJournal'>
-  readonly sealedSegments: Pick<SealedSegments, 'records'>
+  readonly sealedSegments: Pick<SealedSegments, 'held'>
   readonly segments: Pick<SegmentList, 'get'>
   readonly shards: Pick<ShardManager, 'owners'>
   readonly trimmer: Pick<Trimmer, 'removeTrimmed'>
@@ -130,7 +130,8 @@ export class ResidueEraser extends KeyedJob<StreamId> {
     )
     const streams = new Set(this.#streams().map(({ stream }) => stream))
     const oldest = new Map<StreamId, number>()
-    for (const files of [quarantined, sealedSegments.records, Array.from(shards.owners, ({ record }) => record)]) {
+    const held = [...streams].flatMap(stream => sealedSegments.held.of(stream)[0] ?? [])
+    for (const files of [quarantined, held, Array.from(shards.owners, ({ record }) => record)]) {
       for (const { stream, number } of files) {
         if (streams.has(stream)) {
           oldest.set(stream, Math.min(number, oldest.get(stream) ?? Infinity))

@@ -7,9 +7,11 @@ import { withDeadline } from '../../../../base/deadline.js'
 import { framesOf, verifyFrame } from '../../../../chain/index.js'
 import { OpenKeys } from './open-keys.js'
 import { keyHashesOf } from './record-key.js'
+import { SegmentFilter } from '../../../../actors/sealed/segment-filter.js'
+import type { SegmentFilterEvents } from '../../../../actors/sealed/segment-filter.js'
 import type { Scrubber } from '../../../../actors/sealed/scrubber.js'
 import type { SealedSegments } from '../../../../actors/sealed/sealed-segments.js'
-import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
+import type { ListedSegment, SegmentList } from '../../../../actors/sealed/segment-list.js'
 import type { ShardManager, ShardManagerEvents } from '../../../../actors/lifecycle/shard-manager.js'
 import type { Clock } from '../../../../base/clock.js'
 import type { Events } from '../../../../base/events.js'
@@ -28,12 +30,12 @@ const IN_USE_MS = 10 * 60_000
 const RETRY_AFTER_MS = 200
 
 export interface KeyIndexerOptions {
-  readonly storage: Pick<Storage, 'fileBytes' | 'roomBytes' | 'hasKeys' | 'indexKeys' | 'searchKeys'>
+  readonly storage: Pick<Storage, 'fileBytes' | 'roomBytes' | 'hasKeys' | 'keyIndexesLost' | 'indexKeys' | 'searchKeys'>
   readonly shards: Pick<ShardManager, 'readable'>
-  readonly segments: Pick<SegmentList, 'streams' | 'get' | 'newest' | 'of'>
+  readonly segments: Pick<SegmentList, 'streams' | 'get' | 'getKept' | 'newest' | 'of'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
-  readonly events: Events<Pick<ShardManagerEvents, 'segment:held'>>
+  readonly events: Events<SegmentFilterEvents & Pick<ShardManagerEvents, 'segment:held'>>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -46,6 +48,7 @@ export class KeyIndexer extends Job {
    * time.
    */
   readonly #queue = new PQueue({ concurrency: 1 })
+  readonly #unindexed: SegmentFilter<ListedSegment>
   readonly #building = new Map<SegmentId, Promise<void>>()
   /** when each stream was last searched */
   readonly #searchedMs = new Map<StreamId, number>()
@@ -53,6 +56,13 @@ export class KeyIndexer extends Job {
   constructor (options: KeyIndexerOptions) {
     super('key indexes', LOOK_EVERY_MS, options)
     this.#options = options
+    this.#unindexed = new SegmentFilter({
+      events: options.events,
+      of: stream => options.segments.of(stream),
+      get: segment => options.segments.getKept(segment),
+      matches: ({ segment }) => options.sealedSegments.serves(segment) && !options.storage.hasKeys(segment),
+      inputsOf: () => [options.storage.keyIndexesLost]
+    })
     this.open = new OpenKeys(options.clock)
     options.events.on('segment:held', ({ segment }) => {
       this.open.drop(segment)
@@ -118,7 +128,7 @@ export class KeyIndexer extends Job {
       }
     }
     const missing = [...segments.streams].filter(stream => this.#isIndexed(stream))
-      .flatMap(stream => segments.of(stream).toReversed()).filter(({ segment }) => !storage.hasKeys(segment))
+      .flatMap(stream => this.#unindexed.find(stream).toReversed())
     for (const { segment } of missing) {
       // An index may have been deleted to make room for a segment. So the job only builds indexes while the disk has
       // room. A search builds the index that it needs in any case.

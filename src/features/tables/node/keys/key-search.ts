@@ -63,7 +63,7 @@ export interface KeySearchOptions {
   readonly self: string
   readonly keyIndexer: Pick<KeyIndexer, 'open' | 'search' | 'noteSearch'>
   readonly shards: Pick<ShardManager, 'owner' | 'readable'>
-  readonly segments: Pick<SegmentList, 'of' | 'newest' | 'firstKept' | 'holdersOf'>
+  readonly segments: Pick<SegmentList, 'numbered' | 'of' | 'newest' | 'firstKept' | 'holdersOf'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
   readonly members: Pick<Members, 'all'>
@@ -324,12 +324,8 @@ export class KeySearch {
    */
   async #listed (stream: StreamId, number: number): Promise<ListedSegment> {
     const { segments, client, clock } = this.#options
-    const list = segments.of(stream)
-    const guess = list.at(Math.min(-1, number - (list.at(-1)?.number ?? 0) - 1))
     const name = (): string => `${stream} ${segments.newest(stream)?.lastRecovery?.gaps} ${number}`
-    const known = guess?.number === number
-      ? guess
-      : this.#unlisted.get(name()) ?? list.find(listed => listed.number === number)
+    const known = segments.numbered(stream, number) ?? this.#unlisted.get(name())
     if (known != null) {
       return known
     }

@@ -1,6 +1,8 @@
 import { encodeCertificate } from '../chain/index.js'
 import { TAIL_BUNDLE_RECORDS_MAX } from '../chain/pb/options.pb.js'
 import { Actor } from './runtime/actor.js'
+import { ShardSelection } from './runtime/shard-selection.js'
+import type { SelectableShards } from './runtime/shard-selection.js'
 import type { Clock } from '../base/clock.js'
 import type { Epoch, Height, SegmentId, Shard, StreamId, Timestamp } from '../chain/index.js'
 import type { Logger } from '../base/log.js'
@@ -17,6 +19,8 @@ const TOLD_TIMES = 2
  * time for anything else, and seems dead
  */
 const PACE_MS = 500
+/** how often the age of idle segments' announcements is checked within `putAgainMs` */
+const AGE_CHECKS = 24
 
 /** A master's announcement of its stream's open segment. */
 export interface TailNews {
@@ -46,7 +50,7 @@ export interface TailAnnouncer {
 
 export interface DirectoryActorOptions {
   readonly directory: TailAnnouncer
-  readonly shards: { readonly owners: Iterable<SegmentOwner> }
+  readonly shards: SelectableShards<SegmentOwner>
   readonly members: Pick<Members, 'all'>
   readonly addressesOf: (peer: string) => readonly string[]
   readonly events: Events<Pick<ShardManagerEvents, 'master:elected' | 'segment:held'>>
@@ -79,10 +83,13 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     SegmentOwner,
     { readonly epoch: Epoch, readonly end: Height, readonly times: number, readonly atMs: number }
   >()
+  readonly #due: ShardSelection<SegmentOwner>
+  #checkedAgesMs = -Infinity
 
   constructor (options: DirectoryActorOptions, times: AnnouncementTimes) {
     super({ name: 'directory', mailboxMax: MAILBOX_MAX, clock: options.clock, log: options.log })
     this.#options = options
+    this.#due = new ShardSelection(options, owner => owner.role === 'master' && this.#isNews(owner))
     this.#times = times
     options.events.on('master:elected', owner => {
       if (!this.#isKnownToAll(owner)) {
@@ -118,10 +125,14 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
 
   /** Announces all segments with changes, one message after the other, and completes before the next check begins. */
   #announceChanged (): void {
-    const { clock, shards } = this.#options
-    const { announceIntervalMs } = this.#times
+    const { clock } = this.#options
+    const { announceIntervalMs, putAgainMs } = this.#times
     this.#stopPace?.()
-    const due = [...shards.owners].filter(owner => owner.role === 'master' && this.#isNews(owner))
+    if (clock.nowMs() - this.#checkedAgesMs >= putAgainMs / AGE_CHECKS) {
+      this.#checkedAgesMs = clock.nowMs()
+      this.#due.reset()
+    }
+    const due = this.#due.owners()
     const paceMs = Math.min(PACE_MS, announceIntervalMs / (due.length / TAIL_BUNDLE_RECORDS_MAX + 1))
     const announceNext = (): void => {
       for (const owner of due.splice(-TAIL_BUNDLE_RECORDS_MAX)) {

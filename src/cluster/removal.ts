@@ -5,6 +5,8 @@
  */
 import { idToHash } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
+import { ShardSelection } from '../actors/runtime/shard-selection.js'
+import type { SelectableShard, SelectableShards } from '../actors/runtime/shard-selection.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { StreamId } from '../chain/index.js'
@@ -18,13 +20,17 @@ import type { CatalogWriter } from './catalog-writer.js'
 
 const LOOK_EVERY_MS = 5_000
 
+/** This node's shard of an open segment. */
+interface ResizableShard extends SelectableShard {
+  readonly stream: StreamId
+  readonly store: Pick<SegmentStore, 'shrink' | 'extend'>
+}
+
 export interface RemovalOptions {
   readonly cluster: StreamId
   readonly catalog: Pick<CatalogActor, 'allStreams' | 'isErasureDueBy'>
-  readonly shards: {
+  readonly shards: SelectableShards<ResizableShard> & {
     tail(stream: StreamId): { readonly role: Role } | undefined,
-    /** this node's shards of open segments */
-    readonly owners: Iterable<{ readonly stream: StreamId, readonly store: Pick<SegmentStore, 'shrink' | 'extend'> }>,
     /** the streams of which this node has any data */
     readonly streams: ReadonlySet<StreamId>,
     /** Deletes this node's data of a stream. */
@@ -47,12 +53,18 @@ export class Removal extends Job {
   readonly #announced = new Set<StreamId>()
   /** the stores of removed streams */
   readonly #shrunk = new WeakSet()
+  /** the shards of streams that are removed, or have just been restored */
+  readonly #toResize: ShardSelection<ResizableShard>
   /** number of removed streams at the last run */
   #removed = 0
 
   constructor (options: RemovalOptions) {
     super('removal of streams', LOOK_EVERY_MS, options)
     this.#options = options
+    this.#toResize = new ShardSelection<ResizableShard>(
+      options,
+      ({ stream, store }) => this.#isRemoved(stream) || this.#shrunk.has(store)
+    )
     options.events.on('catalog:changed', () => {
       const { purged, byId, byName } = options.catalog.allStreams
       if (purged.size !== this.#announced.size || byId.size - byName.size !== this.#removed) {
@@ -109,15 +121,13 @@ export class Removal extends Job {
    * Gives back the disk space that removed streams have reserved but not written, and takes it again for restored ones.
    */
   async #resizeShards (): Promise<void> {
-    const { catalog, shards, log } = this.#options
+    const { catalog, log } = this.#options
     const { byId, byName } = catalog.allStreams
     this.#removed = byId.size - byName.size
-    const isRemoved = (stream: StreamId): boolean => byId.get(stream)?.purgeAt != null
-    const due = [...shards.owners].filter(({ stream, store }) => isRemoved(stream) || this.#shrunk.has(store))
-    for (const { stream, store } of due) {
+    for (const { stream, store } of this.#toResize.owners()) {
       this.signal.throwIfAborted()
       try {
-        if (isRemoved(stream)) {
+        if (this.#isRemoved(stream)) {
           this.#shrunk.add(store)
           await store.shrink()
         } else {
@@ -128,6 +138,10 @@ export class Removal extends Job {
         log('could not resize the open segment of stream %s: %e', stream, err)
       }
     }
+  }
+
+  #isRemoved (stream: StreamId): boolean {
+    return this.#options.catalog.allStreams.byId.get(stream)?.purgeAt != null
   }
 
   /** With a wrong clock, it could end the time in which an erasure can be canceled. */
@@ -145,6 +159,9 @@ export class Removal extends Job {
 
   async #purgeDue (): Promise<void> {
     const { catalog, clockCheck, catalogStream, clock, log } = this.#options
+    if (this.#removed === 0) {
+      return
+    }
     const due = [...catalog.allStreams.byId.values()].filter(({ purgeAt }) =>
       purgeAt != null && purgeAt <= clock.nowMicros()
     ).sort((a, b) => a.name.length - b.name.length)

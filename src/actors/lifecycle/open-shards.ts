@@ -1,3 +1,4 @@
+import type { ShardWatcher } from '../runtime/shard-selection.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { ShardRecord } from '../../storage/segment-store.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
@@ -7,6 +8,7 @@ export class OpenShards implements Iterable<SegmentOwner> {
   readonly #owners = new Map<SegmentId, SegmentOwner>()
   readonly #tails = new Map<StreamId, SegmentOwner>()
   readonly #byStream = new Map<StreamId, readonly SegmentOwner[]>()
+  readonly #watchers: Array<ShardWatcher<SegmentOwner>> = []
 
   get size (): number {
     return this.#owners.size
@@ -33,12 +35,27 @@ export class OpenShards implements Iterable<SegmentOwner> {
     return this.#tails.get(stream)
   }
 
+  watch (watcher: ShardWatcher<SegmentOwner>): void {
+    this.#watchers.push(watcher)
+  }
+
+  /** Reports to the watchers that an owner is no longer quiesced. */
+  wake (owner: SegmentOwner): void {
+    if (this.#owners.get(owner.segment) === owner) {
+      for (const watcher of this.#watchers) {
+        watcher.onAwake(owner)
+      }
+    }
+  }
+
   /** Adds a running owner, which replaces an earlier one of the same segment. */
   add (owner: SegmentOwner): void {
     const before = this.#tails.get(owner.stream)
+    this.drop(owner.segment)
     this.#owners.set(owner.segment, owner)
-    const others = this.of(owner.stream).filter(({ segment }) => segment !== owner.segment)
+    const others = this.of(owner.stream)
     this.#byStream.set(owner.stream, others.concat(owner).sort((a, b) => a.descriptor.number - b.descriptor.number))
+    this.wake(owner)
     if (before == null || before.descriptor.number <= owner.descriptor.number) {
       this.#tails.set(owner.stream, owner)
       if (before != null && before !== owner) {
@@ -61,6 +78,9 @@ export class OpenShards implements Iterable<SegmentOwner> {
       this.#byStream.delete(owner.stream)
     } else {
       this.#byStream.set(owner.stream, others)
+    }
+    for (const watcher of this.#watchers) {
+      watcher.onGone(owner)
     }
   }
 

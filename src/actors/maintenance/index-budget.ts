@@ -7,6 +7,8 @@
  */
 import { SealReason } from '../../chain/index.js'
 import { Job } from '../runtime/job.js'
+import { ShardSelection } from '../runtime/shard-selection.js'
+import type { SelectableShards } from '../runtime/shard-selection.js'
 import type { JobOptions } from '../runtime/job.js'
 import type { SegmentOwner } from '../shard/segment-owner.js'
 
@@ -19,27 +21,32 @@ const LARGE_BYTES = 2 * 1024 * 1024
 const IDLE_MS = 60_000
 
 export interface IndexBudgetOptions extends JobOptions {
-  readonly shards: { readonly owners: Iterable<SegmentOwner> }
+  readonly shards: SelectableShards<SegmentOwner>
   readonly nodeOptions: { readonly indexMemoryBytes: number }
 }
 
 export class IndexBudget extends Job {
   readonly #options: IndexBudgetOptions
+  readonly #sizes: ShardSelection<SegmentOwner, number>
+  readonly #large: ShardSelection<SegmentOwner>
 
   constructor (options: IndexBudgetOptions) {
     super('limiting the memory of indexes', LOOK_EVERY_MS, options)
     this.#options = options
+    this.#sizes = new ShardSelection(options, owner => isOpenMaster(owner) && bytesOf(owner))
+    this.#large = new ShardSelection(options, owner => isOpenMaster(owner) && owner.indexBytes >= LARGE_BYTES)
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const { shards, clock, nodeOptions: { indexMemoryBytes } } = this.#options
-    const mastered = [...shards.owners].filter(isOpenMaster)
-    let bytes = mastered.reduce((sum, owner) => sum + bytesOf(owner), 0)
+    const { clock, nodeOptions: { indexMemoryBytes } } = this.#options
+    let bytes = this.#sizes.values().reduce((sum, size) => sum + size, 0)
     const bytesMax = bytes > indexMemoryBytes ? AIM * indexMemoryBytes : Infinity
     const idleSince = clock.nowMicros() - 1000 * IDLE_MS
 
     const isIdle = (owner: SegmentOwner): boolean => owner.indexBytes >= LARGE_BYTES && owner.lastTimestamp < idleSince
-    const candidates = bytes > bytesMax ? mastered.sort((a, b) => bytesOf(b) - bytesOf(a)) : mastered.filter(isIdle)
+    const candidates = bytes > bytesMax
+      ? this.#sizes.owners().sort((a, b) => bytesOf(b) - bytesOf(a))
+      : this.#large.owners().filter(isIdle)
 
     for (const owner of candidates) {
       if (!signal.aborted && (bytes > bytesMax || isIdle(owner))) {

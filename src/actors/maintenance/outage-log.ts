@@ -4,6 +4,8 @@
  */
 import { majority } from '../../chain/index.js'
 import { Job } from '../runtime/job.js'
+import { ShardSelection } from '../runtime/shard-selection.js'
+import type { SelectableShard, SelectableShards } from '../runtime/shard-selection.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { Shard, StreamId } from '../../chain/index.js'
@@ -18,7 +20,7 @@ const LASTING_MS = 120_000
 const NAMED_MAX = 5
 
 /** A shard of an open segment, as `SegmentOwner` has it. */
-export interface WatchedShard {
+export interface WatchedShard extends SelectableShard {
   readonly stream: StreamId
   /** true if the segment has a master with a majority, as far as this shard knows */
   readonly isServed: boolean
@@ -27,7 +29,7 @@ export interface WatchedShard {
 
 export interface OutageLogOptions {
   readonly self: string
-  readonly shards: { readonly owners: Iterable<WatchedShard> }
+  readonly shards: SelectableShards<WatchedShard>
   readonly peers: Pick<ShardPeers, 'isUp'>
   /** @default it never withdraws */
   readonly hub?: { readonly withdrawal: Error | undefined }
@@ -46,10 +48,12 @@ interface Outage {
 export class OutageLog extends Job {
   readonly #options: OutageLogOptions
   readonly #outages = new Map<StreamId, Outage>()
+  readonly #down: ShardSelection<WatchedShard, [StreamId, string[]]>
 
   constructor (options: OutageLogOptions) {
     super('outages', LOOK_EVERY_MS, options)
     this.#options = options
+    this.#down = new ShardSelection(options, shard => this.#outageOf(shard))
   }
 
   protected run (): void {
@@ -57,7 +61,7 @@ export class OutageLog extends Job {
     const nameOf = (stream: StreamId): string => catalog.nameOf(stream) ?? stream
     const describeNode = (peer: string): string => [peer, ...addressesOf(peer).slice(0, 1)].join(' at ')
     const nowMs = clock.nowMs()
-    const down = this.#findDown()
+    const down = new Map(this.#down.values())
 
     const restored = [...this.#outages].filter(([stream]) => !down.has(stream))
     restored.forEach(([stream]) => {
@@ -89,18 +93,13 @@ export class OutageLog extends Job {
     }
   }
 
-  /** Returns the streams that can't be written to, each with the missing nodes. */
-  #findDown (): Map<StreamId, string[]> {
-    const { self, shards, peers } = this.#options
-    const down = new Map<StreamId, string[]>()
-    for (const { stream, isServed, descriptor } of shards.owners) {
-      const missing = descriptor.shards.flatMap(({ peerId }) => peerId === self || peers.isUp(peerId) ? [] : [peerId])
-      if (!isServed || descriptor.shards.length - missing.length < majority(descriptor.shards.length)) {
-        down.set(stream, missing)
-      }
-    }
+  /** Returns the shard's stream with the missing nodes, or false if the stream can be written to. */
+  #outageOf ({ stream, isServed, descriptor: { shards } }: WatchedShard): [StreamId, string[]] | false {
+    const { self, peers } = this.#options
+    const missing = shards.map(({ peerId }) => peerId).filter(peerId => peerId !== self && !peers.isUp(peerId))
+    const isDown = !isServed || shards.length - missing.length < majority(shards.length)
 
-    return down
+    return isDown && [stream, missing]
   }
 }
 

@@ -10,6 +10,7 @@ import { forgetPurged } from '../runtime/forget-purged.js'
 import { Job } from '../runtime/job.js'
 import { mayTrimBefore } from '../sealed/retention.js'
 import type { HeldShard } from '../sealed/held-shards.js'
+import { ShardSelection } from '../runtime/shard-selection.js'
 import type { Clock } from '../../base/clock.js'
 import type { Settings, StreamId } from '../../chain/index.js'
 import type { Events } from '../../base/events.js'
@@ -44,7 +45,7 @@ export interface TrimmerOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly sealHistory: SealHistory
-  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'ownersOf' | 'retire'>
+  readonly shards: Pick<ShardManager, 'owner' | 'owners' | 'ownersOf' | 'changes' | 'retire'>
   readonly catalog: Pick<ShardCatalog, 'archivedBelow'>
   readonly events: Pick<
     Events<{ 'master:elected': SegmentOwner, 'shard:quarantined': ShardRecord, 'stream:purged': StreamId }>,
@@ -68,11 +69,23 @@ export class Trimmer extends Job {
   /** for each open segment: the archived segments that its seal is likely to keep first, ascending */
   readonly #archived = new WeakMap<SegmentOwner, readonly ListedSegment[]>()
   readonly #removing = new PQueue({ concurrency: 1 })
+  /** the masters of streams with a retention */
+  readonly #retaining: ShardSelection<SegmentOwner>
+  /** the open shards of segments that were trimmed */
+  readonly #stillOpen: ShardSelection<SegmentOwner>
 
   constructor (options: TrimmerOptions) {
     const { trimDelayMs } = options.nodeOptions
     super('trimming', Math.min(LOOK_EVERY_MS, Math.max(LOOK_EVERY_MS_MIN, trimDelayMs)), options)
     this.#options = options
+    this.#retaining = new ShardSelection(
+      options,
+      ({ role, descriptor }) => role === 'master' && descriptor.settings.retention != null
+    )
+    this.#stillOpen = new ShardSelection(
+      options,
+      ({ stream, descriptor }) => options.segments.isTrimmed(stream, descriptor.number)
+    )
     this.#trimDelayMs = trimDelayMs
     options.events.on('shard:quarantined', () => {
       this.wake()
@@ -276,16 +289,14 @@ export class Trimmer extends Job {
 
   protected async run (): Promise<void> {
     const { clockCheck } = this.#options
-    for (const owner of [...this.#options.shards.owners].filter(({ role }) => role === 'master')) {
+    for (const owner of this.#retaining.owners()) {
       const lookingUp = this.#lookUpOrLog(owner)
       if (lookingUp != null) {
         await lookingUp
       }
     }
     const isAging = ({ descriptor: { settings } }: SegmentOwner): boolean => (settings.retention?.ageMs ?? 0) > 0
-    const aging = [...this.#options.shards.owners].filter(owner =>
-      owner.role === 'master' && owner.certificate == null && isAging(owner)
-    )
+    const aging = this.#retaining.owners().filter(owner => owner.certificate == null && isAging(owner))
     if (aging.length > 0 && await clockCheck.compare()) {
       for (const owner of aging) {
         await this.#sealIfDue(owner)
@@ -349,9 +360,7 @@ export class Trimmer extends Job {
     const { segments, clock, log, sealHistory, shards } = this.#options
     const nowMs = clock.nowMs()
     const removable = this.#trimmed()
-    const stillOpen = Array.from(shards.owners, ({ record }) => record).filter(({ stream, number }) =>
-      segments.isTrimmed(stream, number)
-    )
+    const stillOpen = this.#stillOpen.owners()
 
     for (const stream of segments.trimmedStreams) {
       const { number } = segments.firstKept(stream)!

@@ -4,6 +4,8 @@
  */
 import { KeyedJob } from '../../actors/runtime/keyed-job.js'
 import { lock } from './stream-changes.js'
+import { ShardSelection } from '../../actors/runtime/shard-selection.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { JobOptions } from '../../actors/runtime/job.js'
 import type { WorkOutcome } from '../../actors/runtime/keyed-job.js'
@@ -15,26 +17,27 @@ import type { FeatureList } from '../feature-list.js'
 const SCHEDULE = { everyMs: 5_000, concurrency: 8, retry: { firstMs: 5_000, maxMs: 30_000 } }
 
 export interface LockCompleterOptions extends JobOptions {
-  readonly shards: Pick<ShardManager, 'owners' | 'tail' | 'isLocked'>
+  readonly shards: Pick<ShardManager, 'owners' | 'changes' | 'tail' | 'isLocked'>
   readonly catalog: Pick<CatalogActor, 'isLockOrdered' | 'whyGone'>
   readonly features: Pick<FeatureList, 'change'>
 }
 
 export class LockCompleter extends KeyedJob<StreamId> {
   readonly #options: LockCompleterOptions
+  readonly #ordered: ShardSelection<SegmentOwner>
 
   constructor (options: LockCompleterOptions) {
     super('completing locks', SCHEDULE, options)
     this.#options = options
+    this.#ordered = new ShardSelection(options, ({ role, stream }) => {
+      const { catalog } = options
+
+      return role === 'master' && catalog.isLockOrdered(stream) && catalog.whyGone(stream) == null
+    })
   }
 
-  protected *due (): Iterable<StreamId> {
-    const { shards, catalog } = this.#options
-    for (const { role, stream } of shards.owners) {
-      if (role === 'master' && catalog.isLockOrdered(stream) && catalog.whyGone(stream) == null) {
-        yield stream
-      }
-    }
+  protected due (): StreamId[] {
+    return this.#ordered.owners().map(({ stream }) => stream)
   }
 
   protected async work (stream: StreamId): Promise<WorkOutcome> {

@@ -5,6 +5,8 @@ import { Job } from '../../actors/runtime/job.js'
 import { HISTORY_EVERY_MS, HISTORY_INTERVALS } from '../../protocols/observe/intervals.js'
 import { judged, NodeStatusReader } from './node-status.js'
 import { HISTORY_STREAMS_MAX, SERIES_MAX } from '../../chain/pb/options.pb.js'
+import { ShardSelection } from '../../actors/runtime/shard-selection.js'
+import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Logger } from '../../base/log.js'
 import type { SegmentId, StreamId } from '../../chain/index.js'
 import type { MetricHistory } from '../../observe/metric-history.js'
@@ -38,6 +40,11 @@ interface Written {
   readonly total: number
 }
 
+/** Where the open segment of a master ends. */
+interface MasteredEnd extends Omit<Written, 'bytes'> {
+  readonly stream: StreamId
+}
+
 export interface NodeObserveServiceOptions extends NodeStatusOptions {
   readonly log: Logger
   readonly startId: string
@@ -51,6 +58,7 @@ export interface NodeObserveServiceOptions extends NodeStatusOptions {
 export class NodeObserveService extends Job implements ObserveService {
   readonly #options: NodeObserveServiceOptions
   readonly #status: NodeStatusReader
+  readonly #ends: ShardSelection<SegmentOwner, MasteredEnd>
   readonly #history = new GrowthHistory(WRITES)
   readonly #byteHistory = new GrowthHistory(WRITES)
   /** of the streams that this node was master of at the last recording */
@@ -77,19 +85,18 @@ export class NodeObserveService extends Job implements ObserveService {
   constructor (options: NodeObserveServiceOptions) {
     super('history of writes', HISTORY_EVERY_MS, options)
     this.#options = options
+    this.#ends = new ShardSelection(options, owner => owner.role === 'master' && masteredEndOf(owner))
     this.#status = new NodeStatusReader(options)
   }
 
   protected run (): void {
-    const { clock, shards } = this.#options
+    const { clock } = this.#options
     const written = new Map<StreamId, Written>()
-    for (const owner of shards.owners) {
-      const { role, stream, commitEnd, descriptor: { number, baseBytes = 0 }, store } = owner
-      if (role === 'master' && number > (written.get(stream)?.number ?? -1)) {
-        const total = baseBytes + store.usedBytes
+    for (const { stream, blocks, number, total } of this.#ends.values()) {
+      if (number > (written.get(stream)?.number ?? -1)) {
         const before = this.#written.get(stream) ?? { bytes: 0, total }
         written.set(stream, {
-          blocks: commitEnd,
+          blocks,
           bytes: before.bytes + Math.max(0, total - before.total),
           number,
           total
@@ -228,6 +235,10 @@ export class NodeObserveService extends Job implements ObserveService {
     }
     this.#rest = rest
   }
+}
+
+function masteredEndOf ({ stream, commitEnd, descriptor: { number, baseBytes = 0 }, store }: SegmentOwner): MasteredEnd {
+  return { stream, blocks: commitEnd, number, total: baseBytes + store.usedBytes }
 }
 
 function hasSameState (a: ShardStatus, b: ShardStatus): boolean {

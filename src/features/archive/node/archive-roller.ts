@@ -6,6 +6,7 @@ import { KeyedJob } from '../../../actors/runtime/keyed-job.js'
 import { BusyError } from '../../../base/errors.js'
 import { SealReason } from '../../../chain/index.js'
 import { policyOf } from './archive-runtime.js'
+import { ShardSelection } from '../../../actors/runtime/shard-selection.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Timestamp } from '../../../chain/index.js'
@@ -18,16 +19,22 @@ export class ArchiveRoller extends KeyedJob<SegmentOwner> {
   readonly #runtime: ArchiveRuntime
   /** caches the time of each open segment's first block, so that the files of idle streams aren't read again */
   readonly #beganAt = new WeakMap<SegmentOwner, Timestamp | undefined>()
+  /** the masters of segments that have blocks */
+  readonly #written: ShardSelection<SegmentOwner>
 
   constructor (runtime: ArchiveRuntime) {
     super('sealing for the archive', SCHEDULE, runtime)
     this.#runtime = runtime
+    this.#written = new ShardSelection(
+      runtime,
+      ({ role, store, descriptor }) => role === 'master' && store.end > descriptor.baseHeight
+    )
   }
 
   protected due (): SegmentOwner[] {
-    const { catalog, shards } = this.#runtime
+    const { catalog } = this.#runtime
 
-    return catalog.archive.enabled ? [...shards.owners].filter(owner => this.#isDue(owner)) : []
+    return catalog.archive.enabled ? this.#written.owners().filter(owner => this.#isDue(owner)) : []
   }
 
   protected async work (owner: SegmentOwner): Promise<WorkOutcome> {

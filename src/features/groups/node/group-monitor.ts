@@ -7,6 +7,8 @@ import { kindOf, sourceOfGroupStream } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { Job } from '../../../actors/runtime/job.js'
 import { lagOf } from './group-lag.js'
+import { ShardSelection } from '../../../actors/runtime/shard-selection.js'
+import type { SelectableShard, SelectableShards } from '../../../actors/runtime/shard-selection.js'
 import type { Meter } from '../../../base/meter.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
@@ -38,8 +40,10 @@ interface MasteredStream {
   readonly end: Height
 }
 
+type MonitoredShard = SelectableShard & Pick<SegmentOwner, 'role' | 'stream' | 'commitEnd'>
+
 export interface GroupMonitorOptions {
-  readonly shards: { readonly owners: Iterable<Pick<SegmentOwner, 'role' | 'stream' | 'commitEnd'>> }
+  readonly shards: SelectableShards<MonitoredShard>
   readonly catalog: Pick<CatalogActor, 'nameOf'>
   readonly services: {
     readonly group: Pick<NodeGroupService, 'liveState' | 'readState'>,
@@ -74,6 +78,7 @@ export class GroupMonitor extends Job {
   readonly #options: GroupMonitorOptions
   readonly #log: Logger
   readonly #states = lruCache<StreamId, { readonly end: Height, readonly state: GroupState }>(STATES_KEPT_MAX)
+  readonly #groups: ShardSelection<MonitoredShard, MasteredStream>
   #measured: ReadonlyMap<StreamId, Measured> = new Map()
   /** the lags of the groups of Kafka clients */
   #committed: readonly Measured[] = []
@@ -82,6 +87,7 @@ export class GroupMonitor extends Job {
     const log = options.logger('groups')
     super('lag of groups', EVERY_MS, { ...options, log })
     this.#options = options
+    this.#groups = new ShardSelection(options, shard => this.#masteredGroupOf(shard))
     this.#log = log
     const { meter } = options
     const offer = (name: string, help: string, valueOf: (measured: Measured) => number): void => {
@@ -117,9 +123,7 @@ export class GroupMonitor extends Job {
   protected override readonly canWait = (): boolean => true
 
   protected async run (signal: AbortSignal): Promise<void> {
-    const groups = this.#mastered().filter(({ name }) =>
-      kindOf(name).name === 'group' && sourceOfGroupStream(name) !== ''
-    )
+    const groups = this.#groups.values()
     const measured = new Map<StreamId, Measured>()
     // Each source is opened only once, and all its groups are measured against the same end.
     const sources = new Map<StreamId, MeasuredSource>()
@@ -216,19 +220,20 @@ export class GroupMonitor extends Job {
     return state
   }
 
-  #mastered (): MasteredStream[] {
-    const { shards, catalog } = this.#options
+  /** Returns false unless the shard is the master of a group's stream. */
+  #masteredGroupOf ({ role, stream, commitEnd }: MonitoredShard): MasteredStream | false {
+    if (role !== 'master') {
+      return false
+    }
+    const name = this.#options.catalog.nameOf(stream) ?? ''
+    const isGroup = kindOf(name).name === 'group' && sourceOfGroupStream(name) !== ''
 
-    return [...shards.owners].filter(({ role }) => role === 'master').map(({ stream, commitEnd }) => ({
-      stream,
-      name: catalog.nameOf(stream) ?? '',
-      end: commitEnd
-    }))
+    return isGroup && { stream, name, end: commitEnd }
   }
 
   /** Returns the measured groups, without those that another node has taken over and reports. */
   #reported (): Measured[] {
-    const mastered = new Set(this.#mastered().map(({ stream }) => stream))
+    const mastered = new Set(this.#groups.values().map(({ stream }) => stream))
     const reported = [
       ...[...this.#measured].filter(([stream]) => mastered.has(stream)).map(([, measured]) => measured),
       ...this.#committed

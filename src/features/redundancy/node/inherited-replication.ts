@@ -11,6 +11,8 @@ import { SEAL_TIMEOUT_MS } from '../../../actors/shard/segment-owner.js'
 import { withTimeout } from '../../../base/deadline.js'
 import { kindOf } from '../../../chain/index.js'
 import { changeSettings } from '../../../node/services/stream-changes.js'
+import { ShardSelection } from '../../../actors/runtime/shard-selection.js'
+import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Allowance } from '../../../actors/lifecycle/change-rules.js'
 import type { WorkOutcome } from '../../../actors/runtime/keyed-job.js'
 import type { Descriptor, StreamId } from '../../../chain/index.js'
@@ -25,10 +27,16 @@ export type InheritedReplicationOptions =
 
 export class InheritedReplication extends KeyedJob<StreamId> {
   readonly #options: InheritedReplicationOptions
+  /** the masters of streams that have a parent */
+  readonly #internal: ShardSelection<SegmentOwner>
 
   constructor (options: InheritedReplicationOptions) {
     super('inherited replication', SCHEDULE, options)
     this.#options = options
+    this.#internal = new ShardSelection(
+      options,
+      ({ role, descriptor }) => role === 'master' && this.#parentOf(descriptor) != null
+    )
   }
 
   /**
@@ -58,9 +66,9 @@ export class InheritedReplication extends KeyedJob<StreamId> {
   }
 
   protected *due (): Iterable<StreamId> {
-    const { shards, census } = this.#options
-    for (const { stream, role, descriptor } of shards.owners) {
-      const parent = role === 'master' ? this.#parentOf(descriptor) : undefined
+    const { census } = this.#options
+    for (const { stream, descriptor } of this.#internal.owners()) {
+      const parent = this.#parentOf(descriptor)
       if (parent != null && (census.newestOf(parent)?.replication ?? 0) > descriptor.settings.replication) {
         yield stream
       }

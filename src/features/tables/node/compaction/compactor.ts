@@ -13,6 +13,7 @@ import { hasData } from '../../../../node/services/stream-changes.js'
 import { CompactionRun, masteredTail, OvertakenError } from './compaction-run.js'
 import { resultSoon } from './result-soon.js'
 import { askToTend } from '../../client/compaction.js'
+import { ShardSelection } from '../../../../actors/runtime/shard-selection.js'
 import type { SegmentList } from '../../../../actors/sealed/segment-list.js'
 import { howToGet } from '../../../../protocols/find/service.js'
 import { mayGetKeyIndex } from '../table-rules.js'
@@ -50,7 +51,7 @@ const SHRINKS_TO = 0.75
 
 export interface CompactorOptions extends CompactionRunOptions {
   readonly storage: CompactionRunOptions['storage'] & Pick<Storage, 'fileBytes'>
-  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'owner' | 'untilSealIsKnown' | 'isLocked'>
+  readonly shards: Pick<ShardManager, 'tail' | 'owners' | 'changes' | 'owner' | 'untilSealIsKnown' | 'isLocked'>
   readonly catalog: CompactionRunOptions['catalog'] & KeyIndexObstacles['catalog']
   readonly segments: Pick<SegmentList, 'of'>
   readonly clockCheck: Pick<ClockCheck, 'confirm'>
@@ -82,6 +83,7 @@ class Progress {
 
 export class Compactor extends Job {
   readonly #options: CompactorOptions
+  readonly #masters: ShardSelection<SegmentOwner>
   readonly #streams = new Map<StreamId, Progress>()
   readonly #done: Counter
   readonly #failed: Counter
@@ -89,6 +91,7 @@ export class Compactor extends Job {
   constructor (options: CompactorOptions) {
     super('compaction', LOOK_EVERY_MS, options)
     this.#options = options
+    this.#masters = new ShardSelection(options, owner => owner.role === 'master' && this.#isCompacted(owner))
     const { meter, events, clock } = options
     this.#done = meter.counter('catenary_compactions_total', 'Compactions that this node has committed')
     this.#failed = meter.counter('catenary_compaction_failures_total', 'Compactions that have failed on this node')
@@ -229,14 +232,15 @@ export class Compactor extends Job {
    * companion.
    */
   #mastered (): SegmentOwner[] {
-    const { shards, catalog } = this.#options
+    return this.#masters.owners().filter(owner => this.#options.shards.tail(owner.stream) === owner)
+  }
 
-    return [...shards.owners].filter(owner => {
-      const { name, compact, content } = owner.descriptor.settings
-      return owner.role === 'master' && content === 'records' && shards.tail(owner.stream) === owner &&
-        (compact != null || catalog.byName(companionName(name))?.genesis.companionOf === owner.stream) &&
-        catalog.byName(name)?.stream === owner.stream
-    })
+  /** Returns true for a stream that is compacted or still has a companion, unless the stream was removed. */
+  #isCompacted ({ stream, descriptor: { settings: { name, compact, content } } }: SegmentOwner): boolean {
+    const { catalog } = this.#options
+
+    return content === 'records' && catalog.byName(name)?.stream === stream &&
+      (compact != null || catalog.byName(companionName(name))?.genesis.companionOf === stream)
   }
 
   async #compactIfDue (stream: StreamId, progress: Progress, signal: AbortSignal): Promise<void> {

@@ -92,6 +92,17 @@ describe('quiesced shards of a node', () => {
     await pass(10_000)
     expect(told).to.have.length(early + SHARDS)
   })
+
+  it('are notified immediately if the node is their master, and as soon as anything else wakes them', () => {
+    const told: number[] = []
+    Object.assign(owners[50]!, { master: 'peer' })
+    for (const [index, owner] of owners.entries()) {
+      ticker.notify(owner as unknown as SegmentOwner, 'peer', () => told.push(index))
+    }
+    ticker.wake(owners[70] as unknown as SegmentOwner)
+
+    expect(told.slice(15)).to.deep.equal([15, 50, 70])
+  })
 })
 
 describe('more idle streams than are woken at a time', () => {

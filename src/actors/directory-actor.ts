@@ -150,6 +150,9 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
    */
   #isNews (owner: SegmentOwner): boolean {
     const { clock } = this.#options
+    if (this.#isKnownToAll(owner)) {
+      return false
+    }
     const before = this.#told.get(owner)
 
     return before?.epoch !== owner.epoch || clock.nowMs() - before.atMs >= this.#times.putAgainMs ||
@@ -157,8 +160,9 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
   }
 
   /**
-   * Returns true for the first master of a partition of which every node has a shard. Its announcement can wait for the
-   * next interval: partitions are created by the hundred, and each one would cost every node two signatures.
+   * Returns true for the first master of a partition of which every node has a shard. It isn't announced until another
+   * node joins, because its genesis says the same. Partitions are created by the thousand, and each announcement would
+   * cost every node signatures, memory and a write to the DHT.
    */
   #isKnownToAll (owner: SegmentOwner): boolean {
     const { number, firstEpoch, settings } = owner.descriptor

@@ -94,9 +94,10 @@ describe("the announcements of a node's masterships", () => {
     await actor.stop()
   })
 
-  it("leave out a partition's first master at first, if every node has a shard", async () => {
+  it("leave out a partition's first master while every node has a shard", async () => {
     const [clock, events] = [new ManualClock(), new Events<ShardManagerEvents>()]
     const told: number[] = []
+    const owners: SegmentOwner[] = []
     const nodes = [{ peerId: 'a' }, { peerId: 'b' }] as Member[]
     const announce = async (...news: TailNews[]): Promise<void> => {
       told.push(...news.map(({ baseTimestamp }) => baseTimestamp))
@@ -104,7 +105,7 @@ describe("the announcements of a node's masterships", () => {
     const actor = new DirectoryActor(
       {
         directory: { announce, provide: () => {} },
-        shards: { owners: [] },
+        shards: { owners },
         members: { all: () => nodes },
         events,
         addressesOf: () => [],
@@ -113,7 +114,7 @@ describe("the announcements of a node's masterships", () => {
       },
       { announceIntervalMs: INTERVAL_MS, putAgainMs: INTERVAL_MS }
     )
-    const first = { number: 0, firstEpoch: 1, shards: nodes, settings: { partitions: 2 } }
+    const first = { number: 0, firstEpoch: 1, shards: [...nodes], settings: { partitions: 2 } }
     const changes = [{}, { number: 1 }, { firstEpoch: 0 }, { shards: nodes.slice(1) }, { settings: {} }]
     changes.forEach((change, baseTimestamp) => {
       events.emit('master:elected', Object.assign(mastered(0), { descriptor: { ...first, ...change, baseTimestamp } }))
@@ -121,6 +122,13 @@ describe("the announcements of a node's masterships", () => {
     await clock.advance(1_000)
 
     expect(told).to.deep.equal([1, 2, 3, 4])
+
+    owners.push(Object.assign(mastered(0), { descriptor: { ...first, baseTimestamp: 0 } }))
+    await clock.advance(INTERVAL_MS)
+    expect(told).to.deep.equal([1, 2, 3, 4])
+    nodes.push({ peerId: 'c' } as Member)
+    await clock.advance(INTERVAL_MS)
+    expect(told).to.deep.equal([1, 2, 3, 4, 0])
     await actor.stop()
   })
 })

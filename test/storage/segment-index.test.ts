@@ -137,6 +137,10 @@ describe('MapCache', () => {
     expect(cache.size).to.equal(1)
     get('b')
     expect(made.join('')).to.equal('abcbb')
+    cache.clear()
+    get('b')
+    get('a')
+    expect(made.join('')).to.equal('abcbbba')
   })
 
   it('releases copies that take too much memory, except the last one', () => {

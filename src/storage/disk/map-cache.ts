@@ -58,6 +58,14 @@ export class MapCache {
     }
   }
 
+  /** Releases all maps. Their pages count as memory of this process, also if nothing reads them. */
+  clear (): void {
+    this.#kept.clear()
+    this.#copiedBytes = 0
+    this.#last = undefined
+    this.#lastValue = undefined
+  }
+
   #keep (owner: object, kept: Kept): Kept {
     this.#copiedBytes += kept.copiedBytes
     this.#kept.set(owner, kept)

@@ -259,3 +259,14 @@ describe("producers' blocks", () => {
     }
   })
 })
+
+describe('decoded descriptors', () => {
+  it('share a shard unless its data directory or its zone differs', () => {
+    const decodedShard = (shard: Shard): Shard =>
+      decodeDescriptor(encodeDescriptor({ ...laterDescriptor, shards: [shard, second, third] })).shards[0]!
+
+    expect(decodedShard(first)).to.equal(decodedShard(first))
+    const variants = [{ ...first, zone: 'other' }, first, { ...first, incarnation: 'f'.repeat(32) }]
+    expect(variants.map(decodedShard)).to.deep.equal(variants)
+  })
+})

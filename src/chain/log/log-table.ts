@@ -6,15 +6,20 @@ import { bytesEqual, HASH_BYTES, toHex } from '../index.js'
 import { invariant } from '../../base/errors.js'
 import type { BlockKind, Frame, Height, Sequence, Timestamp } from '../index.js'
 
-const ROWS_AT_FIRST = 8
+/** A node may have thousands of idle logs with hardly any frames. */
+const ROWS_AT_FIRST = 2
+
+/** The positions of a row's numbers. They share one array, because each typed array takes 200 bytes besides its data. */
+const END = 0
+/** bytes of all frames up to and including this one */
+const BYTES = 1
+const TIMESTAMP = 2
+const FIRST_SEQUENCE = 3
+const LAST_SEQUENCE = 4
+const ROW_NUMBERS = 5
 
 interface Columns {
-  ends: Float64Array
-  /** bytes of all frames up to and including this one */
-  bytes: Float64Array
-  timestamps: Float64Array
-  firstSequences: Float64Array
-  lastSequences: Float64Array
+  numbers: Float64Array
   /** index into `ids`, -1 for none */
   producers: Int32Array
   kinds: Uint8Array
@@ -64,17 +69,17 @@ export class LogTable {
 
   /** height of boundary `index`: of the base for 0, else the end of frame `index - 1` */
   boundary (index: number): Height {
-    return index === 0 ? this.base : this.#columns.ends[index - 1] as number
+    return index === 0 ? this.base : this.#number(index - 1, END)
   }
 
   /** bytes of the frames before boundary `index` */
   bytesTo (index: number): number {
-    return index === 0 ? 0 : this.#columns.bytes[index - 1] as number
+    return index === 0 ? 0 : this.#number(index - 1, BYTES)
   }
 
   /** time of the frame before boundary `index`; the base's time for 0 */
   timestampTo (index: number): Timestamp {
-    return index === 0 ? this.#baseTimestamp : this.#columns.timestamps[index - 1] as number
+    return index === 0 ? this.#baseTimestamp : this.#number(index - 1, TIMESTAMP)
   }
 
   /** hash of the block before boundary `index`; aliases the table: use `copyHash` if you keep or send it */
@@ -104,11 +109,11 @@ export class LogTable {
   }
 
   firstSequence (row: number): Sequence {
-    return this.#columns.firstSequences[row] as number
+    return this.#number(row, FIRST_SEQUENCE)
   }
 
   lastSequence (row: number): Sequence {
-    return this.#columns.lastSequences[row] as number
+    return this.#number(row, LAST_SEQUENCE)
   }
 
   /** Returns the index of the last boundary at or below `height`; -1 if `height` is below the base. */
@@ -153,9 +158,9 @@ export class LogTable {
       return -1
     }
 
-    const { producers, firstSequences } = this.#columns
+    const { producers } = this.#columns
     for (let row = this.#rows - 1; row >= 0; row--) {
-      if (producers[row] === wanted && firstSequences[row] as number <= sequence) {
+      if (producers[row] === wanted && this.firstSequence(row) <= sequence) {
         return row
       }
     }
@@ -166,17 +171,17 @@ export class LogTable {
   /** Adds a frame, which must follow on the last one. */
   push (frame: Frame): void {
     const row = this.#rows
-    if (row === this.#columns.ends.length) {
+    if (row === this.#columns.kinds.length) {
       this.#columns = grown(this.#columns, row)
     }
 
     const at = this.#columns
     const sequence = frame.sequence
-    at.bytes[row] = this.bytes + frame.length
-    at.ends[row] = frame.end
-    at.timestamps[row] = frame.timestamp
-    at.firstSequences[row] = sequence
-    at.lastSequences[row] = sequence === 0 ? 0 : frame.lastSequence
+    at.numbers[row * ROW_NUMBERS + BYTES] = this.bytes + frame.length
+    at.numbers[row * ROW_NUMBERS + END] = frame.end
+    at.numbers[row * ROW_NUMBERS + TIMESTAMP] = frame.timestamp
+    at.numbers[row * ROW_NUMBERS + FIRST_SEQUENCE] = sequence
+    at.numbers[row * ROW_NUMBERS + LAST_SEQUENCE] = sequence === 0 ? 0 : frame.lastSequence
     at.producers[row] = sequence === 0 ? -1 : this.#indexOfId(toHex(frame.producer))
     at.kinds[row] = frame.kind
     at.hashes.set(frame.lastHash, row * HASH_BYTES)
@@ -200,6 +205,10 @@ export class LogTable {
     return copy
   }
 
+  #number (row: number, position: number): number {
+    return this.#columns.numbers[row * ROW_NUMBERS + position] as number
+  }
+
   #indexOfId (id: string): number {
     let index = this.#idIndexes.get(id)
     if (index == null) {
@@ -213,11 +222,7 @@ export class LogTable {
 
 function columns (rows: number): Columns {
   return {
-    ends: new Float64Array(rows),
-    bytes: new Float64Array(rows),
-    timestamps: new Float64Array(rows),
-    firstSequences: new Float64Array(rows),
-    lastSequences: new Float64Array(rows),
+    numbers: new Float64Array(rows * ROW_NUMBERS),
     producers: new Int32Array(rows),
     kinds: new Uint8Array(rows),
     hashes: new Uint8Array(rows * HASH_BYTES)
@@ -227,11 +232,7 @@ function columns (rows: number): Columns {
 /** Returns a copy with twice the capacity. */
 function grown (from: Columns, rows: number): Columns {
   const to = columns(Math.max(ROWS_AT_FIRST, rows * 2))
-  to.ends.set(from.ends.subarray(0, rows))
-  to.bytes.set(from.bytes.subarray(0, rows))
-  to.timestamps.set(from.timestamps.subarray(0, rows))
-  to.firstSequences.set(from.firstSequences.subarray(0, rows))
-  to.lastSequences.set(from.lastSequences.subarray(0, rows))
+  to.numbers.set(from.numbers.subarray(0, rows * ROW_NUMBERS))
   to.producers.set(from.producers.subarray(0, rows))
   to.kinds.set(from.kinds.subarray(0, rows))
   to.hashes.set(from.hashes.subarray(0, rows * HASH_BYTES))

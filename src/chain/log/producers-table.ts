@@ -3,9 +3,7 @@
  * producers that the previous segment handed over and of the log, frame by frame: all masters with the same log have
  * the same table.
  */
-import { lruCache } from '../../base/lru-cache.js'
 import { isCoordinatorProducer } from '../index.js'
-import type { LRUCache } from '../../base/lru-cache.js'
 import type { Height, ProducerEntry, Sequence } from '../index.js'
 import type { LogTable } from './log-table.js'
 
@@ -24,10 +22,13 @@ export interface LastBlock {
 export class ProducersTable {
   readonly #base: readonly ProducerEntry[]
   readonly #limit: number
-  /** The least recently active producer is evicted first. */
-  readonly #last: LRUCache<string, LastBlock>
+  /**
+   * The least recently active producer comes first, and is evicted first. Each open shard has this table, and an
+   * `lruCache` would take kilobytes even for one producer.
+   */
+  #last = new Map<string, LastBlock>()
   /** undefined until a coordinator has written */
-  #coordinators: LRUCache<string, LastBlock> | undefined
+  #coordinators: Map<string, LastBlock> | undefined
   /** number of the log's rows that are in the table */
   #rows = 0
 
@@ -35,7 +36,6 @@ export class ProducersTable {
   constructor (base: readonly ProducerEntry[], limit: number) {
     this.#base = [...base].sort(byHeight)
     this.#limit = limit
-    this.#last = lruCache(limit)
     this.#reset()
   }
 
@@ -44,7 +44,7 @@ export class ProducersTable {
   }
 
   get (id: string): LastBlock | undefined {
-    return this.#last.peek(id) ?? this.#coordinators?.peek(id)
+    return this.#last.get(id) ?? this.#coordinators?.get(id)
   }
 
   /** the producers that the previous segment has handed over, in the order of their heights */
@@ -78,7 +78,7 @@ export class ProducersTable {
 
   /** Returns true if a producer whose last block is at this height or above may have been evicted. */
   mayHaveEvicted (from: Height): boolean {
-    return this.size >= this.#limit && (this.#last.rvalues().next().value?.height ?? 0) > from
+    return this.size >= this.#limit && (this.#last.values().next().value?.height ?? 0) > from
   }
 
   /** Adds the frames that were appended to the log since the last call. */
@@ -106,13 +106,8 @@ export class ProducersTable {
 
   clone (): ProducersTable {
     const copy = new ProducersTable(this.#base, this.#limit)
-    copy.#last.clear()
-    copy.#coordinators = undefined
-    for (const producers of [this.#last, this.#coordinators]) {
-      producers?.rforEach((last, id) => {
-        copy.#set(id, last)
-      })
-    }
+    copy.#last = new Map(this.#last)
+    copy.#coordinators = this.#coordinators && new Map(this.#coordinators)
     copy.#rows = this.#rows
 
     return copy
@@ -129,16 +124,30 @@ export class ProducersTable {
 
   #set (id: string, last: LastBlock): void {
     if (isCoordinatorProducer(id)) {
-      this.#coordinators ??= lruCache(COORDINATORS_MAX)
-      this.#coordinators.set(id, last)
+      this.#coordinators ??= new Map()
+      setNewest(this.#coordinators, id, last, COORDINATORS_MAX)
     } else {
-      this.#last.set(id, last)
+      setNewest(this.#last, id, last, this.#limit)
     }
     if (this.#coordinators != null && this.size > this.#limit) {
-      const evicting = this.#last.size > 0 ? this.#last : this.#coordinators
-      evicting.pop()
+      evictOldest(this.#last.size > 0 ? this.#last : this.#coordinators)
     }
   }
+}
+
+function setNewest (producers: Map<string, LastBlock>, id: string, last: LastBlock, sizeMax: number): void {
+  // A single producer is the newest one already, and deleting it would make V8 allocate another table.
+  if (producers.size > 1) {
+    producers.delete(id)
+  }
+  producers.set(id, last)
+  if (producers.size > sizeMax) {
+    evictOldest(producers)
+  }
+}
+
+function evictOldest (producers: Map<string, LastBlock>): void {
+  producers.delete(producers.keys().next().value!)
 }
 
 /** Returns the height from which on a table lacks no producer. Its entries are in the order of their heights. */

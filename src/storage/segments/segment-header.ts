@@ -113,7 +113,9 @@ export function decodeSegmentHeader (bytes: Buffer, file: string): SegmentHeader
     throw wrong('the header has something where zeros belong', AT.reserved)
   }
 
-  const descriptorBytes = Buffer.from(bytes.subarray(AT.descriptor, checksumAt))
+  // `Buffer.from` would use Node's pool, and keep 8 KiB of it alive for as long as the segment is open.
+  const descriptorBytes = allocate(descriptorLength)
+  descriptorBytes.set(bytes.subarray(AT.descriptor, checksumAt))
   const descriptor = described(descriptorBytes, reason => wrong(reason, AT.descriptor))
   const header: SegmentHeader = {
     stream: hashToId(bytes.subarray(AT.stream, AT.stream + HASH_BYTES)),

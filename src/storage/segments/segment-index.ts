@@ -46,17 +46,22 @@ export function endsWithSeal (index: SegmentIndex): boolean {
   return index.frames > 0 && index.kindAt(index.frames - 1) === BlockKind.seal
 }
 
-const FRAMES_AT_FIRST = 8
-const BLOCKS_AT_FIRST = 16
+/** A node may have thousands of idle segments with hardly any frames. */
+const FRAMES_AT_FIRST = 2
+const BLOCKS_AT_FIRST = 4
+
+/** The positions of a frame's words. They share one array, because each typed array takes 200 bytes besides its data. */
+const ORDINAL = 0
+const OFFSET = 1
+const CHECKSUM = 2
+const FRAME_WORDS = 3
 
 export class OpenIndex implements SegmentIndex {
   #frames = 0
   #blocks = 0
-  #ordinals = new Uint32Array(FRAMES_AT_FIRST)
-  #offsets = new Uint32Array(FRAMES_AT_FIRST)
+  #words = new Uint32Array(FRAMES_AT_FIRST * FRAME_WORDS)
   #timestamps = new Float64Array(FRAMES_AT_FIRST)
   #kinds = new Uint8Array(FRAMES_AT_FIRST)
-  #checksums = new Uint32Array(FRAMES_AT_FIRST)
   #prefixes = new Uint32Array(BLOCKS_AT_FIRST * PREFIX_WORDS)
   /** over every 16th block hash */
   readonly tree = new HashTree()
@@ -72,11 +77,11 @@ export class OpenIndex implements SegmentIndex {
   }
 
   ordinalAt (frame: number): number {
-    return this.#ordinals[frame] as number
+    return this.#words[frame * FRAME_WORDS + ORDINAL] as number
   }
 
   offsetAt (frame: number): number {
-    return this.#offsets[frame] as number
+    return this.#words[frame * FRAME_WORDS + OFFSET] as number
   }
 
   timestampAt (frame: number): Timestamp {
@@ -88,7 +93,7 @@ export class OpenIndex implements SegmentIndex {
   }
 
   checksumAt (frame: number): number {
-    return this.#checksums[frame] as number
+    return this.#words[frame * FRAME_WORDS + CHECKSUM] as number
   }
 
   /**
@@ -102,14 +107,14 @@ export class OpenIndex implements SegmentIndex {
   /** Adds a frame that was filled or verified, at this offset of the data file. */
   add (frame: Frame, offset: number): void {
     const at = this.#frames
-    if (at === this.#offsets.length) {
+    if (at === this.#kinds.length) {
       this.#growFrames()
     }
-    this.#ordinals[at] = this.#blocks
-    this.#offsets[at] = offset
+    this.#words[at * FRAME_WORDS + ORDINAL] = this.#blocks
+    this.#words[at * FRAME_WORDS + OFFSET] = offset
     this.#timestamps[at] = frame.timestamp
     this.#kinds[at] = frame.kind
-    this.#checksums[at] = crc32c(frame.bytes, checksumBefore(this, at))
+    this.#words[at * FRAME_WORDS + CHECKSUM] = crc32c(frame.bytes, checksumBefore(this, at))
     this.#frames = at + 1
 
     const blocks = this.#blocks + frame.count
@@ -148,16 +153,14 @@ export class OpenIndex implements SegmentIndex {
   }
 
   #growFrames (): void {
-    const length = this.#offsets.length * 2
+    const length = this.#kinds.length * 2
     const grown = <T extends Uint32Array | Float64Array | Uint8Array>(column: T, to: T): T => {
       to.set(column)
       return to
     }
-    this.#ordinals = grown(this.#ordinals, new Uint32Array(length))
-    this.#offsets = grown(this.#offsets, new Uint32Array(length))
+    this.#words = grown(this.#words, new Uint32Array(length * FRAME_WORDS))
     this.#timestamps = grown(this.#timestamps, new Float64Array(length))
     this.#kinds = grown(this.#kinds, new Uint8Array(length))
-    this.#checksums = grown(this.#checksums, new Uint32Array(length))
   }
 
   #growBlocks (atLeast: number): void {

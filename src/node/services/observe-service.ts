@@ -237,7 +237,9 @@ export class NodeObserveService extends Job implements ObserveService {
   }
 }
 
-function masteredEndOf ({ stream, commitEnd, descriptor: { number, baseBytes = 0 }, store }: SegmentOwner): MasteredEnd {
+function masteredEndOf (
+  { stream, commitEnd, descriptor: { number, baseBytes = 0 }, store }: SegmentOwner
+): MasteredEnd {
   return { stream, blocks: commitEnd, number, total: baseBytes + store.usedBytes }
 }
 

@@ -15,6 +15,7 @@ import {
   verifyFrame
 } from '../../chain/index.js'
 import { InvalidFrameError } from '../../base/errors.js'
+import { ZEROS } from '../disk/disk.js'
 import type { Frame, Height, Timestamp } from '../../chain/index.js'
 import type { ReadableFile } from '../disk/disk.js'
 
@@ -158,8 +159,7 @@ async function frameHere (
 
 /** Returns the number of bytes from `offset` to the last one before `limit` that isn't zero. */
 export async function usedBytesFrom (file: ReadableFile, offset: number, limit: number): Promise<number> {
-  const memory = Buffer.allocUnsafeSlow(Math.max(0, Math.min(CHUNK_BYTES, limit - offset)))
-  const zeros = Buffer.alloc(memory.length)
+  const memory = Buffer.allocUnsafeSlow(Math.max(0, Math.min(ZEROS.length, limit - offset)))
   let used = 0
 
   for (let at = offset; at < limit;) {
@@ -167,7 +167,7 @@ export async function usedBytesFrom (file: ReadableFile, offset: number, limit: 
     if (read === 0) {
       break
     }
-    if (memory.compare(zeros, 0, read, 0, read) !== 0) {
+    if (memory.compare(ZEROS, 0, read, 0, read) !== 0) {
       let last = read
       while (memory[last - 1] === 0) {
         last--

@@ -92,7 +92,7 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     this.#due = new ShardSelection(options, owner => owner.role === 'master' && this.#isNews(owner))
     this.#times = times
     options.events.on('master:elected', owner => {
-      if (!this.#isKnownToAll(owner)) {
+      if (!this.#canWait(owner)) {
         this.#say({ type: 'master', owner })
       }
     })
@@ -168,6 +168,17 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
     const { number, firstEpoch, settings } = owner.descriptor
 
     return number === 0 && owner.epoch === firstEpoch && settings.partitions != null && this.#isEverywhere(owner)
+  }
+
+  /**
+   * Returns true if a new master's announcement can wait for the next interval, because all nodes learn of it through
+   * their shards. After the loss of a node, the signatures for thousands of partitions would delay their elections.
+   */
+  #canWait (owner: SegmentOwner): boolean {
+    const { number, firstEpoch, settings } = owner.descriptor
+    const isSuccessor = number > 0 && owner.epoch === firstEpoch
+
+    return !isSuccessor && settings.partitions != null && this.#isEverywhere(owner)
   }
 
   #isEverywhere ({ descriptor: { shards } }: SegmentOwner): boolean {

@@ -94,7 +94,7 @@ describe("the announcements of a node's masterships", () => {
     await actor.stop()
   })
 
-  it("leave out a partition's first master while every node has a shard", async () => {
+  it("leave out a partition's first master, and delay its later ones, while every node has a shard", async () => {
     const [clock, events] = [new ManualClock(), new Events<ShardManagerEvents>()]
     const told: number[] = []
     const owners: SegmentOwner[] = []
@@ -121,14 +121,14 @@ describe("the announcements of a node's masterships", () => {
     })
     await clock.advance(1_000)
 
-    expect(told).to.deep.equal([1, 2, 3, 4])
+    expect(told).to.deep.equal([1, 3, 4])
 
     owners.push(Object.assign(mastered(0), { descriptor: { ...first, baseTimestamp: 0 } }))
     await clock.advance(INTERVAL_MS)
-    expect(told).to.deep.equal([1, 2, 3, 4])
+    expect(told).to.deep.equal([1, 3, 4])
     nodes.push({ peerId: 'c' } as Member)
     await clock.advance(INTERVAL_MS)
-    expect(told).to.deep.equal([1, 2, 3, 4, 0])
+    expect(told).to.deep.equal([1, 3, 4, 0])
     await actor.stop()
   })
 })

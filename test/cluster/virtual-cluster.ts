@@ -23,6 +23,7 @@ import { eventually } from './eventually.js'
 import { restoreDisks } from './restored-disks.js'
 import { SeededKeys } from './seeded-keys.js'
 import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
+import type { Meter } from '../../src/base/meter.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { ConnectOptions } from '../../src/api/connect.js'
 import type { Node } from '../../src/api/node/create-node.js'
@@ -55,6 +56,8 @@ export type VirtualNodeOptions = Partial<
 export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
   /** room of node `index` */
   readonly roomBytes?: (index: number) => number | undefined
+  /** meter of node `index` @default no metrics */
+  readonly meter?: (index: number) => Meter
   /** failure domain of node `index` */
   readonly zone?: (index: number) => string
   /** gives all nodes the archive `bucket` @default false */
@@ -107,6 +110,10 @@ class Machines extends CalmCluster {
     const store = this.#options.hasArchive === true ? this.bucket.storeOf(process, machine.name) : undefined
 
     return { store, roomBytes, trimDelayMs, maintenance: {} }
+  }
+
+  meterOf (machine: SimMachine): Meter | undefined {
+    return this.#options.meter?.(this.#indexOf(machine))
   }
 
   loggerOf (machine: SimMachine, part: string): Logger {

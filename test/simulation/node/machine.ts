@@ -210,6 +210,7 @@ export class Machine implements SimMachine {
         signer: keys.signerOf(this.peerId),
         verify: keys.verify,
         clock: process,
+        meter: this.#world.meterOf?.(this),
         network: host,
         host: {
           protocols: host.protocols,

@@ -1,4 +1,5 @@
 /** What the parts of a simulation of whole nodes know of one another. */
+import type { Meter } from '../../../src/base/meter.js'
 import type { MaintenanceOptions } from '../../../src/actors/ports.js'
 import type { ObjectStore } from '../../../src/features/archive/store/object-store.js'
 import type { DescribedSegment, SegmentId, StreamId } from '../../../src/chain/index.js'
@@ -190,6 +191,8 @@ export interface World {
   nodeOptionsOf?(machine: SimMachine): Partial<RuntimeOptions>
   /** Returns the logger of a node's component. @default it writes to `trace` */
   loggerOf?(machine: SimMachine, part: string): Logger
+  /** Returns the meter of a node. @default no metrics */
+  meterOf?(machine: SimMachine): Meter | undefined
   /** Something threw that must not. */
   fail(err: unknown): void
 }

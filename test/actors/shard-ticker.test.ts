@@ -1,5 +1,6 @@
 import { expect } from 'chai'
 import { ShardTicker } from '../../src/actors/lifecycle/shard-ticker.js'
+import { encodeDescriptor, hashToId } from '../../src/chain/index.js'
 import { eventually } from '../cluster/eventually.js'
 import { ManualClock } from '../manual-clock.js'
 import { ShardWorld } from './shard-world.js'
@@ -130,6 +131,27 @@ describe('more idle streams than are woken at a time', () => {
         () => streams.every(stream => world.masterOf(stream)?.tail(stream)?.status.lag.every(lag => lag === 0))
       )
       await world.append(last, 'still written to')
+    } finally {
+      await world.stop()
+    }
+  })
+})
+
+describe('a quiesced shard', () => {
+  it('wakes without a tick when its node learns of a later segment', async () => {
+    const world = await ShardWorld.start(1)
+    try {
+      const stream = await world.createStream('orders', 1)
+      const { shards, segments, ticker } = world.nodes[0]!.runtime
+      const owner = shards.tail(stream)!
+      await eventually('it is quiesced', () => owner.isQuiesced)
+      ticker.stop()
+
+      const next = { ...owner.descriptor, number: 1, baseHeight: 1, streamId: stream, predecessor: stream }
+      const segment = hashToId(Buffer.alloc(32, 1))
+      await segments.learn([{ stream, segment, number: 1, descriptorBytes: encodeDescriptor(next) }])
+
+      await eventually('it is awake', () => !owner.isQuiesced)
     } finally {
       await world.stop()
     }

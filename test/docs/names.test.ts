@@ -7,7 +7,7 @@ import { reference } from '../../scripts/build/reference.js'
 
 const ROOT = join(import.meta.dirname, '../../..')
 /** Placeholders, and names that belong to Node.js or Helm. */
-const FOREIGN = ['test/features/NAME/', 'AbortError', '--import', '--no-hooks']
+const FOREIGN = ['test/features/NAME/', 'AbortError', '--import', '--no-hooks', '--max-old-space-size', '--ulimit']
 /** The parts of log lines and of the status that the pages for operators tell them to look for. */
 const MESSAGES = [
   'could not compact',

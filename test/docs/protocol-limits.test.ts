@@ -104,6 +104,7 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ],
   ['in parts of #. Up to #', MESSAGE_PART_BYTES, PARTS_WINDOW_BYTES],
   ['another # may wait to be sent', constant('protocols/replicate/large-messages', 'QUEUE_BYTES_MAX')],
+  ['to the other node takes at most #', constant('protocols/replicate/large-messages', 'NEARBY_MS')],
   ['A reservation is for # to #', SEGMENT_BYTES_MIN, SEGMENT_BYTES_MAX],
   ['its lease, at most #', constant('protocols/reserve/calls', 'LEASE_MS_MAX')],
   ['lags for over #', constant('actors/lifecycle/seal-voter', 'CATCH_UP_MS')],

@@ -1,6 +1,6 @@
 /** Judges tail records for this node, whether they come from gossip, the DHT or other nodes' answers. */
 import { decodeCertificate, verifyCertificate } from '../chain/index.js'
-import { CatenaryError, InvalidRecordError } from '../base/errors.js'
+import { CatenaryError, InvalidRecordError, StorageError } from '../base/errors.js'
 import { isPlausible } from '../base/peer-claims.js'
 import { compareTails, openTailRecord } from './tail-record.js'
 import type { Certificate, StreamId, Timestamp, VerifySignature } from '../chain/index.js'
@@ -37,6 +37,9 @@ export function tailCheck (
       }
       await checkShards(tail, { shardsOf, verify, checkForFork })
     } catch (err) {
+      if (err instanceof StorageError) {
+        return { standing: 'unknown', reason: err.message } // This node's own disk has failed, and not the sender.
+      }
       if (err instanceof CatenaryError) {
         return { standing: 'bad', reason: err.message }
       }

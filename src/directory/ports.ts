@@ -30,7 +30,7 @@ export interface TailStanding {
   readonly standing: RecordStatus
   /** the problem, for logs and errors */
   readonly reason: string
-  /** the content, unless the record is `bad` */
+  /** the content, unless the record is `bad`, or this node's disk has failed during the check */
   readonly tail?: Tail
 }
 

@@ -97,6 +97,25 @@ describe('a scrubber', () => {
     await scrubber.stop()
   })
 
+  it("no longer vouches for a segment that it couldn't open", async () => {
+    const scrubber = new Scrubber({
+      sealedSegments,
+      storage,
+      clock,
+      log,
+      events: new Events(),
+      nodeOptions: withDefaults()
+    })
+    sealedSegments.hold(record, store)
+    expect(await scrubber.isWhole(record.segment)).to.equal(true)
+
+    sealedSegments.open = async () => await Promise.reject(new Error('the database is unreadable'))
+    scrubber.reportDamage(record.segment)
+    await turn()
+    expect(scrubber.isFresh(record.segment)).to.equal(false)
+    await scrubber.stop()
+  })
+
   it('finds damage though the segment is closed meanwhile, because many others are read', async () => {
     // another one is whose turn is next
     sealedSegments.hold(record, store)

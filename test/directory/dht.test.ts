@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { StorageError } from '../../src/base/errors.js'
 import { segmentCid, tailKey, TailRules } from '../../src/directory/dht.js'
 import { tailCheck } from '../../src/directory/check-tail-record.js'
 import { compareTails, readTailRecord } from '../../src/directory/tail-record.js'
@@ -32,6 +33,22 @@ describe('the rules of tail records in the DHT', () => {
     )
 
     expect(err).to.have.property('name', 'InvalidRecordError')
+  })
+
+  it("neither use a record nor blame its sender if this node's database fails", async () => {
+    const err = new StorageError('the database is unreadable')
+    const check = tailCheck({
+      verify: verifySignature,
+      isMember: () => true,
+      shardsOf: async () => await Promise.reject(err),
+      known: () => undefined,
+      nowMicros: () => Date.now() * 1000
+    })
+
+    expect(await check(await record(firstTail(nodes), nodes))).to.deep.equal({
+      standing: 'unknown',
+      reason: err.message
+    })
   })
 
   it('reject a record under the key of another stream', async () => {

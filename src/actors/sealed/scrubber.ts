@@ -242,6 +242,7 @@ export class Scrubber extends Job {
         }
       } else if (!signal.aborted) {
         found.segments = 0
+        this.#wholeMs.delete(record) // No other node may delete its copy because of this one.
         log.error('could not verify segment %s again: %e', record.segment, err)
         await clock.delay(shareMs > 0 ? Math.min(IDLE_MS, this.#periodMs) : 0, signal)
       }

@@ -29,6 +29,8 @@ export class ProducersTable {
   #last = new Map<string, LastBlock>()
   /** undefined until a coordinator has written */
   #coordinators: Map<string, LastBlock> | undefined
+  /** the producer that has written last */
+  #newestId: string | undefined
   /** number of the log's rows that are in the table */
   #rows = 0
 
@@ -108,6 +110,7 @@ export class ProducersTable {
     const copy = new ProducersTable(this.#base, this.#limit)
     copy.#last = new Map(this.#last)
     copy.#coordinators = this.#coordinators && new Map(this.#coordinators)
+    copy.#newestId = this.#newestId
     copy.#rows = this.#rows
 
     return copy
@@ -125,24 +128,25 @@ export class ProducersTable {
   #set (id: string, last: LastBlock): void {
     if (isCoordinatorProducer(id)) {
       this.#coordinators ??= new Map()
-      setNewest(this.#coordinators, id, last, COORDINATORS_MAX)
+      this.#setNewest(this.#coordinators, id, last, COORDINATORS_MAX)
     } else {
-      setNewest(this.#last, id, last, this.#limit)
+      this.#setNewest(this.#last, id, last, this.#limit)
     }
     if (this.#coordinators != null && this.size > this.#limit) {
       evictOldest(this.#last.size > 0 ? this.#last : this.#coordinators)
     }
   }
-}
 
-function setNewest (producers: Map<string, LastBlock>, id: string, last: LastBlock, sizeMax: number): void {
-  // A single producer is the newest one already, and deleting it would make V8 allocate another table.
-  if (producers.size > 1) {
-    producers.delete(id)
-  }
-  producers.set(id, last)
-  if (producers.size > sizeMax) {
-    evictOldest(producers)
+  #setNewest (producers: Map<string, LastBlock>, id: string, last: LastBlock, sizeMax: number): void {
+    // In V8, deleting and adding the same key again and again takes time in proportion to the map's size.
+    if (id !== this.#newestId) {
+      producers.delete(id)
+    }
+    producers.set(id, last)
+    this.#newestId = id
+    if (producers.size > sizeMax) {
+      evictOldest(producers)
+    }
   }
 }
 

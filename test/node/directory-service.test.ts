@@ -134,6 +134,7 @@ describe('a node that has copied only the first segment of a stream from removed
         segments: {
           has: () => true,
           of: () => [first],
+          page: () => [first],
           holdersOf,
           isArchived: () => false,
           firstKept: () => undefined,

@@ -9,7 +9,7 @@ import type { BlockKind, Frame, Height, Sequence, Timestamp } from '../index.js'
 /** A node may have thousands of idle logs with hardly any frames. */
 const ROWS_AT_FIRST = 2
 
-/** The positions of a row's numbers. They share one array, because each typed array takes 200 bytes besides its data. */
+/** The positions of a row's numbers. They share one array, because even an empty typed array takes 200 bytes. */
 const END = 0
 /** bytes of all frames up to and including this one */
 const BYTES = 1

@@ -50,7 +50,7 @@ export function endsWithSeal (index: SegmentIndex): boolean {
 const FRAMES_AT_FIRST = 2
 const BLOCKS_AT_FIRST = 4
 
-/** The positions of a frame's words. They share one array, because each typed array takes 200 bytes besides its data. */
+/** The positions of a frame's words. They share one array, because even an empty typed array takes 200 bytes. */
 const ORDINAL = 0
 const OFFSET = 1
 const CHECKSUM = 2

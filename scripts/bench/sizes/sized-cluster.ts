@@ -1,7 +1,8 @@
 /** Three nodes whose data directories outlast their processes, so that several builds can run on the same data. */
+import { execFile } from 'node:child_process'
 import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import { promisify } from 'node:util'
 import { connect } from '../../../src/api/connect.js'
 import { exists } from '../../../src/base/files/fresh-file.js'
 import { NodeProcess } from '../../../src/cli/testnet/node-process.js'
@@ -13,11 +14,12 @@ import { KEY_FILE, loadKey, OPERATOR_KEY_FILE, signerOf } from '../../../src/tra
 import { eventually } from '../../../test/cluster/eventually.js'
 import { fillWithSealed } from '../../../test/cluster/sealed-filler.js'
 import { cpuSecondsOfProcess } from '../harness/processes.js'
-import type { initCluster } from '../../../src/node/start/cluster-file.js'
 import type { Client } from '../../../src/api/surface.js'
 import type { StreamId } from '../../../src/chain/index.js'
 
+/** the default of `cluster init` */
 export const SIZED_NODES = 3
+const MAIN_FILE = 'dist/src/bin/catenary.js'
 /** Older builds need minutes to start with the largest sizes. */
 const PATIENCE_MS = 15 * 60_000
 
@@ -28,7 +30,7 @@ export class SizedCluster {
   private constructor (data: string, build: string, httpPorts: readonly number[]) {
     this.#httpPorts = httpPorts
     this.nodes = httpPorts.map((port, index) => new NodeProcess(`node ${index + 1}`, {
-      main: join(build, 'dist/src/bin/catenary.js'),
+      main: join(build, MAIN_FILE),
       servingTimeoutMs: PATIENCE_MS,
       clusterFile: join(data, CLUSTER_FILE),
       data: nodeFolder(data, index),
@@ -94,9 +96,7 @@ export class SizedCluster {
 /** Lets a build create a cluster, unless the directory has one. The cluster gets the highest level of that build. */
 export async function initWithBuild (data: string, build: string): Promise<void> {
   if (!await exists(join(data, CLUSTER_FILE))) {
-    const url = pathToFileURL(join(build, 'dist/src/node/start/cluster-file.js'))
-    const ofBuild = await import(url.href) as { initCluster: typeof initCluster }
-    await ofBuild.initCluster(data, { nodes: SIZED_NODES, open: true })
+    await promisify(execFile)(process.execPath, [join(build, MAIN_FILE), 'cluster', 'init', data])
   }
 }
 

@@ -15,7 +15,7 @@ import type { Client, Stream } from '../../src/api/surface.js'
 import type { Session } from '../../src/features/kafka/session.js'
 
 const NODES = [0, 1, 2]
-const SEGMENT_BYTES = 65_536
+const SEGMENT_BYTES = 1024 * 1024
 /** the fields that binary searches compare */
 const SEARCH_KEYS = ['number', 'baseHeight', 'baseTimestamp']
 /** A few binary searches among 1,000 segments compare this many, whereas a scan compares all. */
@@ -35,7 +35,11 @@ interface Touched {
 }
 
 const ACTIONS: Record<string, (filled: FilledCluster) => Promise<unknown>> = {
-  'an append': async ({ stream }) => await stream.append('x'.repeat(2_000)),
+  'an append': async ({ cluster, stream }) => {
+    // A block of this size is written to the packed file immediately, which asks for the node's room.
+    await stream.append('x'.repeat(40_000))
+    await cluster.sleep(100)
+  },
   'a Fetch': async ({ cluster, stream }) => {
     expect(await fetchAt(cluster, stream, 10)).to.equal('5')
   },

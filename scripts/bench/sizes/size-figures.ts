@@ -96,7 +96,6 @@ async function measureReports (
   })
   const statusMs = await cpuMsOfEach(cluster, REQUESTS, async () => {
     await client.status()
-    await client.countCopies()
   })
 
   return { scrapeMs, statusMs }

@@ -128,7 +128,7 @@ describe('a block of 8 MiB on a slow link', () => {
     expect(await crossingsOf(stream.table().get('scan'))).to.equal(2)
   })
 
-  it('is copied to a node that has missed its segment, also behind a copy that was abandoned', async () => {
+  it('is copied to a node that has missed its segment', async () => {
     const { master } = await cluster.until(stream.info())
     const absent = cluster.machines.find(({ peerId }) => peerId !== master?.peerId)!
     absent.die(true)
@@ -138,8 +138,26 @@ describe('a block of 8 MiB on a slow link', () => {
     limit(nodes(), TEN_MBIT / 2)
     absent.start(cluster.cluster)
 
-    expect(await crossingsOf(cluster.sleep(60_000))).to.equal(2)
+    expect(await crossingsOf(cluster.sleep(60_000))).to.equal(1)
     expect(troubles.filter(line => line.includes('DeadlineError'))).to.deep.equal([])
+  })
+
+  it('is received behind a transfer that was abandoned', async () => {
+    const single = await cluster.until(
+      cluster.operator.createStream('single', { replication: 1, blockBytesMax: 8 * MIB })
+    )
+    const { token } = await cluster.until(single.append(value))
+    limit([OPERATOR], 1.25 * ONE_MBIT)
+    const fetchTwice = async (): Promise<void> => {
+      const first = new AbortController()
+      const abandoned = failureOf(single.fetch(token, { signal: first.signal }))
+      await cluster.sleep(1_000)
+      first.abort()
+      await abandoned
+      await single.fetch(token)
+    }
+
+    expect(await crossingsOf(fetchTwice())).to.equal(2)
   })
 
   it('is given up if the nodes send it below the minimum rate', async () => {

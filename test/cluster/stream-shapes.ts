@@ -104,7 +104,11 @@ export class Model {
 export async function restoreFully (client: Client, location: string, streams?: string[]): Promise<void> {
   await eventually('no stream is skipped', async () => {
     const { skipped } = await restore(client, location, { streams })
-    expect(skipped.filter(({ reason }) => !reason.includes("doesn't answer"))).to.deep.equal([])
+    // If a partition is skipped, so are the later partitions of its stream.
+    const isBusy = skipped.some(({ reason }) => reason.includes("doesn't answer"))
+    const isExcused = (reason: string): boolean =>
+      isBusy && /doesn't answer|after the partitions before it/.test(reason)
+    expect(skipped.filter(({ reason }) => !isExcused(reason))).to.deep.equal([])
     return skipped.length === 0
   })
 }

@@ -62,7 +62,8 @@ describe('a cluster in three zones', () => {
 
       outage.begin(doubled!)
       await cluster.fill(stream, 1)
-      expect(await cluster.recordsOf(stream)).to.equal(76)
+      // This read accepts any node's answer, and a follower learns of a commit after the writer does.
+      await cluster.comesTo(76, async () => await cluster.recordsOf(stream))
     })
   }
 

@@ -3,6 +3,7 @@ import { mkdir, readdir, readFile, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { StorageError, WrongDirectoryError } from '../base/errors.js'
+import { descriptorLimit } from '../base/files/descriptor-limit.js'
 import { DiskStorage, STREAMS_FOLDER } from './disk-storage.js'
 import { isMissing, orIfMissing } from './disk/disk.js'
 import { FileDisk } from './disk/file-disk.js'
@@ -23,6 +24,11 @@ const NEW_STATE_FOLDER = 'state.new'
 const ARCHIVE_FOLDER = 'trimmed'
 /** where Linux reports the id of the current boot */
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
+/**
+ * the most idle segments that keep their files open, as a share of the process's file descriptors. A segment needs up
+ * to three descriptors, and connections need some too
+ */
+const OPEN_FILES_SHARE = 0.25
 /** the named value that contains the id of the folder's cluster: `putValue(CLUSTER_VALUE, utf8 of the id)` */
 export const CLUSTER_VALUE = 'cluster'
 
@@ -99,7 +105,11 @@ export async function openFileStorage (
       disk: new FileDisk(folder, options.maps),
       finishIndex: finishIndexWith(nativeIndex)
     }
-    const storage = await DiskStorage.open(parts, { ...options, bootId: options.bootId ?? await readBootId() })
+    const storage = await DiskStorage.open(parts, {
+      ...options,
+      bootId: options.bootId ?? await readBootId(),
+      openFilesMax: options.openFilesMax ?? OPEN_FILES_SHARE * await descriptorLimit()
+    })
     const cluster = await storage.getValue(CLUSTER_VALUE)
     if (options.clusterId != null && cluster != null && bytesToString(cluster) !== options.clusterId) {
       throw new WrongDirectoryError(

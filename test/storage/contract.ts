@@ -589,7 +589,11 @@ export function storageContract (make: (clock: Clock) => Promise<Bench>): void {
       const [found] = await bench.storage.segmentEntries(header.stream, 10, 1)
       expect(found?.segment).to.equal(entries[3]?.segment)
       expect(Buffer.from(found?.descriptorBytes ?? [])).to.deep.equal(Buffer.from(entries[3]?.descriptorBytes ?? []))
-      expect(await bench.storage.streams()).to.have.members([header.stream, other.stream])
+      const all: Record<string, number[]> = { [header.stream]: [], [other.stream]: [] }
+      for await (const page of bench.storage.segmentEntryPages()) {
+        page.forEach(({ stream, number }) => all[stream]!.push(number))
+      }
+      expect(all).to.deep.equal({ [header.stream]: [0, 1, 2, 10, 100], [other.stream]: [0] })
     })
 
     it('contains named values and its incarnation', async () => {

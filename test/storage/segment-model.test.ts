@@ -13,7 +13,7 @@ interface Model {
 type Step =
   | { readonly do: 'append', readonly blocks: number, readonly bytes: number }
   | { readonly do: 'cut', readonly frames: number }
-  | { readonly do: 'sync' | 'mark' | 'reopen' | 'crash' }
+  | { readonly do: 'sync' | 'mark' | 'reopen' | 'crash' | 'write another segment' }
 
 const step: fc.Arbitrary<Step> = fc.oneof(
   {
@@ -25,6 +25,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     })
   },
   { weight: 2, arbitrary: fc.record({ do: fc.constant('cut' as const), frames: fc.integer({ min: 0, max: 4 }) }) },
+  { weight: 2, arbitrary: fc.constant({ do: 'write another segment' as const }) },
   {
     weight: 5,
     arbitrary: fc.record({
@@ -44,6 +45,7 @@ describe('a segment against its model', () => {
         fc.boolean(),
         async (steps, hasJournal, isDirect) => {
           let storage = await MemoryStorage.make({
+            openFilesMax: 1,
             journal: hasJournal ? { directWrites: 0, halfBytes: 4096 } : undefined,
             tailCache: isDirect ? { writeBytesMin: 500, bytes: 16 * 1024 } : undefined
           })
@@ -70,6 +72,13 @@ describe('a segment against its model', () => {
                 await store.sync()
                 model.durable = [...model.log]
                 break
+              case 'write another segment': {
+                // This closes the file of the first segment.
+                const other = await storage.create(segmentHeader({ name: 'other' }))
+                append(other, 'other')
+                await other.sync()
+                break
+              }
               case 'mark':
                 storage.markSynced(header.segment, model.durable.flat().length)
                 break

@@ -2,6 +2,7 @@ import { expect } from 'chai'
 import { StorageError } from '../../src/base/errors.js'
 import { HandleFile } from '../../src/storage/disk/file-disk.js'
 import { FileRoom } from '../../src/storage/segments/file-room.js'
+import { OpenWriters } from '../../src/storage/segments/open-writers.js'
 import { SegmentWriter } from '../../src/storage/segments/segment-writer.js'
 import { SegmentTail, TailCache } from '../../src/storage/segments/tail-cache.js'
 import { frameAfter, segmentHeader, tipAfter, tipBefore } from './frames.js'
@@ -131,6 +132,8 @@ describe('SegmentWriter', () => {
     })
 
     return new SegmentWriter({
+      reopen: async () => file,
+      openWriters: new OpenWriters(),
       fileBytes: 0,
       onLength: () => {},
       syncs: { synced: () => {} },

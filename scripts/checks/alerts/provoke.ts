@@ -1,4 +1,5 @@
 /** Makes each alert fire by causing its condition on real nodes. */
+import { execFileSync } from 'node:child_process'
 import { cp, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -253,19 +254,19 @@ export async function provokeSlowDisk (): Promise<void> {
   }
 }
 
-/** Gives a node so many partitions that it nearly runs out of file descriptors. */
+/** Lowers the limit of a running node, so that its partitions use nearly all of its file descriptors. */
 export async function provokeFileLimit (): Promise<void> {
   const folder = await mkdtemp(join(tmpdir(), 'catenary-alerts-'))
   const [port = 0] = await freePorts(1)
   const testnet = await startTestnet({
     nodes: 1,
     data: folder,
-    settings: () => ['--http', String(port)],
-    command: () => ['prlimit', `--nofile=${FILES_MAX}`]
+    settings: () => ['--http', String(port)]
   })
   const prometheus = await Prometheus.start([`http://127.0.0.1:${port}`], true)
   try {
     await using client = await connect({ peers: testnet.peers })
+    execFileSync('prlimit', [`--pid=${testnet.nodes[0]!.pid}`, `--nofile=${FILES_MAX}`])
     await client.createStream('many', { content: 'records', partitions: 0.8 * FILES_MAX, segmentBytes: SEGMENT_BYTES })
     await prometheus.fires('CatenarySystemLimitNear')
   } finally {

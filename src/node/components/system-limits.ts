@@ -2,6 +2,7 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { getHeapStatistics } from 'node:v8'
 import { Job } from '../../actors/runtime/job.js'
+import { descriptorLimit } from '../../base/files/descriptor-limit.js'
 import { IS_BUN } from '../../base/platform.js'
 import type { JobOptions } from '../../actors/runtime/job.js'
 import type { Logger } from '../../base/log.js'
@@ -37,10 +38,10 @@ const OPEN_FILES: SystemLimit = {
   unit: 'file descriptors',
   remedy: "Raise the hard limit with `ulimit -n` or systemd's LimitNOFILE, and restart the node",
   async read () {
-    const limits = await readFile('/proc/self/limits', 'latin1')
+    const max = await descriptorLimit()
     const descriptors = await readdir('/proc/self/fd')
 
-    return { used: descriptors.length, max: Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Infinity) }
+    return { used: descriptors.length, max }
   }
 }
 

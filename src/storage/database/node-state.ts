@@ -25,6 +25,7 @@ const KEY = {
   decided: (segment: SegmentId) => `${MARKS}decided/${segment}`,
   seal: (segment: SegmentId) => `seal/${segment}`,
   removing: (segment: SegmentId) => `removing/${segment}`,
+  allEntries: 'entry/',
   entries: (stream: StreamId) => `entry/${stream}/`,
   entry: (stream: StreamId, number: number) => `entry/${stream}/${String(number).padStart(16, '0')}`,
   trimmedOf: (stream: StreamId) => `trimmed/${stream}/`,
@@ -227,17 +228,15 @@ export class NodeState {
   }
 
   async segmentEntries (stream: StreamId, number: number, limit: number): Promise<SegmentEntry[]> {
-    const prefix = KEY.entries(stream)
+    const values = await this.#values.list(KEY.entries(stream), KEY.entry(stream, number), limit)
 
-    return (await this.#values.list(prefix, KEY.entry(stream, number), limit)).map(([key, bytes]) => named(key, () => {
-      const { segment, descriptor } = StoredEntry.decode(bytes)
-      return {
-        stream,
-        number: Number(key.slice(prefix.length)),
-        segment: hashToId(segment),
-        descriptorBytes: descriptor
-      }
-    }))
+    return values.map(decodeSegmentEntry)
+  }
+
+  async *segmentEntryPages (): AsyncGenerator<SegmentEntry[]> {
+    for await (const page of pagesOfValues(this.#values, KEY.allEntries)) {
+      yield page.map(decodeSegmentEntry)
+    }
   }
 
   async removeSegmentEntries (stream: StreamId, before: number): Promise<void> {
@@ -305,21 +304,6 @@ export class NodeState {
     })
   }
 
-  async streams (): Promise<StreamId[]> {
-    const streams: StreamId[] = []
-    let from = 'entry/'
-    while (true) {
-      const [first] = await this.#values.list('entry/', from, 1)
-      if (first == null) {
-        return streams
-      }
-      const stream = first[0].split('/')[1] as StreamId
-      streams.push(stream)
-      // skip all entries of this stream
-      from = `entry/${stream}/~`
-    }
-  }
-
   async putValue (name: string, value: Uint8Array): Promise<void> {
     await this.#values.write([[KEY.value(name), value]], true)
   }
@@ -374,6 +358,13 @@ function named<T> (key: string, decode: () => T): T {
   } catch (err) {
     throw new StorageError(`The node's database is damaged at ${key}: ${(err as Error).message}`, { cause: err })
   }
+}
+
+function decodeSegmentEntry ([key, bytes]: readonly [string, Uint8Array]): SegmentEntry {
+  const [, stream, number] = key.split('/')
+  const { segment, descriptor } = named(key, () => StoredEntry.decode(bytes))
+
+  return { stream: interned(stream!), number: Number(number), segment: hashToId(segment), descriptorBytes: descriptor }
 }
 
 function heightChange (key: string, end: Height): Change {

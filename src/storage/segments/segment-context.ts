@@ -5,6 +5,7 @@ import type { Height, SegmentId } from '../../chain/index.js'
 import type { Disk } from '../disk/disk.js'
 import type { FinishIndex } from './finish-index.js'
 import type { MapCache } from '../disk/map-cache.js'
+import type { OpenWriters } from './open-writers.js'
 import type { SealPlace } from '../segment-store.js'
 import type { SyncWatch } from './sync-watch.js'
 import type { TailCache } from './tail-cache.js'
@@ -14,6 +15,7 @@ export interface SegmentContext {
   readonly disk: Disk
   readonly clock: Clock
   readonly maps: MapCache
+  readonly openWriters: OpenWriters
   /** what was last read from packed files */
   readonly unpacked: LRUCache<string, Uint8Array>
   /** limits how many open segments are packed at a time */

@@ -14,6 +14,7 @@ import { failure, zeroPieces } from '../disk/disk.js'
 import { FileRoom } from './file-room.js'
 import type { Frame, Height } from '../../chain/index.js'
 import type { DiskFile } from '../disk/disk.js'
+import type { OpenWriters } from './open-writers.js'
 import type { SegmentContext } from './segment-context.js'
 import type { SegmentFiles } from './segment-files.js'
 import type { SegmentHeader } from '../segment-store.js'
@@ -36,6 +37,9 @@ class Group {
 
 export interface SegmentWriterOptions {
   readonly file: DiskFile
+  /** Opens the file again after `suspend`. */
+  reopen(): Promise<DiskFile>
+  readonly openWriters: OpenWriters
   readonly room: FileRoom
   /** takes large durable writes, and keeps them in memory after they are written */
   readonly tail: SegmentTail
@@ -55,7 +59,7 @@ export interface SegmentWriterOptions {
 
 export class SegmentWriter {
   readonly #options: SegmentWriterOptions
-  readonly #file: DiskFile
+  #file: DiskFile
   readonly #room: FileRoom
   #staged: Frame[] = []
   /** frames being written, and before them written ones that are kept until the datasync that covers them has ended */
@@ -87,8 +91,11 @@ export class SegmentWriter {
   #syncLoop: Promise<void> | undefined
   /** the file is shorter than its full length, or is about to be */
   #isShrunk = false
-  /** the change of the file's length that is in progress; never rejects */
-  #resizing: Promise<void> | undefined
+  /** the file is closed until its next use, or is about to be */
+  #isSuspended = false
+  #isFileOpen = true
+  /** the resizing, closing or reopening of the file that is in progress; never rejects */
+  #changing: Promise<void> | undefined
   #failure: Error | undefined
   #closed: ClosedError | undefined
 
@@ -103,6 +110,7 @@ export class SegmentWriter {
     this.#flightEnd = end
     this.#writtenEnd = end
     this.#syncEnd = end
+    options.openWriters.use(this)
   }
 
   /** height below which the present log is on disk */
@@ -189,20 +197,52 @@ export class SegmentWriter {
     this.#next = undefined
     await this.#loop
     await this.#syncLoop
-    await this.#resizing
+    this.#options.openWriters.remove(this)
+    await this.#changing
     await this.#room.close()
-    await this.#file.close()
+    if (this.#isFileOpen) {
+      await this.#file.close()
+    }
+  }
+
+  /** Closes the file until its next use. Returns false, and does nothing, unless all writes are complete and synced. */
+  suspend (): boolean {
+    if (this.#loop != null || this.#syncLoop != null || this.#changing != null || this.#unsynced) {
+      return false
+    }
+    this.#isSuspended = true
+    this.#change(async () => {
+      this.#checkFailure()
+      await this.#room.settled()
+      // Writes may only be durable in the journal. A descriptor that is opened later might not report their failure.
+      await this.#file.datasync()
+      this.#isFileOpen = false
+      await this.#file.close()
+    }).catch(() => {/* The next call gets the error. */})
+
+    return true
+  }
+
+  /** Opens the file again if it is suspended. The file can be used once `#changing` has settled without a failure. */
+  #resume (): void {
+    this.#options.openWriters.use(this)
+    if (this.#isSuspended) {
+      this.#isSuspended = false
+      this.#change(async () => {
+        this.#checkFailure()
+        this.#file = await this.#options.reopen()
+        this.#isFileOpen = true
+      }).catch(() => {/* The caller checks for a failure. */})
+    }
   }
 
   /** Truncates the file to whole pages after its last frame. Everything staged must have been synced. */
   async trim (bytes: number): Promise<void> {
-    try {
+    await this.#resize(async () => {
       await this.#room.close()
       await this.#file.truncate(bytes)
       await this.#file.sync()
-    } catch (err) {
-      throw this.#fail(err)
-    }
+    })
   }
 
   /** Truncates the file to its written part, unless a write is in progress. @throws {StorageError} */
@@ -228,17 +268,26 @@ export class SegmentWriter {
     }
   }
 
-  /** Changes the file's length after the previous change. */
-  async #resize (change: () => Promise<void>): Promise<void> {
-    const resizing: Promise<void> = (this.#resizing ?? Promise.resolve()).then(change).catch((err: unknown) => {
+  /** Changes the file's length, once the file is open. */
+  async #resize (resize: () => Promise<void>): Promise<void> {
+    this.#resume()
+    await this.#change(async () => {
+      this.#checkFailure()
+      await resize()
+    })
+  }
+
+  /** Changes the file after the previous change. */
+  async #change (change: () => Promise<void>): Promise<void> {
+    const changing: Promise<void> = (this.#changing ?? Promise.resolve()).then(change).catch((err: unknown) => {
       this.#fail(err)
     }).finally(() => {
-      if (this.#resizing === resizing) {
-        this.#resizing = undefined
+      if (this.#changing === changing) {
+        this.#changing = undefined
       }
     })
-    this.#resizing = resizing
-    await resizing
+    this.#changing = changing
+    await changing
     this.#checkFailure()
   }
 
@@ -301,9 +350,10 @@ export class SegmentWriter {
     this.#zeroTo = 0
     this.#cutHeight = Infinity
 
-    if (this.#isShrunk || this.#resizing != null) {
+    this.#resume()
+    if (this.#isShrunk || this.#changing != null) {
       await this.extend()
-      await this.#resizing
+      await this.#changing
       this.#checkFailure()
     }
     if (zeroTo > 0) {
@@ -432,11 +482,12 @@ export function writerOf (
   { offset, end }: LogEnd
 ): SegmentWriter {
   const lazy = descriptor.settings.durability === 'interval'
+  const open = async (): Promise<DiskFile> => await context.disk.open(file.path, 'write')
   const room = new FileRoom({
     lazy,
     fileBytes: files.bytes,
     writtenBytes: files.writtenBytes,
-    open: async () => await context.disk.open(file.path, 'write'),
+    open,
     grew: writtenBytes => {
       files.resize({ writtenBytes })
     }
@@ -444,6 +495,8 @@ export function writerOf (
 
   return new SegmentWriter({
     file,
+    reopen: open,
+    openWriters: context.openWriters,
     room,
     tail,
     syncs: context.syncs,

@@ -72,9 +72,9 @@ export class Health {
     for (const machine of this.#world.machines) {
       const state = await stateOf(machine.disk)
       records.set(machine, new Map((await state?.shards() ?? []).map(record => [record.segment, record])))
-      for (const stream of await state?.streams() ?? []) {
-        streams.add(stream)
-        for (const entry of await state!.segmentEntries(stream, 0, Infinity)) {
+      for await (const page of state?.segmentEntryPages() ?? []) {
+        for (const entry of page) {
+          streams.add(entry.stream)
           listed.set(entry.segment, entry)
         }
       }

@@ -92,6 +92,18 @@ describe('LevelKeyValues', () => {
     await rm(dataFolder, { recursive: true })
   })
 
+  it('returns its own value to each of many concurrent reads, including a write that has just ended', async () => {
+    const keys = Array.from({ length: 50 }, (_, index) => `key/${index}`)
+    const read = await Promise.all(keys.map(async (key, index) => {
+      const before = await values.get(key)
+      await values.write([[key, Uint8Array.of(index)]], true)
+
+      return [before, (await values.get(key))?.[0]]
+    }))
+
+    expect(read).to.deep.equal(keys.map((_, index) => [undefined, index]))
+  })
+
   it('restricts its folder to its owner, whatever the umask, even if it was open before', async function () {
     needs(this, 'file modes')
     const modeOf = async (): Promise<number> => (await stat(folder)).mode & 0o777

@@ -19,6 +19,12 @@ interface Group {
   readonly done: Array<{ resolve: () => void, reject: (err: Error) => void }>
 }
 
+/** Keys that are read with one call, because passing a call to another thread costs more than reading a value. */
+interface ReadGroup {
+  readonly keys: string[]
+  readonly values: Promise<Array<Uint8Array | undefined>>
+}
+
 export interface LevelOptions {
   /** create the database if it doesn't exist */
   readonly make: boolean
@@ -54,6 +60,8 @@ const WRITE_BUFFER_BYTES = 4 * 1024 * 1024
 /** most bytes and entries that LevelDB's thread hands over at a time */
 const READ_BYTES = 512 * 1024
 const READ_ENTRIES = 1000
+/** LevelDB maps its open tables, of 2 MiB each, into memory. This is the least that it accepts, for 64 tables. */
+const LEVEL_FILES_MAX = 74
 const ROOM_PIECE_BYTES = 1024 * 1024
 
 /**
@@ -72,6 +80,8 @@ export class LevelKeyValues implements KeyValues {
   readonly #lock: Level
   #next: Group | undefined
   #loop: Promise<void> | undefined
+  #nextReads: ReadGroup | undefined
+  #lastReads = Promise.resolve()
   /** a write has failed since the database was opened */
   #failed = false
   #isDamaged = false
@@ -112,11 +122,30 @@ export class LevelKeyValues implements KeyValues {
   }
 
   async get (key: string): Promise<Uint8Array | undefined> {
-    return await this.#read(async () => {
-      const kept = await this.#level.get(key)
+    this.#nextReads ??= this.#newReadGroup()
+    const { keys, values } = this.#nextReads
+    const index = keys.length
+    keys.push(key)
 
-      return kept == null ? undefined : checked(key, kept)
+    // One unreadable table fails the whole group, so each key then gets a read of its own.
+    const kept = await values.then(
+      all => all[index],
+      async () => await this.#read(async () => await this.#level.get(key))
+    )
+
+    return await this.#guarded(async () => kept == null ? undefined : checked(key, kept))
+  }
+
+  /** Plans a call to LevelDB after the one in progress. Until then, further keys can join it. */
+  #newReadGroup (): ReadGroup {
+    const keys: string[] = []
+    const values = this.#lastReads.then(async () => {
+      this.#nextReads = undefined
+      return await this.#read(async () => await this.#level.getMany(keys))
     })
+    this.#lastReads = values.then(() => {}, () => {/* The group's own callers get the error. */})
+
+    return { keys, values }
   }
 
   async list (prefix: string, from = '', limit = Infinity): Promise<Array<[string, Uint8Array]>> {
@@ -148,6 +177,7 @@ export class LevelKeyValues implements KeyValues {
   async close (): Promise<void> {
     this.#closed = true
     await this.#loop
+    await this.#lastReads
     await this.#reopening?.catch(() => {})
     await this.#level.close()
     await this.#lock.close()
@@ -439,6 +469,7 @@ async function openLevel (folder: string, dataFolder: string, options: LevelOpti
     valueEncoding: 'view',
     createIfMissing: make,
     compression: false,
+    maxOpenFiles: LEVEL_FILES_MAX,
     writeBufferSize: writeBufferBytes
   })
   try {

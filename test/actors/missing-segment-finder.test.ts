@@ -412,6 +412,7 @@ describe('a search for missing segments', () => {
   let storage: MemoryStorage
   let finder: MissingSegmentFinder
   let isUp: boolean
+  let isQueued: boolean
   let lookup: ShardPeers['lookup']
 
   let members: string[]
@@ -423,6 +424,7 @@ describe('a search for missing segments', () => {
     log = memoryLog()
     storage = await MemoryStorage.make()
     isUp = true
+    isQueued = false
     members = [self, other]
     waiting = []
     finder = new MissingSegmentFinder({
@@ -445,7 +447,7 @@ describe('a search for missing segments', () => {
         learnNewest: async () => false
       },
       certificateVerifier: { verify: async () => true, checkForFork: async () => {} },
-      shards: { takesPart: () => false, masterless: () => waiting },
+      shards: { takesPart: () => false, isQueued: () => isQueued, masterless: () => waiting },
       repairer: { wake: () => {} },
       catalogStream: { isRead: false },
       events: new Events(),
@@ -458,6 +460,23 @@ describe('a search for missing segments', () => {
   afterEach(async () => {
     await finder.stop()
     await storage.close()
+  })
+
+  it('asks no other node about a stream while its shard waits to be opened', async () => {
+    const stream = streamIdOf(Uint8Array.of(1))
+    let lookups = 0
+    lookup = async () => {
+      lookups++
+      throw new StreamNotFoundError(stream)
+    }
+    isQueued = true
+    finder.add(stream)
+    await clock.advance(1_000)
+    expect({ lookups, unsure: finder.unsure }).to.deep.equal({ lookups: 0, unsure: 1 })
+
+    isQueued = false
+    await clock.advance(1_000)
+    expect({ lookups, unsure: finder.unsure }).to.deep.equal({ lookups: 1, unsure: 0 })
   })
 
   it('checks streams one by one again after it has given up those without an answer', async () => {

@@ -26,7 +26,7 @@ const options = scriptArguments(
       .option('sizes', { type: 'string', describe: 'The sizes, such as 0,2000,10000' })
       .option('appends', { ...numberOption({ min: 1, max: 100_000 }, 'Measured appends of each kind'), default: 2_500 })
       .option('idle', { ...numberOption({ min: 1, max: 600 }, 'Seconds of each idle time'), default: 30 })
-      .option('data', { type: 'string', describe: 'A folder that keeps the filled nodes for another run' })
+      .option('data', { type: 'string', describe: 'A folder that keeps the nodes and their figures for another run' })
       .option('out', { type: 'string', default: 'build', describe: 'The folder for the results' })
 )
 const growth = GROWTHS[options.of]
@@ -54,7 +54,9 @@ async function growTo (data: string, size: number): Promise<void> {
 const folder = options.data ?? await mkdtemp(join(tmpdir(), 'catenary-sizes-'))
 const data = resolve(folder, options.of)
 const results = join(options.out, `sizes-${options.of}`)
-const rows: SizeRow[] = []
+const rowsFile = join(data, 'rows.json')
+const earlierRows = JSON.parse(await readFile(rowsFile, 'utf8').catch(orIfMissing('[]'))) as SizeRow[]
+const rows = earlierRows.filter(({ size, build }) => !sizes.includes(size) || !builds.has(build))
 await mkdir(options.out, { recursive: true })
 try {
   await initWithBuild(data, builds.get('before') ?? THIS_BUILD)
@@ -69,6 +71,7 @@ try {
       )
       rows.push({ build, size, ...figures })
       console.log(JSON.stringify(rows.at(-1)))
+      await writeFile(rowsFile, JSON.stringify(rows))
       await writeFile(`${results}.md`, sizeTable(growth.unit, rows))
       await writeFile(`${results}.svg`, sizeCharts(growth.unit, rows))
     }

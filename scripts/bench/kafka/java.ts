@@ -21,11 +21,11 @@ export class Java {
     return new Java((await execute(RUN_SCRIPT, ['--classpath', 'kafka'])).stdout.trim())
   }
 
-  /** Runs a class to its end, and returns what it printed. @throws {Error} if it fails, or takes minutes */
-  async run (name: string, args: ReadonlyArray<string | number>): Promise<string> {
+  /** Runs a class or a source file, and returns what it printed. @throws {Error} if it fails, or takes too long */
+  async run (name: string, args: ReadonlyArray<string | number>, timeoutMs = TOOL_TIMEOUT_MS): Promise<string> {
     const running = execute('java', ['-XX:+UseParallelGC', '-Xmx1g', ...this.options, name, ...args.map(String)], {
       maxBuffer: 2 ** 28,
-      timeout: TOOL_TIMEOUT_MS
+      timeout: timeoutMs
     })
     const kill = (): void => {
       running.child.kill('SIGKILL')

@@ -25,7 +25,7 @@ const ARCHIVE_FOLDER = 'trimmed'
 /** where Linux reports the id of the current boot */
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 /**
- * the most idle segments that keep their files open, as a share of the process's file descriptors. A segment needs up
+ * the most segments that keep their files open, as a share of the process's file descriptors. A segment needs up
  * to three descriptors, and connections need some too
  */
 const OPEN_FILES_SHARE = 0.25
@@ -108,7 +108,7 @@ export async function openFileStorage (
     const storage = await DiskStorage.open(parts, {
       ...options,
       bootId: options.bootId ?? await readBootId(),
-      openFilesMax: options.openFilesMax ?? OPEN_FILES_SHARE * await descriptorLimit()
+      openFilesMax: options.openFilesMax ?? Math.ceil(OPEN_FILES_SHARE * await descriptorLimit())
     })
     const cluster = await storage.getValue(CLUSTER_VALUE)
     if (options.clusterId != null && cluster != null && bytesToString(cluster) !== options.clusterId) {

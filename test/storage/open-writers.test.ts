@@ -76,6 +76,19 @@ describe('a storage with more open segments than it keeps files open', () => {
     await untilOpen(1, 5)
   })
 
+  it('lets a burst of writes to all segments take turns, instead of opening more files', async function () {
+    needs(this, '/proc')
+    await untilOpen(4, 5)
+    const counts: number[] = []
+    await Promise.all(stores.map(async store => {
+      await appendDurably(store, 'block')
+      counts.push(storage.disk.writers.size)
+    }))
+
+    expect(Math.max(...counts)).to.be.at.most(2)
+    expect(stores.flatMap(store => texts(store))).to.deep.equal(HEADERS.map(() => 'block'))
+  })
+
   it('writes, cuts, resizes and seals all segments, and finds their blocks after a restart', async () => {
     await Promise.all(stores.map(async store => await appendDurably(store, 'first')))
     const steps: Array<(store: SegmentStore) => Promise<void>> = [

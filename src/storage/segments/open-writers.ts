@@ -1,44 +1,67 @@
 /** Limits how many open segments have file descriptors, so that a node can have more partitions than descriptors. */
 
 export interface SuspendableWriter {
-  /** Closes the file until its next use. Returns false, and does nothing, if the file is in use. */
-  suspend(): boolean
+  /** Begins to close the file until its next use. The writer calls `remove` once the file is closed. */
+  suspend(): void
 }
 
 export class OpenWriters {
   readonly #limit: number
-  /** The least recently used writer comes first. */
-  readonly #writers = new Set<SuspendableWriter>()
+  /** all writers whose files are open, including those of the next two sets */
+  readonly #open = new Set<SuspendableWriter>()
+  /** The writer that has been idle for the longest time comes first. */
+  readonly #idle = new Set<SuspendableWriter>()
+  readonly #closing = new Set<SuspendableWriter>()
+  readonly #waiting = new Map<SuspendableWriter, () => void>()
 
-  /** @param limit - the most writers with an open file. It is exceeded while the least recently used ones are busy */
+  /** @param limit - the most writers with an open file */
   constructor (limit = Infinity) {
     this.#limit = limit
   }
 
-  /** Records that a writer uses its file, and suspends other writers if there are too many. */
-  use (writer: SuspendableWriter): void {
-    this.#writers.delete(writer)
-    if (this.#writers.size >= this.#limit) {
-      this.#suspendOldest()
-    }
-    this.#writers.add(writer)
+  /** Counts a new, idle writer. Its file is open already, so it may exceed the limit until another one is closed. */
+  add (writer: SuspendableWriter): void {
+    this.#open.add(writer)
+    this.markIdle(writer)
   }
 
-  /** Forgets a writer that is about to close its file permanently. */
+  /** Resolves when a suspended writer may open its file again. It counts as busy then. */
+  async admit (writer: SuspendableWriter): Promise<void> {
+    await new Promise<void>(resolve => {
+      this.#waiting.set(writer, resolve)
+      this.#balance()
+    })
+  }
+
+  markBusy (writer: SuspendableWriter): void {
+    this.#idle.delete(writer)
+  }
+
+  /** Allows a writer to be suspended, which may happen during this call. */
+  markIdle (writer: SuspendableWriter): void {
+    this.#idle.add(writer)
+    this.#balance()
+  }
+
+  /** Records that a writer has closed its file. */
   remove (writer: SuspendableWriter): void {
-    this.#writers.delete(writer)
+    this.#open.delete(writer)
+    this.#closing.delete(writer)
+    this.#balance()
   }
 
-  #suspendOldest (): void {
-    for (const oldest of this.#writers) {
-      this.#writers.delete(oldest)
-      if (!oldest.suspend()) {
-        this.#writers.add(oldest)
-        return
-      }
-      if (this.#writers.size < this.#limit) {
-        return
-      }
+  #balance (): void {
+    while (this.#waiting.size > 0 && this.#open.size < this.#limit) {
+      const [writer, resolve] = this.#waiting.entries().next().value!
+      this.#waiting.delete(writer)
+      this.#open.add(writer)
+      resolve()
+    }
+    while (this.#idle.size > 0 && this.#open.size - this.#closing.size + this.#waiting.size > this.#limit) {
+      const writer = this.#idle.values().next().value!
+      this.#idle.delete(writer)
+      this.#closing.add(writer)
+      writer.suspend()
     }
   }
 }

@@ -110,7 +110,7 @@ export class SegmentWriter {
     this.#flightEnd = end
     this.#writtenEnd = end
     this.#syncEnd = end
-    options.openWriters.use(this)
+    options.openWriters.add(this)
   }
 
   /** height below which the present log is on disk */
@@ -193,46 +193,61 @@ export class SegmentWriter {
   /** Waits for writes in progress; frames that are only staged are lost. */
   async close (): Promise<void> {
     this.#closed ??= new ClosedError(`${this.#file.path} is closed`)
+    this.#options.openWriters.markBusy(this)
     this.#next?.reject(this.#closed)
     this.#next = undefined
     await this.#loop
     await this.#syncLoop
-    this.#options.openWriters.remove(this)
     await this.#changing
     await this.#room.close()
-    if (this.#isFileOpen) {
-      await this.#file.close()
-    }
+    await this.#closeFile()
   }
 
-  /** Closes the file until its next use. Returns false, and does nothing, unless all writes are complete and synced. */
-  suspend (): boolean {
-    if (this.#loop != null || this.#syncLoop != null || this.#changing != null || this.#unsynced) {
-      return false
-    }
+  /** Closes the file until its next use. Only `OpenWriters` calls this, while the writer is idle. */
+  suspend (): void {
     this.#isSuspended = true
     this.#change(async () => {
-      this.#checkFailure()
-      await this.#room.settled()
-      // Writes may only be durable in the journal. A descriptor that is opened later might not report their failure.
-      await this.#file.datasync()
-      this.#isFileOpen = false
-      await this.#file.close()
+      try {
+        await this.#room.settled()
+        // Writes may only be durable in the journal. A descriptor that is opened later might not report their failure.
+        await this.#file.datasync()
+      } finally {
+        await this.#closeFile()
+      }
     }).catch(() => {/* The next call gets the error. */})
-
-    return true
   }
 
   /** Opens the file again if it is suspended. The file can be used once `#changing` has settled without a failure. */
   #resume (): void {
-    this.#options.openWriters.use(this)
+    const { openWriters } = this.#options
+    openWriters.markBusy(this)
     if (this.#isSuspended) {
       this.#isSuspended = false
       this.#change(async () => {
         this.#checkFailure()
+        await openWriters.admit(this)
         this.#file = await this.#options.reopen()
         this.#isFileOpen = true
       }).catch(() => {/* The caller checks for a failure. */})
+    }
+  }
+
+  /** Allows the file to be suspended if all writes are complete and synced. */
+  #reportIfIdle (): void {
+    const isWorking = this.#loop != null || this.#syncLoop != null || this.#changing != null || this.#unsynced
+    if (!isWorking && !this.#isSuspended && this.#closed == null && this.#failure == null) {
+      this.#options.openWriters.markIdle(this)
+    }
+  }
+
+  async #closeFile (): Promise<void> {
+    try {
+      if (this.#isFileOpen) {
+        this.#isFileOpen = false
+        await this.#file.close()
+      }
+    } finally {
+      this.#options.openWriters.remove(this)
     }
   }
 
@@ -284,6 +299,7 @@ export class SegmentWriter {
     }).finally(() => {
       if (this.#changing === changing) {
         this.#changing = undefined
+        this.#reportIfIdle()
       }
     })
     this.#changing = changing
@@ -320,6 +336,7 @@ export class SegmentWriter {
       }
     }
     this.#loop = undefined
+    this.#reportIfIdle()
   }
 
   #takeNext (): Group | undefined {
@@ -439,6 +456,7 @@ export class SegmentWriter {
       this.#runningSync = []
     }
     this.#syncLoop = undefined
+    this.#reportIfIdle()
   }
 
   #becameDurable (end: Height): void {

@@ -12,7 +12,7 @@ const MIB = 1024 * 1024
 const EVENT = JSON.stringify(Array.from({ length: 40 }, (_, index) => ({ index, state: 'delivered' })))
 /** Both kinds of appends take turns, so that a change in the machine's speed affects them equally. */
 const APPEND_TURNS = 5
-const REQUESTS = 50
+const REQUESTS = 20
 
 /** The title of each figure. Unless it says otherwise, a figure is that of one node. */
 export const SIZE_FIGURES = {
@@ -59,6 +59,7 @@ async function measureAppends (
   const zstd = await openIfThere(client, 'zstd') ?? await client.createStream('zstd', { compression: 'zstd' })
   const msOf = async (stream: Stream, count: number): Promise<number> =>
     await cpuMsOfEach(cluster, count, async () => await stream.append(EVENT))
+  await cluster.untilCalm()
   await msOf(plain, appends)
   await msOf(zstd, appends)
   let plainMs = 0
@@ -117,7 +118,7 @@ async function measureRestart (
 ): Promise<Pick<SizeFigures, 'readySeconds' | 'readyCpuSeconds' | 'restartCpuSeconds'>> {
   const index = SIZED_NODES - 1
   const node = cluster.nodes[index]!
-  await delay(idleMs / 2) // The nodes are deleting the sample.
+  await cluster.untilCalm() // The nodes are deleting the sample.
   await node.kill('SIGTERM')
   const before = await cluster.cpuSeconds()
   const startedMs = performance.now()

@@ -2,6 +2,7 @@
 import { execFile } from 'node:child_process'
 import { existsSync, linkSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { connect } from '../../../src/api/connect.js'
 import { exists } from '../../../src/base/files/fresh-file.js'
@@ -22,6 +23,8 @@ export const SIZED_NODES = 3
 const MAIN_FILE = 'dist/src/bin/catenary.js'
 /** Older builds need minutes to start with the largest sizes. */
 const PATIENCE_MS = 15 * 60_000
+/** Nodes have finished their work once they use less than this share of a core, for this many ms. */
+const CALM = { cores: 0.2, forMs: 4_000 }
 
 export class SizedCluster {
   readonly nodes: readonly NodeProcess[]
@@ -75,6 +78,15 @@ export class SizedCluster {
 
   async untilReady (index: number): Promise<void> {
     await eventually(`node ${index + 1} is ready`, async () => await this.request(index, '/readyz'), PATIENCE_MS)
+  }
+
+  /** Waits until the nodes have finished what an earlier step has begun, such as the elections after a start. */
+  async untilCalm (): Promise<void> {
+    await eventually('the nodes are calm', async () => {
+      const cpuMs = await this.cpuMsDuring(async () => await delay(CALM.forMs))
+
+      return cpuMs < CALM.cores * CALM.forMs
+    }, PATIENCE_MS)
   }
 
   /** Returns the CPU time that the running nodes have used together, in seconds. */

@@ -126,6 +126,26 @@ describe('a storage with more open segments than it keeps files open', () => {
     expect(await failureOf(storage.open(segment))).to.be.instanceOf(CorruptSegmentError)
   })
 
+  it('opens at most 128 segments at a time', async () => {
+    const headers = Array.from({ length: 130 }, (_, index) => segmentHeader({ name: `stream-${index}` }))
+    const memory = await MemoryStorage.make()
+    const released = Promise.withResolvers<void>()
+    const open = memory.disk.open.bind(memory.disk)
+    let calls = 0
+    memory.disk.open = async (path, mode) => {
+      calls++
+      await released.promise
+      return await open(path, mode)
+    }
+    const created = Promise.all(headers.map(async header => await memory.create(header)))
+    await eventually('the first files are being opened', () => calls >= 128)
+
+    expect(calls).to.equal(128)
+    released.resolve()
+    expect(await created).to.have.length(130)
+    await memory.close()
+  })
+
   it("reports a failed sync at a file's closing to its next write", async () => {
     const memory = await MemoryStorage.make({ openFilesMax: 1 })
     const other = await memory.create(HEADERS[1]!)

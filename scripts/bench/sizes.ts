@@ -36,7 +36,7 @@ if (process.env['CATENARY_BEFORE'] != null) {
   builds.set('before', resolve(process.env['CATENARY_BEFORE']))
 }
 
-/** Grows the cluster in a directory to a size, unless an earlier run has done so. */
+/** Checks and records the next size of the stopped cluster in a directory, and adds what needs no running nodes. */
 async function growTo (data: string, size: number): Promise<void> {
   const file = join(data, 'size')
   const present = Number(await readFile(file, 'utf8').catch(orIfMissing('-1')))
@@ -44,10 +44,8 @@ async function growTo (data: string, size: number): Promise<void> {
     throw new Error(`The nodes in ${data} can't grow to ${size} ${growth.unit}. Use a larger size, or another folder`)
   }
   if (size > present) {
-    const startedMs = performance.now()
-    await growth.fill(data, THIS_BUILD, size)
+    await growth.fillStopped?.(data, THIS_BUILD, size)
     await writeFile(file, `${size}`)
-    console.error(`filled to ${size} ${growth.unit} in ${Math.round((performance.now() - startedMs) / 1000)} s`)
   }
 }
 
@@ -63,12 +61,12 @@ try {
   for (const size of sizes) {
     await growTo(data, size)
     for (const [build, path] of builds) {
-      const figures = await SizedCluster.use(
-        data,
-        path,
-        async (cluster, client) =>
-          await measureSize({ cluster, client, growth, appends: options.appends, idleMs: options.idle * 1000 })
-      )
+      const figures = await SizedCluster.use(data, path, async (cluster, client) => {
+        await growth.fillRunning?.(client, size)
+        console.error(`measuring ${size} ${growth.unit} with ${path}`)
+
+        return await measureSize({ cluster, client, growth, appends: options.appends, idleMs: options.idle * 1000 })
+      })
       rows.push({ build, size, ...figures })
       console.log(JSON.stringify(rows.at(-1)))
       await writeFile(rowsFile, JSON.stringify(rows))

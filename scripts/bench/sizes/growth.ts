@@ -16,8 +16,10 @@ const FOLLOWERS_MS = 1_000
 export interface Growth {
   readonly unit: string
   readonly defaultSizes: readonly number[]
-  /** Grows the stopped cluster in a directory to a size, which is rounded up to a multiple of 20 or of 200. */
-  fill(data: string, build: string, size: number): Promise<void>
+  /** Grows the stopped cluster in a directory to a size, which is rounded up to a multiple of 20. */
+  fillStopped?(data: string, build: string, size: number): Promise<void>
+  /** Grows the running cluster to a size, which is rounded up to a multiple of 200. */
+  fillRunning?(client: Client, size: number): Promise<void>
   /** Adds a few more through the running nodes, in a new stream. Returns how many it has added. */
   addSample(client: Client, name: string): Promise<number>
 }
@@ -26,7 +28,7 @@ export const GROWTHS: Readonly<Record<'segments' | 'partitions', Growth>> = {
   segments: {
     unit: 'sealed segments',
     defaultSizes: [0, 10_000, 30_000, 100_000],
-    fill: async (data, build, size) => {
+    fillStopped: async (data, build, size) => {
       const streams = await SizedCluster.use(data, build, async (_, client) => {
         const ids = []
         for (let index = 0; index < FILLED_STREAMS; index++) {
@@ -52,15 +54,12 @@ export const GROWTHS: Readonly<Record<'segments' | 'partitions', Growth>> = {
   partitions: {
     unit: 'idle partitions',
     defaultSizes: [0, 1_000, 5_000, 20_000],
-    fill: async (data, build, size) => {
-      await SizedCluster.use(data, build, async (_, client) => {
-        for (let from = 0; from < size; from += PARTITIONS_PER_STREAM) {
-          if (await openIfThere(client, `filled-${from}`) == null) {
-            await addPartitionedStream(client, `filled-${from}`)
-          }
+    fillRunning: async (client, size) => {
+      for (let from = 0; from < size; from += PARTITIONS_PER_STREAM) {
+        if (await openIfThere(client, `filled-${from}`) == null) {
+          await addPartitionedStream(client, `filled-${from}`)
         }
-        await delay(FOLLOWERS_MS)
-      })
+      }
     },
     addSample: addPartitionedStream
   }

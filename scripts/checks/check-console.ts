@@ -166,7 +166,7 @@ async function check (name: string): Promise<void> {
 async function takeWithoutTls (): Promise<void> {
   const log = Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} })
   const site = new NodeConsole(
-    { client, log, members: { all: () => cluster.file.nodes } },
+    { client, log, members: { cells: () => cluster.file.nodes } },
     { host: '127.0.0.1', port: 0, names: ['console.example'] }
   )
   await site.start()

@@ -51,7 +51,7 @@ export interface TailAnnouncer {
 export interface DirectoryActorOptions {
   readonly directory: TailAnnouncer
   readonly shards: SelectableShards<SegmentOwner>
-  readonly members: Pick<Members, 'all'>
+  readonly members: Pick<Members, 'cells'>
   readonly addressesOf: (peer: string) => readonly string[]
   readonly events: Events<Pick<ShardManagerEvents, 'master:elected' | 'segment:held'>>
   readonly clock: Clock
@@ -182,7 +182,7 @@ export class DirectoryActor extends Actor<DirectoryMessage> {
   }
 
   #isEverywhere ({ descriptor: { shards } }: SegmentOwner): boolean {
-    return this.#options.members.all().every(({ peerId }) => shards.some(shard => shard.peerId === peerId))
+    return this.#options.members.cells().every(({ peerId }) => shards.some(shard => shard.peerId === peerId))
   }
 
   /** Sends a message to itself. If the mailbox is full, the timer repeats the announcement. */

@@ -1,10 +1,27 @@
 /**
  * The cluster's members, as all layers below `src/cluster/` read them. Members join and leave while a node runs: read
  * them each time or subscribe, and keep no copy.
+ *
+ * A member is a cell: one process of a node. Most nodes have a single cell. The cells of a node share a machine, so
+ * they fail together, and one attacker controls all of them. Whatever counts votes or copies must count nodes.
  */
+import { InvalidArgumentError } from './errors.js'
 
-export interface Member {
+/** maximum number of a node's cells, including the first one */
+export const CELLS_MAX = 16
+/** the cluster level from which a node can have several cells */
+export const CELLS_LEVEL = 2
+
+/** A member's place in its node. */
+export interface CellPlace {
   readonly peerId: string
+  /** peer id of its node, which is that of the node's first cell @default it is a first cell itself */
+  readonly host?: string | undefined
+  /** its number among the cells of its node @default 0 */
+  readonly cell?: number | undefined
+}
+
+export interface Member extends CellPlace {
   /** the last incarnation reported for its data directory: 32 hex digits */
   readonly incarnation: string
   /** failure domain; shards are spread over zones */
@@ -15,12 +32,16 @@ export interface Member {
   readonly isDraining?: boolean
   /** the node has been unreachable for long: other nodes hold its shards @default false */
   readonly isLost?: boolean
+  /** for a first cell: the peer ids of its node's removed cells, whose sealed segments stay on the node */
+  readonly formerCells?: readonly string[]
 }
 
 export interface Members {
   has(peerId: string): boolean
-  /** all members, including this node; the same array until something changes */
-  all(): readonly Member[]
+  /** every cell of every node, including this one; the same array until something changes */
+  cells(): readonly Member[]
+  /** the first cell of each node, which stands for the node; the same array until something changes */
+  nodes(): readonly Member[]
   /**
    * height in the catalog after the last change that affects which nodes hold what: a node that has read up to there
    * has this list or a later one
@@ -32,4 +53,36 @@ export interface Members {
   zoneOf(peerId: string): string | undefined
   /** Calls back after each change, once it is fully applied. The returned function unsubscribes. */
   onChange(listener: () => void): () => void
+}
+
+/** Returns the peer id of a member's node. */
+export function hostOf ({ host, peerId }: CellPlace): string {
+  return host ?? peerId
+}
+
+/** Returns the peer id of a peer's node. A peer that isn't among the cells counts as a node of its own. */
+export function hostAmong (cells: readonly CellPlace[], peer: string): string {
+  return cells.find(({ peerId }) => peerId === peer)?.host ?? peer
+}
+
+/** Returns the first cells, each of which stands for its node. */
+export function nodesOf<M extends CellPlace> (cells: Iterable<M>): M[] {
+  return [...cells].filter(({ host }) => host == null)
+}
+
+/** Returns the cells of a node, including the first one, ordered by their numbers. */
+export function cellsOf<M extends CellPlace> (cells: Iterable<M>, node: string): M[] {
+  return [...cells].filter(member => hostOf(member) === node).sort((a, b) => (a.cell ?? 0) - (b.cell ?? 0))
+}
+
+/** Returns the number of different nodes to which these cells belong. */
+export function countNodes (cells: readonly CellPlace[]): number {
+  return new Set(cells.map(hostOf)).size
+}
+
+/** Returns the error for an operation on whole nodes that was given a further cell. */
+export function notWholeNode (cell: string, node: string): InvalidArgumentError {
+  return new InvalidArgumentError(
+    `${cell} is only a cell of the node ${node}. Name that node, or restart it with another number of --cells`
+  )
 }

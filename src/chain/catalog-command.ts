@@ -108,8 +108,17 @@ export async function readCommand (
   if (!await verify(signed.author, signedBytes(signed.command), signed.signature)) {
     throw new InvalidDescriptorError(`the command is not signed by ${signed.author}`)
   }
+  const cell = change.cellAdmitted
+  if (cell != null && !await verify(cell.peerId, cellConsentBytes(cluster, signed.author), cell.consent)) {
+    throw new InvalidDescriptorError(`${cell.peerId} has not agreed to be a cell of ${signed.author}`)
+  }
 
   return { change, signed: { author: signed.author, nonce, issuedAt }, ...taken }
+}
+
+/** Returns what a cell signs to belong to a node. Without that signature, a node could claim any key as its cell. */
+export function cellConsentBytes (cluster: StreamId, node: string): Uint8Array {
+  return fromText(`catenary/cell/1 ${cluster} ${node}`)
 }
 
 function checkLength ({ length }: Uint8Array): void {

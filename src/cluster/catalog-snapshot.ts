@@ -77,7 +77,7 @@ async function inheritOnce (
   { self, cluster, clusterFile, members, peers, sealHistory, clock, log }: SnapshotOptions,
   signal: AbortSignal
 ): Promise<Uint8Array | undefined> {
-  const isAnyUp = (): boolean => members.all().some(({ peerId }) => peerId !== self && peers.isUp(peerId))
+  const isAnyUp = (): boolean => members.cells().some(({ peerId }) => peerId !== self && peers.isUp(peerId))
   const giveUpAtMs = clock.nowMs() + CONNECT_TIMEOUT_MS
   while (clock.nowMs() < giveUpAtMs && !isAnyUp()) {
     await clock.delay(LOOK_MS, signal)

@@ -53,7 +53,7 @@ export class LostWatch extends Job {
   protected async run (): Promise<void> {
     const { members, signer, peers, shards, cluster, catalogStream, clock, log } = this.#options
     const nowMs = clock.nowMs()
-    const others = members.all().filter(({ peerId }) => peerId !== signer.peerId)
+    const others = members.cells().filter(({ peerId }) => peerId !== signer.peerId)
     for (const peer of this.#silentSinceMs.keys()) {
       if (peers.isUp(peer) || !members.has(peer)) {
         this.#silentSinceMs.delete(peer)
@@ -70,10 +70,10 @@ export class LostWatch extends Job {
       return
     }
     this.#retryAtMs = nowMs + this.#lostAfterMs * RETRY_PART
-    let lost = members.all().filter(({ isLost }) => isLost === true).length
+    let lost = members.cells().filter(({ isLost }) => isLost === true).length
     for (const { peerId } of silent) {
       // a command without effect would stay in the catalog forever, too
-      if (mayBeLost(lost, members.all().length) && await this.#isSilentToAll(peerId)) {
+      if (mayBeLost(lost, members.cells().length) && await this.#isSilentToAll(peerId)) {
         log(
           'declaring %s lost: no node has had contact with it for a long time. Other nodes take over its data',
           peerId
@@ -93,7 +93,7 @@ export class LostWatch extends Job {
   /** Returns true if most nodes, including this one, can be asked, and none is connected to the node. */
   async #isSilentToAll (peer: string): Promise<boolean> {
     const { members, signer, peers, clock, log } = this.#options
-    const there = members.all().filter(({ peerId }) => peerId !== signer.peerId && peers.isUp(peerId))
+    const there = members.cells().filter(({ peerId }) => peerId !== signer.peerId && peers.isUp(peerId))
     const connected = await Promise.all(
       there.map(async ({ peerId }) =>
         await peers.status(peerId, clock.timeout(ASK_TIMEOUT_MS)).catch((err: unknown) => {
@@ -104,7 +104,7 @@ export class LostWatch extends Job {
     )
     const answers = connected.filter(answer => answer != null)
 
-    return answers.length + 1 >= majority(members.all().length) &&
+    return answers.length + 1 >= majority(members.cells().length) &&
       !answers.some(({ nodes }) => nodes.some(({ peerId, connected }) => peerId === peer && connected))
   }
 }

@@ -1,9 +1,11 @@
 /** The current members, for reading and subscribing. Only its owner changes them. */
+import { nodesOf } from '../base/members.js'
 import type { Member, Members } from '../base/members.js'
 
 export class MemberList implements Members {
   readonly #listeners = new Set<() => void>()
-  #all: readonly Member[] = []
+  #cells: readonly Member[] = []
+  #nodes: readonly Member[] = []
   #byPeer: ReadonlyMap<string, Member> = new Map()
   #asOf = 0
 
@@ -15,8 +17,12 @@ export class MemberList implements Members {
     return this.#byPeer.has(peerId)
   }
 
-  all (): readonly Member[] {
-    return this.#all
+  cells (): readonly Member[] {
+    return this.#cells
+  }
+
+  nodes (): readonly Member[] {
+    return this.#nodes
   }
 
   get asOf (): number {
@@ -45,7 +51,8 @@ export class MemberList implements Members {
   /** Replaces the members. @param asOf - height in the catalog after the last change */
   set (members: readonly Member[], asOf = 0): void {
     this.#asOf = asOf
-    this.#all = [...members]
+    this.#cells = [...members]
+    this.#nodes = nodesOf(members)
     this.#byPeer = new Map(members.map(member => [member.peerId, member]))
     for (const listener of [...this.#listeners]) {
       listener()

@@ -12,6 +12,7 @@ import {
 } from '../chain/index.js'
 import { InvalidArgumentError } from '../base/errors.js'
 import { ADDRESS_LENGTH_MAX, ADDRESSES_MAX } from './state/members.js'
+import { CELLS_MAX } from '../base/members.js'
 import type { Member } from '../base/members.js'
 import type { Checkpoint, Genesis, Height, StreamId } from '../chain/index.js'
 
@@ -165,8 +166,20 @@ export function checkNode (node: unknown, where: string, isHint = false): Cluste
     peerId,
     incarnation,
     zone,
-    addresses: addresses.map((address: unknown, at) => withPeerId(address, peerId, `${where}.addresses[${at}]`))
+    addresses: addresses.map((address: unknown, at) => withPeerId(address, peerId, `${where}.addresses[${at}]`)),
+    ...checkedPlace(fields, where)
   }
+}
+
+function checkedPlace ({ host, cell }: Record<string, unknown>, where: string): Pick<Member, 'host' | 'cell'> {
+  if (host == null && cell == null) {
+    return {}
+  }
+  if (typeof cell !== 'number' || !Number.isInteger(cell) || cell < 1 || cell >= CELLS_MAX) {
+    throw new InvalidArgumentError(`${where}.cell: not a number from 1 to ${CELLS_MAX - 1}`)
+  }
+
+  return { host: checkedPeerId(host, `${where}.host`), cell }
 }
 
 /** Validates a TCP address, and adds the peer id if it is missing. @throws {InvalidArgumentError} */

@@ -14,6 +14,7 @@ import { NodeRuntime } from './runtime.js'
 import { ServiceList } from './service-list.js'
 import { invariant } from '../base/errors.js'
 import { LockCompleter } from './services/lock-completer.js'
+import type { CellRoster } from '../cluster/cell-roster.js'
 import type { SegmentOwner } from '../actors/shard/segment-owner.js'
 import type { NodeParts } from './node-parts.js'
 import type { Service } from './service-list.js'
@@ -127,6 +128,13 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
   }),
   ({ membership }) => membership,
   ({ takeover }) => takeover,
+  // it starts when it is given the number of cells
+  ({ cellRoster }) => ({
+    name: 'cells',
+    stop: async () => {
+      await cellRoster.stop()
+    }
+  }),
   runtime => new LostWatch(runtime),
   runtime => new OutageLog(runtime),
   runtime => new LockCompleter(runtime),
@@ -194,6 +202,11 @@ export class NodeCore<C = unknown> {
   /** the node's shards of open segments, read-only */
   get owners (): Iterable<SegmentOwner> {
     return this.#runtime.shards.owners
+  }
+
+  /** admits and retires the node's further cells, if this is its first cell */
+  get cellRoster (): CellRoster {
+    return this.#runtime.cellRoster
   }
 
   get addresses (): readonly string[] {
@@ -294,12 +307,13 @@ function addFeatures (core: NodeRuntime, features: readonly Feature[]): void {
 /** Reports when the set of nodes that accept new segments, or of lost ones, or a node's zone changes. */
 function watchMembers ({ members, events }: NodeRuntime): void {
   const now = (): string =>
-    activeMembers(members.all()).map(({ peerId, isLost, zone }) => `${peerId} ${isLost === true} ${zone}`).sort().join()
+    activeMembers(members.cells()).map(({ peerId, isLost, zone }) => `${peerId} ${isLost === true} ${zone}`).sort()
+      .join()
   let before = now()
   members.onChange(() => {
     if (now() !== before) {
       before = now()
-      events.emit('members:changed', members.all())
+      events.emit('members:changed', members.cells())
     }
   })
 }

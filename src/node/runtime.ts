@@ -37,6 +37,7 @@ import { StopCheck } from './services/stop-check.js'
 import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
 import { CoreClient } from '../client/core-client.js'
+import { CellRoster } from '../cluster/cell-roster.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
@@ -84,6 +85,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly catalogStream: CatalogStream
   readonly membership: MemberSync
   readonly takeover: Takeover
+  readonly cellRoster: CellRoster
   readonly removal: Removal
   readonly quota: StreamQuota
   readonly access: Access
@@ -132,6 +134,7 @@ export class NodeRuntime extends ShardRuntime {
     this.catalogStream = new CatalogStream(this)
     this.membership = new MemberSync(this)
     this.takeover = new Takeover(this)
+    this.cellRoster = new CellRoster(this)
     this.removal = new Removal(this)
     this.quota = new StreamQuota(this)
     this.access = new Access(this)

@@ -9,8 +9,8 @@ export type RoomRequest = Reservation & Pick<ReserveRequest, 'keptFrom'>
 
 export interface RoomPeers {
   isUp(peer: string): boolean
-  /** the cluster's nodes, including this one */
-  members(): readonly PlacementMember[]
+  /** every cell of every node, including this one. To count nodes, use `nodesOf` or `countNodes` */
+  cells(): readonly PlacementMember[]
   /** the last incarnation reported for the peer's data directory; undefined while the peer is down */
   incarnationOf(peer: string): string | undefined
   reserve(peer: string, request: ReserveRequest, signal: AbortSignal): Promise<FolderRoom>

@@ -110,11 +110,11 @@ export async function createNodeHost<S extends ServiceMap> (
     const log = options.log ?? Object.assign(debug, { warn: debug })
     forgetClients(libp2p, members)
     const dialer = new MemberDialer(libp2p, log)
-    await dialer.set(members?.all() ?? [])
+    await dialer.set(members?.cells() ?? [])
     let following = Promise.resolve()
     const unsubscribe = members?.onChange(() => {
       following = following.then(async () => {
-        await dialer.set(members.all())
+        await dialer.set(members.cells())
       }).catch((err: unknown) => {
         log.error('could not follow the members: %e', err)
       })

@@ -22,7 +22,7 @@ describe("a node's time", () => {
     const right = clock.nowMicros.bind(clock)
     clock.nowMicros = () => right() + 1000 * wrongMs
     const peers = {
-      members: () => ['self', ...others.keys()].map(peerId => ({ peerId: String(peerId) })),
+      cells: () => ['self', ...others.keys()].map(peerId => ({ peerId: String(peerId) })),
       isUp: () => true,
       room: async (peer: string) => {
         asked++

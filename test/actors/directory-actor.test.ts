@@ -43,7 +43,7 @@ describe("the announcements of a node's masterships", () => {
           provide: () => {}
         },
         shards: { owners },
-        members: { all: () => [{ peerId: 'without a shard' }] as Member[] },
+        members: { cells: () => [{ peerId: 'without a shard' }] as Member[] },
         events: new Events(),
         addressesOf: () => [],
         clock,
@@ -74,7 +74,7 @@ describe("the announcements of a node's masterships", () => {
       {
         directory: { announce, provide: () => {} },
         shards: { owners: [owner] },
-        members: { all: () => nodes },
+        members: { cells: () => nodes },
         events: new Events(),
         addressesOf: () => [],
         clock,
@@ -106,7 +106,7 @@ describe("the announcements of a node's masterships", () => {
       {
         directory: { announce, provide: () => {} },
         shards: { owners },
-        members: { all: () => nodes },
+        members: { cells: () => nodes },
         events,
         addressesOf: () => [],
         clock,

@@ -21,7 +21,7 @@ export const noPeers: ShardPeers = {
   send: () => false,
   isUp: () => false,
   incarnationOf: () => undefined,
-  members: () => [],
+  cells: () => [],
   membersAsOf: () => 0,
   attest: async () => {
     throw new Error('away')

@@ -433,7 +433,7 @@ describe('a search for missing segments', () => {
       peers: {
         ...noPeers,
         lookup: async (...asked) => await lookup(...asked),
-        members: () => members.map(peerId => ({ peerId, zone: '', incarnation: '' })),
+        cells: () => members.map(peerId => ({ peerId, zone: '', incarnation: '' })),
         isUp: () => isUp,
         copy: (_, segment) => {
           copy(segment)

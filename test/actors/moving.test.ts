@@ -83,9 +83,9 @@ describe('open shards that are lost', () => {
   it('a full segment keeps its shards if they vote for no others', async () => {
     await begin(4)
     const { peers } = nodes[0].runtime
-    Object.assign(peers, { members: () => world.members.filter((_, index) => index !== 2 && index !== 3) })
+    Object.assign(peers, { cells: () => world.members.filter((_, index) => index !== 2 && index !== 3) })
     await nodes[0].tail(stream)!.seal(SealReason.full)
-    Object.assign(peers, { members: () => world.members })
+    Object.assign(peers, { cells: () => world.members })
 
     expect((await shardsOf(1)).map(node => node.index)).to.deep.equal([0, 1, 2])
   })

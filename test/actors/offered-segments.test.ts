@@ -38,7 +38,7 @@ describe('the offered segment of a short stream', () => {
       },
       sealedSegments: { unserved: [], readRecord: async () => undefined, record: () => undefined, serves: () => false },
       shards: { isOpen: () => false },
-      peers: { members: () => [self], isUp: () => false },
+      peers: { cells: () => [self], isUp: () => false },
       nodeOptions: { repairBytesPerSecond: 1 },
       log: memoryLog(),
       offers,

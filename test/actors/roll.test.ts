@@ -124,7 +124,7 @@ describe('an Open of the next segment', () => {
     it(`is not repeated after a ${gone.name}`, async () => {
       const answers: Error[] = []
       await rollTo([0], {
-        members: () => shardsOf([0]),
+        cells: () => shardsOf([0]),
         open: async () => {
           throw answers[answers.push(answers.length === 0 ? new Error('away') : gone) - 1]!
         }
@@ -141,7 +141,7 @@ describe('an Open of the next segment', () => {
     await rollTo(
       [0, 1, 2],
       {
-        members: () => members,
+        cells: () => members,
         open: async peer => {
           told.push(peer)
         }
@@ -163,7 +163,7 @@ describe('an Open of the next segment', () => {
     let asked = 0
     let members = shardsOf([0])
     await rollTo([0], {
-      members: () => members,
+      cells: () => members,
       open: async () => {
         members = []
         throw new Error(`away for the ${++asked}th time`)
@@ -179,7 +179,7 @@ describe('an Open of the next segment', () => {
     await rollTo(
       [0, 1],
       {
-        members: () => members,
+        cells: () => members,
         open: async peer => {
           told.push(peer)
         }
@@ -200,7 +200,7 @@ describe('an Open of the next segment', () => {
         throw answers.pop()!
       }
     }
-    await rollTo([0, 1], { members: () => members, open, isUp: () => true }, { shards: members.slice(0, 2) })
+    await rollTo([0, 1], { cells: () => members, open, isUp: () => true }, { shards: members.slice(0, 2) })
 
     expect(told.filter(peer => peer === members[2]!.peerId)).to.have.length(3)
   })

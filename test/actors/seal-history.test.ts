@@ -42,8 +42,8 @@ describe('the newest segment, found by the seals', () => {
     from = new Map()
     asked = []
     storage = await MemoryStorage.make({})
-    const peers: Pick<ShardPeers, 'members' | 'isUp' | 'seals'> = {
-      members: () => [...shown.keys()].map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] })),
+    const peers: Pick<ShardPeers, 'cells' | 'isUp' | 'seals'> = {
+      cells: () => [...shown.keys()].map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] })),
       isUp: () => true,
       seals: async (peer, request) => {
         asked.push(peer)

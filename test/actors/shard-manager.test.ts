@@ -29,7 +29,7 @@ const { peerId, privateKey, incarnation, zone } = signer(0)
 const ALONE = {
   send: () => false,
   isUp: () => false,
-  members: () => [{ peerId, zone }],
+  cells: () => [{ peerId, zone }],
   incarnationOf: () => incarnation
 } as unknown as ShardPeers
 

@@ -183,7 +183,7 @@ export class WorldNode {
       },
       isUp: peer => world.nodes.some(node => node.peerId === peer && node.isUp),
       incarnationOf: peer => world.nodes.find(node => node.peerId === peer && node.isUp)?.storage.incarnation,
-      members: () => world.members,
+      cells: () => world.members,
       membersAsOf: () => world.membersAsOf,
       attest: async (peer, segments) => {
         const { storage, runtime } = at(peer)
@@ -424,7 +424,7 @@ export class ShardWorld {
       },
       members: {
         has: () => true,
-        all: () => this.members.map(member => ({ ...member, addresses: [] })),
+        cells: () => this.members.map(member => ({ ...member, addresses: [] })),
         asOf: this.membersAsOf
       },
       self: '',

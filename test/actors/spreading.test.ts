@@ -129,7 +129,7 @@ describe('masterships that a node with disk space for small segments could take'
       self: 'full',
       shards: { owners, masterships: owners.length },
       peers: {
-        members: () => [{ peerId: 'full', incarnation: '', zone: '' }, { peerId: 'small', incarnation: '', zone: '' }],
+        cells: () => [{ peerId: 'full', incarnation: '', zone: '' }, { peerId: 'small', incarnation: '', zone: '' }],
         isUp: () => true,
         room: async () => ({ masterships: 0 })
       },

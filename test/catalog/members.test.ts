@@ -340,7 +340,7 @@ describe('a node that has just joined', () => {
       const events = new Events<{ 'catalog:changed': unknown, 'node:removed': string }>()
       makeMembership(list, { ...state, end }, admittedAt, events)
       events.emit('catalog:changed', undefined)
-      return list.all().map(({ peerId }) => peerId).sort()
+      return list.cells().map(({ peerId }) => peerId).sort()
     }
 
     expect(follow(1)).to.deep.equal([NODE, ALICE].sort())

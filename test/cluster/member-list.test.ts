@@ -16,7 +16,7 @@ describe("a cluster's members", () => {
     const members = new MemberList([member('a', 'left')])
     const seen: unknown[] = []
     const end = members.onChange(() => {
-      seen.push([members.has('a'), members.zoneOf('a'), members.addressesOf('b'), members.all().length])
+      seen.push([members.has('a'), members.zoneOf('a'), members.addressesOf('b'), members.cells().length])
     })
 
     members.set([member('b'), member('c')])

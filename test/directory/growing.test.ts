@@ -20,7 +20,7 @@ describe('a node of a growing cluster', () => {
     }
     const directory = createDirectory({
       signer: { peerId: 'self' },
-      members: { all: () => members },
+      members: { cells: () => members },
       host: { content },
       sealedSegments: { held: { served: ['whole'] } },
       events,

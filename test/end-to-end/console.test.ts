@@ -902,7 +902,7 @@ async function serve (client: Client, { file }: LocalCluster, port: number): Pro
     {
       client,
       log: Object.assign(() => {}, { error: () => {}, warn: () => {}, trace: () => {} }),
-      members: { all: () => file.nodes }
+      members: { cells: () => file.nodes }
     },
     { host: '127.0.0.1', port, names: ['console.example'] }
   )

@@ -31,7 +31,7 @@ describe('the recorded lives of data directories', () => {
     const generations = new DataDirGenerations({
       self: 'this node',
       members: {
-        all: () =>
+        cells: () =>
           ['this node', 'a', 'b', 'c', 'd'].map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] }))
       },
       storage: {

@@ -53,7 +53,7 @@ describe('a node that gets a lookup for a stream without a shard on it', () => {
       segments: { has: () => false, get: () => undefined } as unknown as SegmentList,
       sealHistory: { list: async () => [], between: async () => [], archived: async () => undefined },
       catalog,
-      members: { has: peer => peer === 'a node', all: () => [], asOf: 0 },
+      members: { has: peer => peer === 'a node', cells: () => [], asOf: 0 },
       clock: systemClock,
       self: '',
       peers: { isUp: () => true },
@@ -148,7 +148,7 @@ describe('a node that has copied only the first segment of a stream from removed
           isLockOrdered: () => false,
           removedAt: (peer: string) => peer === 'old' ? 7 : undefined
         },
-        members: { all: () => [shard('new')] },
+        members: { cells: () => [shard('new')] },
         addressesOf: () => [],
         directory: { local: () => announced }
       } as unknown as NodeDirectoryServiceOptions)

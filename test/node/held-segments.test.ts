@@ -24,7 +24,7 @@ describe('segments that still need a node, as computed by another node', () => {
       },
       sealedSegments: { record: () => undefined, serves: () => true },
       shards: { owners: [], owner: () => undefined },
-      members: { all: () => [] },
+      members: { cells: () => [] },
       catalog: { streams: [], ownNameOf: () => 'orders' },
       storage: { fileBytes: () => 0 }
     } as unknown as HeldOptions
@@ -53,7 +53,7 @@ describe('segments that still need a node, as computed by another node', () => {
         segments: new SegmentList(storage),
         sealedSegments: {},
         shards: { owners: [{ stream: stream.stream, store, status: { sealAppended: true } }] },
-        members: { all: () => [] },
+        members: { cells: () => [] },
         catalog: { streams: [], ownNameOf: () => 'orders' },
         storage
       } as unknown as HeldOptions

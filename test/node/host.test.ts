@@ -254,7 +254,7 @@ describe("a node's host", () => {
     expect(await stranger.content?.putTail(await tail(keys[2]), giveUpSignal())).to.equal(0)
     expect(subscribers(first, topic)).to.deep.equal([member.peerId])
 
-    members.set([...members.all(), { peerId: stranger.peerId, incarnation: '', zone: '', addresses: [] }])
+    members.set([...members.cells(), { peerId: stranger.peerId, incarnation: '', zone: '', addresses: [] }])
     await eventually(
       'the subscription of a peer that became a member while connected',
       () => subscribers(first, topic).includes(stranger.peerId)

@@ -35,7 +35,7 @@ describe("a node's service for observers", () => {
         ownNameOf: () => undefined,
         state: { end: 1, parts: new Map([['members', { members: new Map() }]]) }
       },
-      members: { all: () => [] },
+      members: { cells: () => [] },
       listeners: [],
       pressure: {},
       host: { addresses: () => [] },

@@ -107,8 +107,8 @@ describe('a node without a shard of the segment that contains a repeated append'
     const certificate = { segment } as unknown as Certificate
     const asked: string[] = []
     const members = ['away', 'there'].map(peerId => ({ peerId, incarnation: peerId, zone: '' }))
-    const peers: Pick<ShardPeers, 'copy' | 'members' | 'isUp'> = {
-      members: () => members,
+    const peers: Pick<ShardPeers, 'copy' | 'cells' | 'isUp'> = {
+      cells: () => members,
       isUp: peer => peer !== 'gone',
       async *copy (peer, of, from) {
         asked.push(`${peer} ${of} ${from}`)

@@ -72,7 +72,7 @@ describe('the check whether a node can be stopped now', () => {
         return answer
       },
       isUp: (peer: string) => !down.includes(peer),
-      members: () => NODES.map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] }))
+      cells: () => NODES.map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] }))
     },
     segments: {
       isArchived: () => false,

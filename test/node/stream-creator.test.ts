@@ -60,7 +60,7 @@ describe('a node that creates partitions', () => {
       },
       features: { checkGrowth: async () => {} },
       changeQuota: { count: () => {} },
-      members: { all: () => members },
+      members: { cells: () => members },
       placement: new Placement({
         self: NODE,
         shards: { masterships: 0 },
@@ -70,7 +70,7 @@ describe('a node that creates partitions', () => {
             return roomBytes
           }
         },
-        peers: { members: () => members },
+        peers: { cells: () => members },
         clock: systemClock
       } as unknown as PlacementOptions),
       shards: { open: async () => {} },

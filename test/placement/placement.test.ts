@@ -32,7 +32,7 @@ describe('placement', () => {
   it('waits only a moment for a shard that does not answer, once a majority has reserved space', async () => {
     const never = new Promise<never>(() => {})
     const peers = {
-      members: () => [self, second, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
+      cells: () => [self, second, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => true,
       incarnationOf: () => undefined,
       reserve: async (peerId: string) => peerId === second.peerId ? { incarnation: second.incarnation } : await never
@@ -55,7 +55,7 @@ describe('placement', () => {
 
   it('reports unreachable nodes as such, and not as full', async () => {
     const peers = {
-      members: () => [self, second, third].map(({ peerId, zone }) => ({ peerId, zone })),
+      cells: () => [self, second, third].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => false,
       incarnationOf: () => undefined,
       reserve: async () => await Promise.reject(new Error('no connection'))
@@ -78,7 +78,7 @@ describe('placement', () => {
     const late = Promise.withResolvers<void>()
     const released = Promise.withResolvers<string>()
     const peers = {
-      members: () => [self, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
+      cells: () => [self, stalled].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => true,
       incarnationOf: () => undefined,
       reserve: async () => await late.promise.then(() => ({ incarnation: stalled.incarnation })),
@@ -108,7 +108,7 @@ describe('placement', () => {
       const storage = await MemoryStorage.make({ incarnation: self.incarnation })
       const named = async (nodes: readonly Signer[], lost: ReadonlySet<string>): Promise<string[]> => {
         const peers = {
-          members: () => nodes.map(({ peerId, zone }) => ({ peerId, zone })),
+          cells: () => nodes.map(({ peerId, zone }) => ({ peerId, zone })),
           isUp: () => true,
           incarnationOf: () => undefined,
           room: async () => ({ roomBytes: 2 ** 30 }),
@@ -147,7 +147,7 @@ describe('placement', () => {
     const storage = await MemoryStorage.make({ incarnation: self.incarnation, roomBytes: 0 })
     const asked: string[] = []
     const peers = {
-      members: () => [self, second].map(({ peerId, zone }) => ({ peerId, zone })),
+      cells: () => [self, second].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: () => true,
       incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 0 }),
@@ -176,7 +176,7 @@ describe('placement', () => {
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
     const away = [stalled.peerId, 'gone']
     const peers = {
-      members: () =>
+      cells: () =>
         [self, second, stalled, third, { peerId: 'gone', zone: '' }].map(({ peerId, zone }) => ({ peerId, zone })),
       isUp: (peerId: string) => !away.includes(peerId),
       incarnationOf: () => undefined,
@@ -207,7 +207,7 @@ describe('placement', () => {
     const described: string[][] = []
     const nodes = [self, second, stalled, third]
     const peers = {
-      members: () => nodes.map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: peerId })),
+      cells: () => nodes.map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: peerId })),
       isUp: () => true,
       incarnationOf: () => undefined,
       room: async () => ({ incarnation: '', roomBytes: 2 ** 34, masterships: 0 }),
@@ -250,8 +250,7 @@ describe('placement', () => {
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
     const masterships = new Map([[second.peerId, 4], [stalled.peerId, 1], [third.peerId, 2]])
     const peers = {
-      members: () =>
-        [self, second, stalled, third].map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: '' })),
+      cells: () => [self, second, stalled, third].map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: '' })),
       isUp: () => true,
       incarnationOf: () => undefined,
       room: async (peerId: string) => ({ incarnation: '', roomBytes: 2 ** 34, masterships: masterships.get(peerId) }),
@@ -274,7 +273,7 @@ describe('placement', () => {
   it('creates no stream on a node of which only the name is known', async () => {
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
     const peers = {
-      members: () =>
+      cells: () =>
         [self, second, { ...third, incarnation: '' }].map(({ peerId, incarnation }) => ({
           peerId,
           incarnation,
@@ -305,7 +304,7 @@ describe('placement', () => {
   it('creates no stream without a majority of nodes that are up and have space', async () => {
     const storage = await MemoryStorage.make({ incarnation: self.incarnation })
     const placementWith = (isUp: boolean, roomBytes: number): Placement => placementOf(storage, {
-      members: () => [self, second, third].map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: '' })),
+      cells: () => [self, second, third].map(({ peerId, incarnation }) => ({ peerId, incarnation, zone: '' })),
       isUp: () => isUp,
       incarnationOf: () => undefined,
       room: async () => ({ incarnation: '', roomBytes, masterships: 0 })

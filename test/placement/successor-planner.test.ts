@@ -61,7 +61,7 @@ describe('the shards of the next segment', () => {
   ): Promise<string> {
     const storage = await MemoryStorage.make({ incarnation: INCARNATION })
     const peers = {
-      members: () => zones == null ? all : nodes(zones),
+      cells: () => zones == null ? all : nodes(zones),
       isUp: (peerId: string) => peerId !== away,
       incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
@@ -97,7 +97,7 @@ describe('the shards of the next segment', () => {
     const released: string[] = []
     let isSlow = true
     const peers = {
-      members: () => all,
+      cells: () => all,
       isUp: () => true,
       incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),
@@ -126,7 +126,7 @@ describe('the shards of the next segment', () => {
     const all = nodes('xxxx')
     let draining = ''
     const peers = {
-      members: () => all.map(node => ({ ...node, isDraining: node.peerId === draining })),
+      cells: () => all.map(node => ({ ...node, isDraining: node.peerId === draining })),
       isUp: () => true,
       incarnationOf: () => undefined,
       room: async () => ({ roomBytes: 2 ** 30, masterships: 0 }),

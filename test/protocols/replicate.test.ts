@@ -163,11 +163,11 @@ describe('replicate/1', () => {
     const other = await side(high, hello(2), [low.where, high.where])
     expect(dialler.hub.isUp(high.peerId)).to.equal(false)
 
-    members.set(memberList([low.where, high.where]).all())
+    members.set(memberList([low.where, high.where]).cells())
     await until(() => dialler.hub.isUp(high.peerId) && other.hub.isUp(low.peerId))
-    members.set(memberList([low.where]).all())
+    members.set(memberList([low.where]).cells())
     await until(() => !dialler.hub.isUp(high.peerId) && !other.hub.isUp(low.peerId))
-    members.set(memberList([low.where, high.where]).all())
+    members.set(memberList([low.where, high.where]).cells())
     await until(() => dialler.hub.isUp(high.peerId))
   })
 

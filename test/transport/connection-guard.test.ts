@@ -138,7 +138,7 @@ describe('the connection guard', () => {
 
   it('limits the connections of one peer, of which it closes the oldest, but not those of a member', async () => {
     const [client, member] = [await peer(), await peer()]
-    const members = { has: (id: string) => id === member.peerId.toString(), all: () => [] } as unknown as Members
+    const members = { has: (id: string) => id === member.peerId.toString(), cells: () => [] } as unknown as Members
     const libp2p = await node({ peerConnectionsMax: 2, members })
     const dial = async (from: Libp2p): Promise<Connection[]> => {
       const connections: Connection[] = []
@@ -160,7 +160,10 @@ describe('the connection guard', () => {
     refusals = new RejectionLog({ report: () => {} })
     const member = peerIdFromString(signer(0).peerId)
     const members = {
-      all: () => [{ peerId: signer(0).peerId, addresses: ['/dns4/a.example/tcp/4001', '/dns4/a.example/teleport/7'] }],
+      cells: () => [{
+        peerId: signer(0).peerId,
+        addresses: ['/dns4/a.example/tcp/4001', '/dns4/a.example/teleport/7']
+      }],
       has: (peer: string) => peer === signer(0).peerId
     } as unknown as Members
     const door = new ConnectionGuard({ refusals, members })

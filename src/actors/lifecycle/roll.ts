@@ -142,7 +142,7 @@ export class Roll {
           await this.#openAt(peerId, request, {
             isOver: () =>
               manager.isOver(segment, stream, successor.number) ||
-              !peers.members().some(member => member.peerId === peerId),
+              !peers.cells().some(member => member.peerId === peerId),
             isFinal: isGone
           })
           if (!isHere && peerId === master) {
@@ -203,7 +203,7 @@ export class Roll {
     const told = new Set(successor.shards.map(({ peerId }) => peerId))
     const isPlacedAlike = successor.settings.replication === header.descriptor.settings.replication &&
       zonesOf(successor) === zonesOf(header.descriptor)
-    const holders = isPlacedAlike ? segments.holdersOf(listedOf(header), peers.members()) : peers.members()
+    const holders = isPlacedAlike ? segments.holdersOf(listedOf(header), peers.cells()) : peers.cells()
     const others = holders.filter(({ peerId }) => !told.has(peerId) && peerId !== this.#options.self)
     await Promise.all(others.map(async ({ peerId }) => {
       await this.#openAt(peerId, request, {

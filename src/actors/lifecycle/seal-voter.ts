@@ -47,7 +47,7 @@ export interface SealVoterOptions {
   readonly signer: Signer
   readonly verify: VerifySignature
   readonly shards: { owner(segment: SegmentId): VotingShard | undefined }
-  readonly peers: Pick<ShardPeers, 'members' | 'incarnationOf' | 'vote'>
+  readonly peers: Pick<ShardPeers, 'cells' | 'incarnationOf' | 'vote'>
   readonly storage: { readonly incarnation: string }
   readonly catalog: Pick<ShardCatalog, 'level' | 'removedAt' | 'partitionCount' | 'isLockOrdered' | 'recoveryKeys'>
   readonly catalogStream: { catchUp(): Promise<void> }
@@ -151,7 +151,7 @@ export class SealVoter {
       kept: keptFrom > descriptor.number ? undefined : await this.#segment(shard, keptFrom),
       allowed: await features.allowance(shard, changes),
       now: clock.nowMicros(),
-      members: peers.members(),
+      members: peers.cells(),
       wasRemoved: peer => catalog.removedAt(peer) != null,
       incarnationOf: peer => peer === signer.peerId ? storage.incarnation : peers.incarnationOf(peer),
       partitions: catalog.partitionCount(stream),

@@ -23,7 +23,7 @@ const RETRY_MS = 1_000
 export interface ClockCheckOptions {
   /** peer id of this node */
   readonly self: string
-  readonly peers: Pick<ShardPeers, 'members' | 'isUp' | 'room'>
+  readonly peers: Pick<ShardPeers, 'cells' | 'isUp' | 'room'>
   /** this node's own clock */
   readonly machineClock: Clock
   readonly log: Logger
@@ -99,7 +99,7 @@ export class ClockCheck {
    */
   async compare ({ mayDial = false } = {}): Promise<boolean> {
     const { self, peers, machineClock: clock, log } = this.#options
-    const members = peers.members()
+    const members = peers.cells()
     const aheadMs = this.#aheadMs
     this.#comparedAtMs = clock.nowMs()
     const apart = await Promise.all(members.map(async ({ peerId }) => {

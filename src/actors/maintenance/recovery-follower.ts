@@ -29,7 +29,7 @@ export interface RecoveryFollowerOptions {
   readonly shards: Pick<ShardManager, 'owner' | 'retireLost'>
   readonly offers: Pick<SegmentOffers, 'of'>
   readonly repairer: Pick<Repairer, 'retry'>
-  readonly peers: Pick<ShardPeers, 'members'>
+  readonly peers: Pick<ShardPeers, 'cells'>
   readonly verify: VerifySignature
   readonly events: Events<{ 'stream:recovered': StreamId, 'segments:offered': StreamId }>
   readonly clock: Clock
@@ -55,7 +55,7 @@ export class RecoveryFollower extends KeyedJob<StreamId> {
   /** Returns how many segments this node still needs of an offer; undefined until it knows them. */
   missing ({ offered: { stream, from, to }, isListed, declined }: Offer): number | undefined {
     const { self, segments, sealedSegments, peers } = this.#options
-    const members = peers.members()
+    const members = peers.cells()
 
     return !isListed
       ? undefined

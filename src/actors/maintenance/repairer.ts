@@ -124,7 +124,7 @@ export class Repairer extends KeyedJob<SegmentId> {
       matches: listed =>
         !options.sealedSegments.serves(listed.segment) &&
         (options.shards.isOpen(listed.segment) || this.#isAssignedHere(listed)),
-      inputsOf: stream => options.segments.holderInputsOf(stream, options.peers.members())
+      inputsOf: stream => options.segments.holderInputsOf(stream, options.peers.cells())
     })
     this.#readInVain = new Backoffs(options.clock, READ_AGAIN)
     const perSecond = options.nodeOptions.repairBytesPerSecond
@@ -240,7 +240,7 @@ export class Repairer extends KeyedJob<SegmentId> {
       return false
     }
     const { peers, segments } = this.#options
-    const staying = new Set(activeMembers(peers.members()).map(({ peerId }) => peerId))
+    const staying = new Set(activeMembers(peers.cells()).map(({ peerId }) => peerId))
     const hasToMove = (stream: StreamId): boolean =>
       segments.of(stream).at(-1)?.shards.some(({ peerId }) => !staying.has(peerId)) === true
     if ([...new Set(wanted.map(({ stream }) => stream))].some(hasToMove)) {
@@ -271,7 +271,7 @@ export class Repairer extends KeyedJob<SegmentId> {
   #isAssignedHere (listed: ListedSegment): boolean {
     const { self, segments, peers } = this.#options
 
-    return segments.holdersOf(listed, peers.members()).some(({ peerId }) => peerId === self)
+    return segments.holdersOf(listed, peers.cells()).some(({ peerId }) => peerId === self)
   }
 
   /** Deletes partial copies of segments that are now assigned to other nodes. */
@@ -333,7 +333,7 @@ export class Repairer extends KeyedJob<SegmentId> {
     let failure: unknown = new UnknownSegmentError(listed.segment)
 
     // if a shard has left, other members hold the segment, too
-    const holders = new Set([...listed.shards, ...peers.members()].map(({ peerId }) => peerId))
+    const holders = new Set([...listed.shards, ...peers.cells()].map(({ peerId }) => peerId))
     const offered = offers.namesOf(listed.stream)
     for (const peerId of [...holders, ...offered]) {
       if (peerId === self || !(peers.isUp(peerId) || offered.includes(peerId)) || this.signal.aborted) {

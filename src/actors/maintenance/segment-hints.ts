@@ -58,7 +58,7 @@ interface CombinedList {
 export interface SegmentHintsOptions {
   /** peer id of this node */
   readonly self: string
-  readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf' | 'isUp' | 'lookup'>
+  readonly peers: Pick<ShardPeers, 'cells' | 'membersAsOf' | 'isUp' | 'lookup'>
   readonly clock: Clock
   readonly signal: AbortSignal
   /** called for each segment that a node lists as still open */
@@ -75,7 +75,7 @@ export class SegmentHints {
   /** Collects the connected nodes' lists of a stream's segments, beginning with the segment number `from`. */
   async collect (stream: StreamId, from: number): Promise<Hints> {
     const { self, peers, clock } = this.#options
-    const members = peers.members().map(({ peerId }) => peerId)
+    const members = peers.cells().map(({ peerId }) => peerId)
     const others = members.filter(peer => peer !== self)
     const isMany = others.length > ASKED_MAX
     // A large cluster has more nodes than are asked, so each call begins with a random node.

@@ -42,7 +42,7 @@ export interface SurplusCopyCollectorOptions {
   readonly sealHistory: Pick<SealHistory, 'learnNewest'>
   readonly catalog: Pick<ShardCatalog, 'assignedTo' | 'end'>
   readonly shards: { takesPart(stream: StreamId): boolean }
-  readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
+  readonly peers: Pick<ShardPeers, 'cells' | 'membersAsOf' | 'incarnationOf' | 'isUp' | 'attest' | 'room'>
   readonly events: Events<SegmentFilterEvents>
   readonly clock: Clock
   readonly log: Logger
@@ -69,7 +69,7 @@ export class SurplusCopyCollector extends Job {
       of: stream => options.sealedSegments.held.of(stream),
       get: segment => options.sealedSegments.record(segment),
       matches: ({ segment }) => this.#isAssignedElsewhere(segment),
-      inputsOf: stream => options.segments.holderInputsOf(stream, options.peers.members())
+      inputsOf: stream => options.segments.holderInputsOf(stream, options.peers.cells())
     })
   }
 
@@ -136,7 +136,7 @@ export class SurplusCopyCollector extends Job {
    */
   #isAssignedElsewhere (segment: SegmentId): boolean {
     const { self, segments, peers } = this.#options
-    const members = peers.members()
+    const members = peers.cells()
     const listed = segments.get(segment)
 
     return listed != null && activeMembers(members).some(({ peerId, isLost }) => peerId === self && isLost !== true) &&
@@ -145,7 +145,7 @@ export class SurplusCopyCollector extends Job {
 
   async #drop (page: readonly ListedSegment[]): Promise<void> {
     const { peers, segments, sealedSegments, clock, log } = this.#options
-    const members = peers.members()
+    const members = peers.cells()
     const askedOf = new Map<string, SegmentId[]>()
     for (const listed of page) {
       for (const { peerId } of segments.holdersOf(listed, members)) {
@@ -218,7 +218,7 @@ export class SurplusCopyCollector extends Job {
     if (listed == null || clock.nowMs() - there.askedMs > THERE_FOR_MS) {
       return false
     }
-    const holders = segments.holdersOf(listed, peers.members())
+    const holders = segments.holdersOf(listed, peers.cells())
     // the catalog doesn't record when an assignment was changed
     const catalogEndMin = catalog.assignedTo(listed.stream) == null ? 0 : catalog.end
     const hasStated = (peerId: string, incarnation: string): boolean =>

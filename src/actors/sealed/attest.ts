@@ -20,7 +20,7 @@ export interface AttestOptions {
   readonly segments: SegmentList
   readonly sealedSegments: SealedSegments
   readonly scrubber: Scrubber
-  readonly peers: Pick<ShardPeers, 'members' | 'membersAsOf'>
+  readonly peers: Pick<ShardPeers, 'cells' | 'membersAsOf'>
   readonly catalog: Pick<ShardCatalog, 'end'>
   readonly clock: Clock
 }
@@ -38,7 +38,7 @@ export async function attestSegments (
   const isHolder = (segment: SegmentId): boolean => {
     const listed = segments.get(segment)
     return listed != null && sealedSegments.serves(segment) &&
-      segments.holdersOf(listed, peers.members()).some(({ peerId }) => peerId === self)
+      segments.holdersOf(listed, peers.cells()).some(({ peerId }) => peerId === self)
   }
   const whole: SegmentId[] = []
 

@@ -53,7 +53,7 @@ export interface SealHistoryOptions {
     owner(segment: SegmentId): { readonly openProof: OpenProof } | undefined
   }
   readonly catalog: Pick<ShardCatalog, 'genesisOf' | 'archivedBelow'>
-  readonly peers: Pick<ShardPeers, 'members' | 'isUp'>
+  readonly peers: Pick<ShardPeers, 'cells' | 'isUp'>
   readonly offers: Pick<SegmentOffers, 'namesOf' | 'seals'>
   readonly verify: VerifySignature
   readonly clock: Clock
@@ -74,7 +74,7 @@ export class SealHistory {
     const { self, clock, verify } = options
     this.#walk = new SealWalk({
       peers: stream => [
-        ...options.peers.members().map(({ peerId }) => peerId).filter(peerId =>
+        ...options.peers.cells().map(({ peerId }) => peerId).filter(peerId =>
           peerId !== self && options.peers.isUp(peerId)
         ),
         ...options.offers.namesOf(stream)

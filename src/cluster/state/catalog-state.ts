@@ -22,7 +22,7 @@ import { backups } from './backups.js'
 import { erasures } from './erasures.js'
 import { kafkaDefaults } from './kafka-defaults.js'
 import { sorted } from './catalog-module.js'
-import { hasTicket, members, replaceMembers } from './members.js'
+import { hasTicket, members, nodeOfPeer, replaceMembers } from './members.js'
 import { recoveries } from './recoveries.js'
 import { recoveryKeys, setRecoveryKeys } from './recovery-keys.js'
 import { takesAccessAway } from './revocations.js'
@@ -345,11 +345,15 @@ function checkShare (state: CatalogState, signed: Signed, change: CatalogChange)
     : new BusyError(`Over ${most} commands were given to cluster ${cluster} ${minutes}`)
 }
 
+/** The cells of a node have one share together. With a share each, they could use up the capacity of the catalog. */
 function hasUsedShare (state: CatalogState, author: string): boolean {
   const { judged, timestamp } = state
+  const part = partOf(state, members)
+  const node = nodeOfPeer(part, author)
+  const isOwn = (key: string): boolean => nodeOfPeer(part, key.slice(0, key.indexOf(' '))) === node
 
   return judged.size >= AUTHORS_JUDGED_MAX && !isOperator(partOf(state, access), author, timestamp) &&
-    [...judged].filter(([key, issuedAt]) => key.startsWith(`${author} `) && isRecent(issuedAt, timestamp)).length >=
+    [...judged].filter(([key, issuedAt]) => isOwn(key) && isRecent(issuedAt, timestamp)).length >=
       AUTHORS_JUDGED_MAX
 }
 

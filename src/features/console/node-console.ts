@@ -16,7 +16,7 @@ export interface NodeConsoleOptions extends HttpAddress {
 
 /** What the console uses of a node. */
 export interface NodeConsoleRuntime {
-  readonly members: Pick<Members, 'all'>
+  readonly members: Pick<Members, 'cells'>
   readonly client: CoreClient
   readonly log: Logger
 }
@@ -34,10 +34,10 @@ export class NodeConsole {
     this.#log = log
     this.#site = new ConsoleSite({
       names: options.names.map(name => name.toLowerCase()),
-      nodes: () => members.all(),
+      nodes: () => members.cells(),
       session: async () => ({
         catalog: await client.cluster.catalog(),
-        peers: members.all(),
+        peers: members.cells(),
         dashboard: options.dashboard
       })
     })

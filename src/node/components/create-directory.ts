@@ -36,7 +36,7 @@ export interface CreateDirectoryOptions {
 /** Creates a node's directory, which learns of new segments of other nodes before anyone else here. */
 export function createDirectory (node: CreateDirectoryOptions): Directory {
   const { self, signer, verify, members, host, segments, finder, events, clock, log } = node
-  const isSmall = (): boolean => members.all().length <= CONNECTED_MAX + 1
+  const isSmall = (): boolean => members.cells().length <= CONNECTED_MAX + 1
   const directory = new Directory({
     signer,
     verify,
@@ -46,7 +46,7 @@ export function createDirectory (node: CreateDirectoryOptions): Directory {
     clock,
     dialer: {
       connected: () => host.connected().filter(peer => members.has(peer)),
-      areAllUp: () => members.all().every(({ peerId }) => peerId === self || node.peers.isUp(peerId)),
+      areAllUp: () => members.cells().every(({ peerId }) => peerId === self || node.peers.isUp(peerId)),
       remember: async peer => {
         await host.remember(peer)
       },

@@ -28,7 +28,7 @@ const KNOWN_VALUE = 'generation of '
 export interface DataDirGenerationsOptions {
   /** peer id of this node */
   readonly self: string
-  readonly members: Pick<Members, 'all'>
+  readonly members: Pick<Members, 'cells'>
   readonly storage: Pick<Storage, 'getValue' | 'putValue'>
   /** of this process */
   readonly startId: string
@@ -81,7 +81,7 @@ export class DataDirGenerations implements Generations, Service {
    */
   get refusal (): StaleDirectoryError | undefined {
     const { self, members } = this.#options
-    const others = members.all().filter(({ peerId }) => peerId !== self).length
+    const others = members.cells().filter(({ peerId }) => peerId !== self).length
 
     return this.#refusedBy.size > 0 && 2 * this.#refusedBy.size > others ? this.#stale.get(self) : undefined
   }

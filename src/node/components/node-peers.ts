@@ -57,7 +57,7 @@ export function networkPeers (options: NodePeersOptions): NodePeers {
     send: (peer, segment, message) => options.hub.send(peer, segment, message),
     isUp: peer => options.hub.isUp(peer),
     incarnationOf: peer => options.hub.incarnationOf(peer),
-    members: () => members.all(),
+    cells: () => members.cells(),
     membersAsOf: () => members.asOf,
     attest: async (peerId, segments, signal) => {
       const nonce = clock.randomHex(NONCE_BYTES)

@@ -67,7 +67,7 @@ export interface NodeDirectoryServiceOptions {
     /** Reads the catalog up to the entries that were committed before the call. */
     catchUp(): Promise<void>
   }
-  readonly members: Pick<Members, 'has' | 'all' | 'asOf'>
+  readonly members: Pick<Members, 'has' | 'cells' | 'asOf'>
   readonly self: string
   readonly peers: { isUp(peer: string): boolean }
   readonly addressesOf: (peer: string) => readonly string[]
@@ -252,7 +252,7 @@ export class NodeDirectoryService implements DirectoryService {
     const { catalog, members, peers, self } = this.#options
 
     return (err instanceof StreamNotFoundError || err instanceof StreamUnavailableError) &&
-      catalog.predatesRestore(stream) && members.all().every(({ peerId }) => peerId === self || peers.isUp(peerId))
+      catalog.predatesRestore(stream) && members.cells().every(({ peerId }) => peerId === self || peers.isUp(peerId))
   }
 
   async seals ({ stream, from, limit }: SealsRequest): Promise<CertifiedSeal[]> {
@@ -350,7 +350,7 @@ export class NodeDirectoryService implements DirectoryService {
 
   async #answer (stream: StreamId, { key, fromNumber, limit }: LookupRequest): Promise<LookupAnswer> {
     const { shards, segments, catalog, addressesOf, directory } = this.#options
-    const all = this.#options.members.all()
+    const all = this.#options.members.cells()
     const placedLike = (listed: ListedSegment): ListedSegment =>
       segments.isArchived(stream, listed.number) ? segments.of(stream).at(-1) ?? listed : listed
     const members: KnownMembers = {

@@ -52,7 +52,7 @@ function listedSegments (
   { shards: manager, segments, sealedSegments, members, self }: HeldOptions
 ): Found[] {
   // treat a draining node as if it stayed, to get the segments that it holds now
-  const all = members.all().map(member => member.peerId === peer ? { ...member, isDraining: false } : member)
+  const all = members.cells().map(member => member.peerId === peer ? { ...member, isDraining: false } : member)
 
   const describe = (entry: ListedSegment): Found[] => {
     const { segment, stream, number, shards } = entry

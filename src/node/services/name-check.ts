@@ -12,7 +12,7 @@ export interface NameCheckOptions {
   readonly self: string
   readonly catalog: Pick<CatalogActor, 'state'>
   readonly catalogStream: { catchUp(): Promise<void> }
-  readonly peers: Pick<NodePeers, 'members' | 'isUp' | 'status'>
+  readonly peers: Pick<NodePeers, 'cells' | 'isUp' | 'status'>
   readonly clock: Pick<Clock, 'timeout'>
 }
 
@@ -41,7 +41,7 @@ export async function checkNameIsFree (
   const isSeenBy = async ({ peerId }: { readonly peerId: string }): Promise<boolean> =>
     (await peers.status(peerId, clock.timeout(ASK_TIMEOUT_MS))).nodes
       .some(node => node.peerId === holder && node.connected)
-  const witnesses = peers.members().filter(({ peerId }) => peerId !== self && peers.isUp(peerId))
+  const witnesses = peers.cells().filter(({ peerId }) => peerId !== self && peers.isUp(peerId))
   if (
     holder === self || peers.isUp(holder) ||
     (await Promise.allSettled(witnesses.map(isSeenBy))).some(seen => seen.status === 'fulfilled' && seen.value)

@@ -104,7 +104,7 @@ export class NodeStatusReader {
       version: BUILD.version,
       levelMax: BUILD.levelMax,
       level: catalog.level,
-      nodes: members.all().map(({ peerId, addresses, zone }) => {
+      nodes: members.cells().map(({ peerId, addresses, zone, ...place }) => {
         const { name, number, draining, lost, replacedBy, version, levelMax } = records.get(peerId) ?? {}
         return {
           peerId,
@@ -117,7 +117,8 @@ export class NodeStatusReader {
           lost,
           replacedBy,
           version: version || undefined,
-          levelMax
+          levelMax,
+          ...place.host == null ? {} : { host: place.host, cell: place.cell }
         }
       }),
       roomBytes: storage.roomBytes,

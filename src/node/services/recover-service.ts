@@ -36,7 +36,7 @@ export interface NodeRecoverServiceOptions {
     'byNameOrAlias' | 'byStream' | 'isPurged' | 'wasPurged' | 'lastRecoveryOf' | 'recoveryKeys' | 'archivedBelow'
   >
   readonly catalogStream: Pick<CatalogStream, 'catchUp'>
-  readonly members: Pick<Members, 'all'>
+  readonly members: Pick<Members, 'cells'>
   readonly storage: Pick<Storage, 'incarnation' | 'shard'>
   readonly segments: SegmentList
   readonly sealedSegments: Pick<SealedSegments, 'record' | 'serves'>
@@ -61,7 +61,7 @@ export class NodeRecoverService implements RecoverService {
 
     return {
       genesisBytes,
-      members: members.all().map(({ peerId, addresses }) => ({ peerId, addresses })),
+      members: members.cells().map(({ peerId, addresses }) => ({ peerId, addresses })),
       incarnation,
       recoveryKeys: catalog.recoveryKeys,
       recovery: catalog.lastRecoveryOf(stream)?.seal,

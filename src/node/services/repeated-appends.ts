@@ -51,7 +51,7 @@ export interface RepeatedAppendsOptions {
   readonly segments: SegmentList
   readonly sealHistory: Pick<SealHistory, 'find'>
   readonly self: string
-  readonly peers: Pick<ShardPeers, 'copy' | 'members' | 'isUp'>
+  readonly peers: Pick<ShardPeers, 'copy' | 'cells' | 'isUp'>
   readonly clock: Clock
 }
 
@@ -255,7 +255,7 @@ export class RepeatedAppends {
   async #elsewhere<T> (listed: ListedSegment, from: Height, pick: (event: CopyEvent) => T | undefined): Promise<T> {
     const { peers, segments, self, clock } = this.#options
     const { stream, segment, shards } = listed
-    const members = peers.members()
+    const members = peers.cells()
     const holders = segments.holdersOf(listed, members)
     const tried = [...new Set([...holders, ...shards, ...members].map(({ peerId }) => peerId))]
       .filter(peerId => peerId !== self && peers.isUp(peerId))

@@ -27,7 +27,7 @@ export interface StopCheckOptions {
   /** peer id of this node */
   readonly self: string
   readonly shards: Pick<ShardManager, 'owners' | 'unopened'>
-  readonly peers: Pick<NodePeers, 'isUp' | 'members' | 'askObstacles' | 'askHeld'>
+  readonly peers: Pick<NodePeers, 'isUp' | 'cells' | 'askObstacles' | 'askHeld'>
   readonly segments: Pick<SegmentList, 'all' | 'isArchived' | 'holdersOf'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly catalog: Pick<CatalogActor, 'ownNameOf'>
@@ -79,7 +79,7 @@ export class StopCheck {
    */
   async #askAll (reserve: boolean): Promise<StopObstacle[]> {
     const { self, peers, clock } = this.#options
-    const others = peers.members().map(({ peerId }) => peerId).filter(peer => peer !== self)
+    const others = peers.cells().map(({ peerId }) => peerId).filter(peer => peer !== self)
     const connected = others.filter(peer => peers.isUp(peer))
     const away = others.filter(peer => !connected.includes(peer))
     const obstacles = await Promise.all([
@@ -100,7 +100,7 @@ export class StopCheck {
    */
   async #lastCopies (connected: readonly string[]): Promise<StopObstacle[]> {
     const { self, segments, sealedSegments, peers, catalog, clock } = this.#options
-    const members = peers.members()
+    const members = peers.cells()
     const onlyHere = new Map<SegmentId, StopObstacle>()
     for (const listed of segments.all()) {
       const { segment, stream, number } = listed
@@ -159,7 +159,7 @@ export class StopCheck {
     const { peers } = this.#options
     const { descriptor: { shards, settings } } = owner
     // with fewer than three shards every restart causes a pause, whenever it happens
-    if (majority(shards.length) === shards.length && shardsWanted(settings, peers.members()) <= shards.length) {
+    if (majority(shards.length) === shards.length && shardsWanted(settings, peers.cells()) <= shards.length) {
       return undefined
     }
     if (owner.role !== 'master') {

@@ -83,7 +83,7 @@ export interface StreamCreatorOptions {
   readonly catalog: CatalogActor
   readonly catalogStream: Pick<CatalogStream, 'append' | 'catchUp' | 'recheck'>
   readonly changeQuota: ChangeQuota
-  readonly members: Pick<Members, 'all'>
+  readonly members: Pick<Members, 'cells'>
   readonly placement: Pick<Placement, 'reserveNew' | 'assignNew' | 'checkNew' | 'release'>
   readonly shards: Pick<ShardManager, 'open'>
   readonly peers: Pick<ShardPeers, 'open'>
@@ -423,7 +423,7 @@ export class StreamCreator {
 
   /** Returns a genesis with arbitrary shards. A node that has just joined may not know all data directories. */
   #anywhere (draft: Draft): Uint8Array {
-    const shards = activeMembers(this.#options.members.all()).slice(0, draft.settings.replication)
+    const shards = activeMembers(this.#options.members.cells()).slice(0, draft.settings.replication)
 
     return this.#genesis(
       draft,

@@ -80,7 +80,7 @@ export function searchForPeers (
       search = new Search(async signal => {
         finder!.announce()
         const connected = new Set(libp2p.getPeers().map(String))
-        if (members.all().some(({ peerId }) => peerId !== self && !connected.has(peerId))) {
+        if (members.cells().some(({ peerId }) => peerId !== self && !connected.has(peerId))) {
           await finder!.find(signal)
         }
       }, log)

@@ -264,8 +264,8 @@ async function admit (
   )
   const { nodes } = await admin.status(peer, signal)
   const others = nodes.filter(other => other.peerId !== peerId && other.addresses.length > 0).map((
-    { peerId, addresses, zone = '' }
-  ) => ({ peerId, addresses, zone, incarnation: '' }))
+    { peerId, addresses, zone = '', host, cell }
+  ) => ({ peerId, addresses, zone, incarnation: '', ...host == null ? {} : { host, cell } }))
 
   return {
     cluster,

@@ -64,7 +64,7 @@ describe('the Kafka gateway', () => {
       clock: new ManualClock(),
       logger: () => log,
       meter: { gauge: () => {}, total: () => {} },
-      members: { all: () => [] },
+      members: { cells: () => [] },
       census: { count: async () => [], newestOf: () => undefined },
       positions: new Set(),
       services: { transaction: {} },

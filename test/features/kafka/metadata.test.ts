@@ -24,7 +24,7 @@ function runtimeWith (partitions: number, changes: object): GatewayRuntime {
     self: 'self',
     clock,
     admission: new Admission({ clock, pressure: new Pressure(clock) }),
-    members: { all: () => [{ peerId: 'master', zone: '' }] },
+    members: { cells: () => [{ peerId: 'master', zone: '' }] },
     access: { isFollowed: true, may: () => true },
     catalog: {
       partitionCount: () => partitions,
@@ -98,7 +98,7 @@ describe('the list of reassignments', () => {
       self: 'self',
       clock: new ManualClock(),
       logger: memoryLog,
-      members: { all: () => [{ peerId: 'old', zone: '' }, { peerId: 'new', zone: '' }] },
+      members: { cells: () => [{ peerId: 'old', zone: '' }, { peerId: 'new', zone: '' }] },
       access: { may: () => true },
       catalog: {
         streams: [topic],

@@ -276,7 +276,7 @@ class UndrainedMembers extends MemberList {
 class KeptMembers extends MemberList {
   override set (members: readonly Member[], asOf?: number): void {
     super.set(
-      [...this.all().filter(({ peerId }) => !members.some(member => member.peerId === peerId)), ...members],
+      [...this.cells().filter(({ peerId }) => !members.some(member => member.peerId === peerId)), ...members],
       asOf
     )
   }

@@ -453,7 +453,7 @@ export class NodeSimulation implements World {
       ).look()
     ) {
       for (const { peerId, life } of sealed ? this.machines : []) {
-        const members = life?.members.all() ?? []
+        const members = life?.members.cells() ?? []
         const isOurs = members.some(member => member.peerId === peerId) &&
           !holdersOf({ segment, shards, replication }, members).some(holder => holder.peerId === peerId)
         if (isOurs && (await life?.storage?.shard(segment))?.state === 'sealed') {
@@ -688,7 +688,7 @@ export class NodeSimulation implements World {
 
   /** Returns which nodes must hold each segment, based on the remaining members. */
   async #holders (): Promise<Map<SegmentId, readonly SimMachine[]>> {
-    const members = this.lives.map(({ members }) => members).sort((a, b) => b.asOf - a.asOf)[0]!.all()
+    const members = this.lives.map(({ members }) => members).sort((a, b) => b.asOf - a.asOf)[0]!.cells()
     const all = await new Health(this, this.#cluster).look()
 
     return new Map(all.map(({ segment, descriptor: { shards, settings: { replication } } }) => {

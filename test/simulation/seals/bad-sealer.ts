@@ -346,7 +346,7 @@ class BadSealer {
       signer: signerOf(peerId),
       verify,
       shards: { owner: () => shard },
-      peers: { members: () => members, incarnationOf: () => undefined },
+      peers: { cells: () => members, incarnationOf: () => undefined },
       storage: { incarnation },
       catalog: {
         removedAt: () => this.#fault === 'hasty-voter' ? 0 : undefined,

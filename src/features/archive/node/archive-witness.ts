@@ -59,7 +59,7 @@ export class ArchiveWitness extends Job {
    */
   #due (): StreamId[] {
     const { catalog, peers, self, clock } = this.#runtime
-    const up = peers.members().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))
+    const up = peers.cells().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))
       .sort()
     const before = this.#waiting
     const nowMs = clock.nowMs()

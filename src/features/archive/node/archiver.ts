@@ -276,6 +276,6 @@ export class Archiver extends KeyedJob<StreamId> {
       }
     }
     this.#recordAtMs = clock.nowMs() +
-      Math.max(RECORD_PAUSE_MS.least, RECORD_PAUSE_MS.perMember * peers.members().length)
+      Math.max(RECORD_PAUSE_MS.least, RECORD_PAUSE_MS.perMember * peers.cells().length)
   }
 }

@@ -109,7 +109,7 @@ export class ConfigAdmin {
       return { errorCode: KAFKA.unsupportedVersion }
     }
     const topics = types.includes(RESOURCE.topic) ? allTopics(catalog) : []
-    const nodes = types.includes(RESOURCE.node) ? members.all() : []
+    const nodes = types.includes(RESOURCE.node) ? members.cells() : []
 
     return {
       configResources: [
@@ -181,7 +181,7 @@ export class ConfigAdmin {
       const { configs, settings } = await this.#currentOf(whole)
       const described = describeTopic(configs, {
         ...settings,
-        replication: Math.min(settings.replication, members.all().length)
+        replication: Math.min(settings.replication, members.cells().length)
       })
       return withArchiveConfigs(described, catalog, whole, settings)
     }
@@ -198,7 +198,7 @@ export class ConfigAdmin {
     }
     const configs = isGroup
       ? describeGroup()
-      : describeNode(catalog.kafkaDefaults, { nodeId, nodes: members.all().length })
+      : describeNode(catalog.kafkaDefaults, { nodeId, nodes: members.cells().length })
 
     return resourceName === '' ? configs.filter(({ configSource }) => configSource === SOURCE.cluster) : configs
   }

@@ -56,7 +56,7 @@ export function peersOf (
   ids: readonly number[],
   count = ids.length
 ): string[] {
-  const available = activeMembers(members.all()).filter(({ peerId }) => peerId === self || hub.isUp(peerId))
+  const available = activeMembers(members.cells()).filter(({ peerId }) => peerId === self || hub.isUp(peerId))
   const nodes = new Map(available.map(({ peerId }) => [catalog.member(peerId)?.number, peerId]))
   const peers = [...new Set(ids)].flatMap(id => nodes.get(id) ?? [])
   if (ids.length !== count || peers.length !== count || count < 1 || count > SHARDS_MAX) {
@@ -222,7 +222,7 @@ export class Reassignments {
       return { peers: [], replication: Math.max(replication, assigned.length) }
     }
 
-    const active = activeMembers(members.all()).map(({ peerId }) => peerId)
+    const active = activeMembers(members.cells()).map(({ peerId }) => peerId)
     const peers = [...new Set([shards[master]!, ...shards].map(({ peerId }) => peerId))]
     const canReturn = peers.every(peer => active.includes(peer) && hasEarlierRecords(peer))
 

@@ -148,7 +148,7 @@ export class TopicAdmin {
     return {
       topicId: id,
       numPartitions: count,
-      replicationFactor: Math.min(replication, members.all().length),
+      replicationFactor: Math.min(replication, members.cells().length),
       configs: describeTopic(configs, settings).map(({ name, value, configSource }) => ({ name, value, configSource }))
     }
   }
@@ -186,7 +186,7 @@ export class TopicAdmin {
     if (reason != null) {
       throw new KafkaError(KAFKA.invalidPartitions, `Can't create ${name}: ${reason}`)
     }
-    const most = Math.min(SHARDS_MAX, members.all().length)
+    const most = Math.min(SHARDS_MAX, members.cells().length)
     if (replicationFactor !== -1 && (replicationFactor < 1 || replicationFactor > most)) {
       throw new KafkaError(
         KAFKA.invalidReplicationFactor,
@@ -279,7 +279,7 @@ export class TopicAdmin {
         )
       }
       const { settings } = await (await client.openPartition(stream)).info({ last: 1 })
-      const replicas = shardsWanted(settings, members.all())
+      const replicas = shardsWanted(settings, members.cells())
       assigned = new Map(
         assignments.map(({ brokerIds }, at) => [count - added + at, peersOf(this.#runtime, brokerIds, replicas)])
       )

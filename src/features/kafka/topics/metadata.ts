@@ -109,7 +109,7 @@ export class Metadata {
     const { members, catalog } = this.#runtime
 
     return new Map(
-      members.all().flatMap(({ peerId, zone }) => {
+      members.cells().flatMap(({ peerId, zone }) => {
         const address = this.#options.listenersOf(peerId)[listener]
         const nodeId = catalog.member(peerId)?.number
         return address == null || nodeId == null
@@ -429,7 +429,7 @@ export class Metadata {
       assigned: named.assigned?.peers,
       leader,
       count: this.counts.get(named.stream),
-      members: members.all(),
+      members: members.cells(),
       isUp: peer => this.#isUp(peer)
     })
   }

@@ -51,14 +51,14 @@ export class CopyCensus {
   async count (streams: readonly StreamId[]): Promise<CopyCount[]> {
     const { members } = this.#options
     const subjects = [...new Set(streams)].flatMap(stream => this.#subjectOf(stream) ?? [])
-    const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.all())
+    const countOf = ({ own, companion }: Subject): CopyCount => countCopies(own, companion, members.cells())
     const silent = new Set<string>()
 
     // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
     await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), silent)
     const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
     const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
-    const all = members.all().map(({ peerId }) => peerId)
+    const all = members.cells().map(({ peerId }) => peerId)
     await this.#ask([...doubtful], () => all, silent)
 
     return [...first].map(([subject, count]) => doubtful.has(subject) ? countOf(subject) : count)

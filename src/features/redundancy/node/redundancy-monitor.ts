@@ -63,7 +63,7 @@ export class RedundancyMonitor extends Job {
     const { segments, members, peers, clock } = this.#options
     const nowMs = clock.nowMs()
     const nodes = JSON.stringify(
-      members.all().map((
+      members.cells().map((
         { peerId, zone, isDraining }
       ) => [zone, isDraining, peers.isUp(peerId), peers.incarnationOf(peerId)])
     )
@@ -88,7 +88,7 @@ export class RedundancyMonitor extends Job {
     if (!shards.isLocked(stream)) {
       return shards.tail(stream)?.role === 'master'
     }
-    const first = segments.holdersOf(last, members.all()).find(({ peerId }) => peerId === self || peers.isUp(peerId))
+    const first = segments.holdersOf(last, members.cells()).find(({ peerId }) => peerId === self || peers.isUp(peerId))
 
     return first?.peerId === self
   }
@@ -103,6 +103,6 @@ export class RedundancyMonitor extends Job {
     )
     const counts = countByZone(majorities)
 
-    return new Map(this.#options.members.all().map(({ zone }) => [zone, counts.get(zone) ?? 0]))
+    return new Map(this.#options.members.cells().map(({ zone }) => [zone, counts.get(zone) ?? 0]))
   }
 }

@@ -66,7 +66,7 @@ export interface KeySearchOptions {
   readonly segments: Pick<SegmentList, 'numbered' | 'of' | 'newest' | 'firstKept' | 'holdersOf'>
   readonly sealedSegments: Pick<SealedSegments, 'serves'>
   readonly scrubber: Pick<Scrubber, 'reportDamage'>
-  readonly members: Pick<Members, 'all'>
+  readonly members: Pick<Members, 'cells'>
   /** the node's own client */
   readonly client: Pick<CoreClient, 'context'>
   readonly clock: Clock
@@ -453,7 +453,7 @@ export class KeySearch {
   #holdersOf (listed: ListedSegment, { isForwarded }: Query): string[][] {
     const { members, segments, self } = this.#options
     const recent = segments.of(listed.stream).slice(-RECENT_SEGMENTS).filter(({ number }) => number > listed.number)
-    const sets = [segments.holdersOf(listed, members.all()), listed.shards, ...recent.map(({ shards }) => shards)]
+    const sets = [segments.holdersOf(listed, members.cells()), listed.shards, ...recent.map(({ shards }) => shards)]
       .map(nodes => nodes.map(({ peerId }) => peerId).filter(peerId => peerId !== self).sort())
       .filter(peers => peers.length > 0)
     if (isForwarded || sets.length === 0) {

@@ -1,0 +1,143 @@
+/**
+ * Keeps the catalog's list of this node's cells. It runs in the first cell, which admits the others. A surplus cell
+ * drains like a node, and is then removed with the checks that an operator's removal has to pass.
+ */
+import { NodeNeededError } from '../base/errors.js'
+import { cellsOf } from '../base/members.js'
+import { cellConsentBytes } from '../chain/catalog-command.js'
+import { fromHex } from '../chain/index.js'
+import { unlessAborted } from '../base/abort.js'
+import { KeyedJob } from '../actors/runtime/keyed-job.js'
+import { partOf } from './state/catalog-state.js'
+import { formerCellsOf, members as family } from './state/members.js'
+import type { WorkOutcome } from '../actors/runtime/keyed-job.js'
+import type { SealHistory } from '../actors/sealed/seal-history.js'
+import type { Members } from '../base/members.js'
+import type { Signer } from '../chain/index.js'
+import type { CatalogWriter } from './catalog-writer.js'
+import type { ClusterFile } from './members.js'
+import type { MemberRecord, MembersState } from './state/members.js'
+import type { TakeoverOptions } from './takeover.js'
+
+const LOOK_EVERY_MS = 1_000
+/** pauses between attempts to remove a cell, each of which lists the cell's segments on every member */
+const RETRY = { firstMs: 1_000, maxMs: 10_000 }
+/** time limit for finding the catalog's newest segment, in ms */
+const CHECKPOINT_TIMEOUT_MS = 30_000
+
+export interface CellRosterOptions extends Pick<TakeoverOptions, 'self' | 'catalog' | 'client' | 'clock' | 'log'> {
+  readonly clusterFile: ClusterFile
+  readonly members: Pick<Members, 'cells'>
+  readonly catalogStream: Pick<CatalogWriter, 'submit'> & { catchUp(): Promise<void> }
+  readonly sealHistory: Pick<SealHistory, 'newestOf'>
+}
+
+/** A further cell of this node that is about to start with a new data directory. */
+export interface NewCell {
+  /** has the cell's own key */
+  readonly signer: Signer
+  /** its number, from 1 */
+  readonly cell: number
+  readonly incarnation: string
+  /** at least one multiaddr, with the peer id */
+  readonly addresses: readonly string[]
+}
+
+export class CellRoster extends KeyedJob<string> {
+  readonly #options: CellRosterOptions
+  #count: number | undefined
+
+  constructor (options: CellRosterOptions) {
+    super('retiring cells', { everyMs: LOOK_EVERY_MS, concurrency: 1, retry: RETRY }, options)
+    this.#options = options
+  }
+
+  /** Returns the node's cells after the first one, as far as it has read the catalog. */
+  further (): MemberRecord[] {
+    return cellsOf(this.#part.members.values(), this.#options.self).slice(1)
+  }
+
+  /** Returns the node's removed cells. Their keys can't be admitted again. */
+  former (): Array<{ readonly peerId: string, readonly isForgotten: boolean }> {
+    return formerCellsOf(this.#part, this.#options.self)
+      .map(peerId => ({ peerId, isForgotten: this.#part.forgotten.has(peerId) }))
+  }
+
+  /**
+   * Admits a cell, or reports the new data directory of a known one. Repeating the call is harmless.
+   *
+   * @returns the cluster file with which the cell starts
+   * @throws {UpgradeNeededError} if the cluster's level is too low for cells
+   */
+  async admit ({ signer, cell, incarnation, addresses }: NewCell): Promise<ClusterFile> {
+    const { self, clusterFile, catalogStream, members, sealHistory, clock } = this.#options
+    const { cluster, checkpoint } = clusterFile
+    const consent = await signer.sign(cellConsentBytes(cluster, self))
+    const asOf = await catalogStream.submit({
+      cellAdmitted: { peerId: signer.peerId, cell, incarnation: fromHex(incarnation), addresses, consent }
+    })
+    const newest = await sealHistory.newestOf(cluster, clock.timeout(CHECKPOINT_TIMEOUT_MS), checkpoint)
+    const { segment, descriptor: { number } } = newest
+    const nodes = members.cells().filter(member => member.addresses.length > 0)
+      .map(({ isDraining: _, isLost: __, formerCells: ___, ...member }) => member)
+
+    return { ...clusterFile, nodes, isJoined: true, asOf, ...number === 0 ? {} : { checkpoint: { number, segment } } }
+  }
+
+  /**
+   * Retires the cells from the number `count` on, and cancels the retirement of the others. That happens in the
+   * background, as soon as the catalog is available. A retiring cell should run until it is removed.
+   */
+  keep (count: number): void {
+    const isStarted = this.#count != null
+    this.#count = count
+    if (!isStarted) {
+      this.start()
+    }
+  }
+
+  /** Confirms that a removed cell's directory was deleted. Until then, statements about erased data name the cell. */
+  async forget (peerId: string): Promise<void> {
+    await this.#options.catalogStream.submit({ nodeForgotten: { peerId } })
+  }
+
+  get #part (): MembersState {
+    return partOf(this.#options.catalog.state, family)
+  }
+
+  #isSurplus ({ cell = 0 }: MemberRecord): boolean {
+    return cell >= this.#count!
+  }
+
+  protected due (): string[] {
+    return this.further().filter(cell => cell.isRetiring === true || this.#isSurplus(cell)).map(({ peerId }) => peerId)
+  }
+
+  protected async work (peerId: string, signal: AbortSignal): Promise<WorkOutcome> {
+    const { catalogStream, client, log } = this.#options
+    await unlessAborted(catalogStream.catchUp(), signal)
+    if (this.further().some(cell => (cell.isRetiring === true) !== this.#isSurplus(cell))) {
+      await unlessAborted(catalogStream.submit({ cellsLimited: { count: this.#count! } }), signal)
+      return 'unfinished'
+    }
+    if (this.#part.members.get(peerId)?.isRetiring !== true) {
+      return 'done'
+    }
+    try {
+      await client.cluster.remove(peerId, { signal })
+    } catch (err) {
+      if (!(err instanceof NodeNeededError)) {
+        throw err
+      }
+      log('the surplus cell %s is still needed: %s', peerId, err.segments.join('; '))
+      return 'unfinished'
+    }
+    log('removed the surplus cell %s from the cluster', peerId)
+
+    return 'done'
+  }
+
+  protected describe (peerId: string): string {
+    return `retire or resume the cell ${peerId}`
+  }
+}

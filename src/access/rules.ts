@@ -124,7 +124,7 @@ export interface Rules {
   readonly groups: Map<string, readonly string[]>
   readonly lists: Map<StreamId, StreamLists>
   /** the peers of {@link NODES}: a view of the catalog's members, which isn't stored */
-  nodes?: { has(peer: string): boolean }
+  nodes?: ReadonlyMap<string, { readonly host?: string | undefined }>
   /** the quotas of Kafka clients by their `quotaKey`: a view of the catalog's users */
   userQuotas?: ReadonlyMap<string, UserQuota>
 }
@@ -326,7 +326,8 @@ export function* rulesFor (
   pattern: string | undefined,
   { at, byName = false, withoutAcls = false }: WhyOptions
 ): Iterable<Rule> {
-  for (const subject of [peer, ALL, USERS, NODES, ...rules.groups.keys()]) {
+  const host = rules.nodes?.get(peer)?.host
+  for (const subject of [peer, ...host == null ? [] : [host], ALL, USERS, NODES, ...rules.groups.keys()]) {
     const granted = rules.rules.find(subject, pattern)
     const allowed = withoutAcls ? [] : rules.acls.allows.find(subject, pattern)
     if (granted.length + allowed.length > 0 && isMeant(rules, subject, peer, byName)) {
@@ -354,7 +355,7 @@ export function isOn ({ lists }: Pick<Rules, 'lists'>, { until, byList }: Rule, 
   return (until == null || at < until) && (byList == null || (own != null && own.isGone == null))
 }
 
-/** Returns true if a grant to `subject` applies to `peer`. */
+/** Returns true if a grant to `subject` applies to `peer`. A grant to a node applies to all its cells. */
 export function isMeant (
   { groups, nodes }: Pick<Rules, 'groups' | 'nodes'>,
   subject: string,
@@ -367,6 +368,10 @@ export function isMeant (
   if (subject === USERS) {
     return isUserId(peer)
   }
+  if (subject === peer || (subject === ALL ? !byName : groups.get(subject)?.includes(peer) === true)) {
+    return true
+  }
+  const host = nodes?.get(peer)?.host
 
-  return subject === peer || (subject === ALL ? !byName : groups.get(subject)?.includes(peer) === true)
+  return host != null && isMeant({ groups, nodes }, subject, host, byName)
 }

@@ -60,9 +60,11 @@ export function hostOf ({ host, peerId }: CellPlace): string {
   return host ?? peerId
 }
 
-/** Returns the peer id of a peer's node. A peer that isn't among the cells counts as a node of its own. */
-export function hostAmong (cells: readonly CellPlace[], peer: string): string {
-  return cells.find(({ peerId }) => peerId === peer)?.host ?? peer
+/** Returns the peer id of the node to which a present or removed cell belongs. Any other peer stands for itself. */
+export function hostAmong (cells: ReadonlyArray<CellPlace & Pick<Member, 'formerCells'>>, peer: string): string {
+  const member = cells.find(({ peerId, formerCells }) => peerId === peer || formerCells?.includes(peer) === true)
+
+  return member == null ? peer : hostOf(member)
 }
 
 /** Returns the first cells, each of which stands for its node. */

@@ -13,7 +13,7 @@ import { formerCellsOf, members as family } from './state/members.js'
 import type { WorkOutcome } from '../actors/runtime/keyed-job.js'
 import type { SealHistory } from '../actors/sealed/seal-history.js'
 import type { Members } from '../base/members.js'
-import type { Signer } from '../chain/index.js'
+import type { DescribedSegment, Signer, StreamId } from '../chain/index.js'
 import type { CatalogWriter } from './catalog-writer.js'
 import type { ClusterFile } from './members.js'
 import type { MemberRecord, MembersState } from './state/members.js'
@@ -30,6 +30,7 @@ export interface CellRosterOptions extends Pick<TakeoverOptions, 'self' | 'catal
   readonly members: Pick<Members, 'cells'>
   readonly catalogStream: Pick<CatalogWriter, 'submit'> & { catchUp(): Promise<void> }
   readonly sealHistory: Pick<SealHistory, 'newestOf'>
+  readonly shards: { tail(stream: StreamId): Pick<DescribedSegment, 'segment' | 'descriptor'> | undefined }
 }
 
 /** A further cell of this node that is about to start with a new data directory. */
@@ -70,18 +71,20 @@ export class CellRoster extends KeyedJob<string> {
    * @throws {UpgradeNeededError} if the cluster's level is too low for cells
    */
   async admit ({ signer, cell, incarnation, addresses }: NewCell): Promise<ClusterFile> {
-    const { self, clusterFile, catalogStream, members, sealHistory, clock } = this.#options
+    const { self, clusterFile, catalogStream, members, shards, sealHistory, clock } = this.#options
     const { cluster, checkpoint } = clusterFile
     const consent = await signer.sign(cellConsentBytes(cluster, self))
     const asOf = await catalogStream.submit({
       cellAdmitted: { peerId: signer.peerId, cell, incarnation: fromHex(incarnation), addresses, consent }
     })
-    const newest = await sealHistory.newestOf(cluster, clock.timeout(CHECKPOINT_TIMEOUT_MS), checkpoint)
+    const newest = shards.tail(cluster) ??
+      await sealHistory.newestOf(cluster, clock.timeout(CHECKPOINT_TIMEOUT_MS), checkpoint)
     const { segment, descriptor: { number } } = newest
+    const isNewer = number > (checkpoint?.number ?? 0)
     const nodes = members.cells().filter(member => member.addresses.length > 0)
       .map(({ isDraining: _, isLost: __, formerCells: ___, ...member }) => member)
 
-    return { ...clusterFile, nodes, isJoined: true, asOf, ...number === 0 ? {} : { checkpoint: { number, segment } } }
+    return { ...clusterFile, nodes, isJoined: true, asOf, ...isNewer ? { checkpoint: { number, segment } } : {} }
   }
 
   /**

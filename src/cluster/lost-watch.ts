@@ -6,6 +6,7 @@
 import { majority, NONCE_BYTES, signCommand } from '../chain/index.js'
 import { Job } from '../actors/runtime/job.js'
 import { mayBeLost } from './state/members.js'
+import { hostAmong, hostOf } from '../base/members.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
 import type { Members } from '../base/members.js'
@@ -70,10 +71,13 @@ export class LostWatch extends Job {
       return
     }
     this.#retryAtMs = nowMs + this.#lostAfterMs * RETRY_PART
-    let lost = members.cells().filter(({ isLost }) => isLost === true).length
-    for (const { peerId } of silent) {
+    const lost = new Set(members.cells().filter(({ isLost }) => isLost === true).map(hostOf))
+    // the entry for a node's first cell includes its other cells
+    const named = silent.filter(({ host }) => host == null || !this.#silentSinceMs.has(host))
+    for (const { peerId, host = peerId } of named) {
+      const lostOthers = [...lost].filter(node => node !== host).length
       // a command without effect would stay in the catalog forever, too
-      if (mayBeLost(lost, members.cells().length) && await this.#isSilentToAll(peerId)) {
+      if (mayBeLost(lostOthers, members.nodes().length) && await this.#isSilentToAll(peerId)) {
         log(
           'declaring %s lost: no node has had contact with it for a long time. Other nodes take over its data',
           peerId
@@ -85,7 +89,7 @@ export class LostWatch extends Job {
           ),
           this.signal
         )
-        lost++
+        lost.add(host)
       }
     }
   }
@@ -93,7 +97,8 @@ export class LostWatch extends Job {
   /** Returns true if most nodes, including this one, can be asked, and none is connected to the node. */
   async #isSilentToAll (peer: string): Promise<boolean> {
     const { members, signer, peers, clock, log } = this.#options
-    const there = members.cells().filter(({ peerId }) => peerId !== signer.peerId && peers.isUp(peerId))
+    const own = hostAmong(members.cells(), signer.peerId)
+    const there = members.nodes().filter(({ peerId }) => peerId !== own && peers.isUp(peerId))
     const connected = await Promise.all(
       there.map(async ({ peerId }) =>
         await peers.status(peerId, clock.timeout(ASK_TIMEOUT_MS)).catch((err: unknown) => {
@@ -104,7 +109,7 @@ export class LostWatch extends Job {
     )
     const answers = connected.filter(answer => answer != null)
 
-    return answers.length + 1 >= majority(members.cells().length) &&
+    return answers.length + 1 >= majority(members.nodes().length) &&
       !answers.some(({ nodes }) => nodes.some(({ peerId, connected }) => peerId === peer && connected))
   }
 }

@@ -1,4 +1,5 @@
 /** The environment of a node: real components, or the simulator's. */
+import type { LoadWatch } from './components/load-watch.js'
 import type { MaintenanceOptions } from '../actors/ports.js'
 import type { Clock } from '../base/clock.js'
 import type { Logger } from '../base/log.js'
@@ -61,6 +62,8 @@ export interface NodeParts {
   readonly metricHistory?: MetricHistory
   /** returns the path of an operator's key in the data directory, if there is one */
   readonly operatorKeyFile?: () => Promise<string | undefined>
+  /** @default the status has no load */
+  readonly loadWatch?: Pick<LoadWatch, 'load'>
   /** @default no metrics */
   readonly meter?: Meter
   /** @default no traces */

@@ -29,6 +29,7 @@ import { thisProcess } from '../base/process-mark.js'
 import { removeLockHolder, writeLockHolder } from './start/lock-holder.js'
 import { validatorsOf } from './start/option-kinds.js'
 import { NODE_OPTIONS } from './start/options.js'
+import { LoadWatch } from './components/load-watch.js'
 import type { Logger } from '../base/log.js'
 import type { LockHolder } from './start/lock-holder.js'
 import type { NodeOptions } from './start/options.js'
@@ -97,6 +98,7 @@ export async function startNode<C> (
   const metricHistory = new MetricHistory(systemClock, log, meter)
   metricHistory.addProcess()
   let disk: DiskWatch | undefined
+  const loadWatch = new LoadWatch({ clock: systemClock, log })
   try {
     await noteLockHolder(log, data, { ...lockHolder, addresses: [] })
     const listenOn = listen ?? listenAddresses(self)
@@ -141,6 +143,7 @@ export async function startNode<C> (
         nodeOptions,
         logger,
         recentLines,
+        loadWatch,
         async operatorKeyFile () {
           const path = join(data, OPERATOR_KEY_FILE)
           return await exists(path) ? path : undefined
@@ -148,7 +151,7 @@ export async function startNode<C> (
         beside: runtime => {
           disk = new DiskWatch({ storage, hub: runtime.hub, clock: systemClock, log })
           const limits = new SystemLimitWatch({ clock: systemClock, log, meter: metricHistory })
-          const services = [disk, limits, new IdleMemory(runtime), metricHistory]
+          const services = [disk, limits, loadWatch, new IdleMemory(runtime), metricHistory]
           if (firstPeers == null) {
             return services
           }

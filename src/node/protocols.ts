@@ -41,7 +41,7 @@ export interface ProtocolsOptions {
   readonly host: HostPorts
   readonly network: Network
   readonly traffic: ShardTraffic
-  readonly shards: { readonly count: number }
+  readonly shards: { readonly count: number, isSharedWith(peer: string): boolean }
   readonly admission: Admission
   readonly clusterLevel: ClusterLevel
   readonly gate: Gate

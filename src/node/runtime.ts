@@ -67,6 +67,7 @@ export class NodeRuntime extends ShardRuntime {
   /** each `HOST:PORT` at which features serve clients that don't speak libp2p */
   readonly listeners: readonly string[]
   readonly operatorKeyFile: NodeParts['operatorKeyFile']
+  readonly loadWatch: NodeParts['loadWatch']
   readonly recentLines: NodeParts['recentLines']
   readonly metricHistory: NodeParts['metricHistory']
   /** of this process */
@@ -117,6 +118,7 @@ export class NodeRuntime extends ShardRuntime {
     this.tracer = parts.tracer
     this.listeners = listeners
     this.operatorKeyFile = parts.operatorKeyFile
+    this.loadWatch = parts.loadWatch
     this.recentLines = parts.recentLines
     this.metricHistory = parts.metricHistory
     this.startId = this.clock.randomHex(16)

@@ -1,9 +1,10 @@
 /** Ranks nodes as places for a segment, for new streams and for successors alike. Pure. */
+import type { CellPlace } from '../base/members.js'
+import { hostOf } from '../base/members.js'
 import { fromText, sha256, toHex } from '../chain/index.js'
 import { zonesApart } from './zones.js'
 
-export interface Candidate {
-  readonly peerId: string
+export interface Candidate extends CellPlace {
   readonly zone: string
   /** bytes that the node can still reserve */
   readonly roomBytes: number
@@ -40,17 +41,23 @@ export function rank<C extends Candidate> (candidates: readonly C[], { capacity,
  * even if one node has far fewer masterships than the others.
  *
  * @param keys - one for each segment, as in {@link Need}
+ * @param isEligible - returns true if the segment with this index may be on a candidate
  */
 export function assignInTurn<C extends Candidate> (
   candidates: readonly C[],
   keys: readonly string[],
-  { capacity, shards }: { readonly capacity: number, readonly shards: number }
+  { capacity, shards }: { readonly capacity: number, readonly shards: number },
+  isEligible: (candidate: C, index: number) => boolean = () => true
 ): C[][] {
   const nodes = candidates.map(node => ({ ...node as Candidate, node, assigned: 0, led: 0 }))
+  const ledByHost = new Map<string, number>()
+  const ledByAllCells = (cell: Candidate): number => ledByHost.get(hostOf(cell)) ?? 0
 
-  return keys.map(key => {
-    const ranked = rank(nodes, { capacity, key })
-    const [master] = ranked.toSorted((a, b) => a.led - b.led || a.masterships - b.masterships)
+  return keys.map((key, index) => {
+    const ranked = rank(nodes.filter(({ node }) => isEligible(node, index)), { capacity, key })
+    const [master] = ranked.toSorted((a, b) =>
+      a.led - b.led || ledByAllCells(a) - ledByAllCells(b) || a.masterships - b.masterships
+    )
     if (master == null) {
       return []
     }
@@ -58,6 +65,7 @@ export function assignInTurn<C extends Candidate> (
     const chosen = [master, ...zonesApart(others, [master])].slice(0, shards)
     master.masterships++
     master.led++
+    ledByHost.set(hostOf(master), ledByAllCells(master) + 1)
     for (const node of chosen) {
       node.roomBytes -= capacity
       node.assigned++

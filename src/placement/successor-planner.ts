@@ -152,11 +152,12 @@ export class SuccessorPlanner {
     this.#capacity = capacity
     const key: ReservationKey = { stream, number: descriptor.number + 1, nonce: this.#nonce }
     const assigned = placement.shardsOn(this.#options.assigned(), settings)
-    const present = assigned ?? [...descriptor.shards]
+    const present = assigned ?? placement.inNextCells(descriptor.shards, wanted)
+    const own = present.find(({ peerId }) => placement.isOnThisNode(peerId))?.peerId ?? self
     const mayLoseShards = replication < present.length || wanted != null || placement.canSpreadBetter(present)
     if (assigned == null && mayLoseShards) {
       // the last shards lose their places, and this one should stay
-      present.sort((a, b) => Number(b.peerId === self) - Number(a.peerId === self))
+      present.sort((a, b) => Number(b.peerId === own) - Number(a.peerId === own))
     }
     if (wanted != null && present.every(({ peerId }) => peerId !== wanted.peerId)) {
       present.unshift(wanted) // replaces another shard, in the same zone if possible
@@ -173,7 +174,7 @@ export class SuccessorPlanner {
       keptFrom,
       isSuperseded
     })
-    const best = [wanted?.peerId, assigned?.[0]?.peerId, self]
+    const best = [wanted?.peerId, assigned?.[0]?.peerId, own]
       .find(peerId => peerId != null && placed.promised.includes(peerId)) ?? placed.promised[0]
     const master = placed.shards.findIndex(({ peerId }) => peerId === best)
     const plan: SuccessorPlan = { shards: placed.shards, master, capacity, settings }

@@ -9,6 +9,8 @@ export class OpenShards implements Iterable<SegmentOwner> {
   readonly #tails = new Map<StreamId, SegmentOwner>()
   readonly #byStream = new Map<StreamId, readonly SegmentOwner[]>()
   readonly #watchers: Array<ShardWatcher<SegmentOwner>> = []
+  /** how many of these segments each peer has a shard of */
+  readonly #shared = new Map<string, number>()
 
   get size (): number {
     return this.#owners.size
@@ -35,6 +37,22 @@ export class OpenShards implements Iterable<SegmentOwner> {
     return this.#tails.get(stream)
   }
 
+  /** Returns true if a peer has a shard of any of these segments. */
+  isSharedWith (peer: string): boolean {
+    return this.#shared.has(peer)
+  }
+
+  #countShared ({ descriptor }: SegmentOwner, change: 1 | -1): void {
+    for (const { peerId } of descriptor.shards) {
+      const count = (this.#shared.get(peerId) ?? 0) + change
+      if (count === 0) {
+        this.#shared.delete(peerId)
+      } else {
+        this.#shared.set(peerId, count)
+      }
+    }
+  }
+
   watch (watcher: ShardWatcher<SegmentOwner>): void {
     this.#watchers.push(watcher)
   }
@@ -53,6 +71,7 @@ export class OpenShards implements Iterable<SegmentOwner> {
     const before = this.#tails.get(owner.stream)
     this.drop(owner.segment)
     this.#owners.set(owner.segment, owner)
+    this.#countShared(owner, 1)
     const others = this.of(owner.stream)
     this.#byStream.set(owner.stream, others.concat(owner).sort((a, b) => a.descriptor.number - b.descriptor.number))
     this.wake(owner)
@@ -73,6 +92,7 @@ export class OpenShards implements Iterable<SegmentOwner> {
       return
     }
     this.#owners.delete(segment)
+    this.#countShared(owner, -1)
     const others = this.of(owner.stream).filter(other => other !== owner)
     if (others.length === 0) {
       this.#byStream.delete(owner.stream)

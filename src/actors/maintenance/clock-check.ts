@@ -5,6 +5,7 @@
 import { majority } from '../../chain/index.js'
 import { SingleFlight } from '../../base/single-flight.js'
 import { SlowTransfers } from '../../base/slow-transfers.js'
+import { hostAmong, nodesOf } from '../../base/members.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { ShardPeers, MaintenanceOptions } from '../ports.js'
@@ -99,11 +100,12 @@ export class ClockCheck {
    */
   async compare ({ mayDial = false } = {}): Promise<boolean> {
     const { self, peers, machineClock: clock, log } = this.#options
-    const members = peers.cells()
+    const members = nodesOf(peers.cells())
+    const own = hostAmong(peers.cells(), self)
     const aheadMs = this.#aheadMs
     this.#comparedAtMs = clock.nowMs()
     const apart = await Promise.all(members.map(async ({ peerId }) => {
-      if (peerId === self) {
+      if (peerId === own) {
         return [0]
       }
       if (!mayDial && !peers.isUp(peerId)) {

@@ -5,6 +5,7 @@
 import { withTimeout } from '../../base/deadline.js'
 import { decodeDescriptor } from '../../chain/index.js'
 import { StreamNotFoundError, StreamUnavailableError } from '../../base/errors.js'
+import { activeMembers, byNode, hasCells } from '../../placement/holders.js'
 import type { Clock } from '../../base/clock.js'
 import type { Descriptor, SegmentId, Shard, StreamId } from '../../chain/index.js'
 import type { LookupAnswer } from '../../protocols/directory/service.js'
@@ -43,6 +44,8 @@ export interface Hints {
    * undefined unless all of these nodes have given a usable answer
    */
   readonly end?: number
+  /** true if another check would find the same, although members are leaving: none of them has the open segment */
+  readonly isSettled?: boolean
 }
 
 /** The combined lists of all nodes. */
@@ -53,6 +56,10 @@ interface CombinedList {
   newest?: Descriptor | undefined
   /** peer ids of the newest segment's shards, according to the last node that listed it */
   holders: readonly string[]
+  /** peer ids of the newest segment's shards, according to any node */
+  readonly everyHolder: Set<string>
+  /** the peers that have a shard of the newest segment, and have listed all earlier segments */
+  readonly complete: Set<string>
 }
 
 export interface SegmentHintsOptions {
@@ -76,12 +83,22 @@ export class SegmentHints {
   async collect (stream: StreamId, from: number): Promise<Hints> {
     const { self, peers, clock } = this.#options
     const members = peers.cells().map(({ peerId }) => peerId)
+    const listed: CombinedList = {
+      members,
+      byNumber: new Map(),
+      keptFrom: 0,
+      holders: [],
+      everyHolder: new Set(),
+      complete: new Set()
+    }
+    if (hasCells(peers.cells())) {
+      return await this.#collectByNode(stream, from, listed)
+    }
     const others = members.filter(peer => peer !== self)
     const isMany = others.length > ASKED_MAX
     // A large cluster has more nodes than are asked, so each call begins with a random node.
     const first = isMany ? Math.floor(clock.random() * others.length) : 0
     const left = new Set([...others.slice(first), ...others.slice(0, first)].filter(peer => peers.isUp(peer)))
-    const listed: CombinedList = { members, byNumber: new Map(), keptFrom: 0, holders: [] }
     const ends: number[] = []
     let failure: unknown = new StreamUnavailableError(stream)
 
@@ -105,6 +122,70 @@ export class SegmentHints {
     const isWhole = ends.length === Math.min(others.length, ASKED_MAX)
 
     return { ...listed, end: isWhole ? ends.sort((a, b) => a - b)[(ends.length - 1) >> 1] : undefined }
+  }
+
+  /**
+   * Does the work of `collect` in a cluster with cells. A node's list is that of all its cells together, and counts
+   * once. This node's other cells are always asked, because a retiring cell hands its segments to them.
+   */
+  async #collectByNode (stream: StreamId, from: number, listed: CombinedList): Promise<Hints> {
+    const { self, peers, clock } = this.#options
+    const nodes = byNode(peers.cells()).map(cells => cells.map(({ peerId }) => peerId))
+    const siblings = nodes.filter(cells => cells.includes(self)).flat().filter(peer => peer !== self)
+    const others = nodes.filter(cells => !cells.includes(self))
+    const first = Math.floor(clock.random() * others.length)
+    const left = [...others.slice(first), ...others.slice(0, first)].filter(cells =>
+      cells.some(peer => peers.isUp(peer))
+    )
+    const ends: Array<number | undefined> = []
+    while (ends.length < ASKED_MAX && left.length > 0) {
+      const holding = left.findIndex(cells => cells.some(peer => listed.holders.includes(peer)))
+      const [cells] = left.splice(ends.length % 2 === 1 ? Math.max(0, holding) : 0, 1)
+      ends.push(await this.#listOfNode(cells!, stream, from, listed))
+    }
+    const ownEnd = await this.#listOfNode(siblings, stream, from, listed)
+    const known = ends.filter(end => end != null).sort((a, b) => a - b)
+    if (listed.everyHolder.size === 0 && others.length > 0) {
+      throw new StreamUnavailableError(stream)
+    }
+    if (ownEnd == null || known.length < Math.min(others.length, ASKED_MAX)) {
+      return listed
+    }
+
+    const staying = activeMembers(peers.cells()).filter(({ isLost }) => isLost !== true).map(({ peerId }) => peerId)
+    const isSettled = (others.length <= ASKED_MAX || listed.complete.size > 1) &&
+      [...listed.everyHolder].every(peer => staying.includes(peer))
+
+    return { ...listed, end: known[(known.length - 1) >> 1] ?? ownEnd, isSettled }
+  }
+
+  /**
+   * Like `#list`, for the cells of one node. It resolves with undefined if a cell doesn't answer. Usually the cell with
+   * the open segment knows the whole stream, and then the remaining cells aren't asked.
+   */
+  async #listOfNode (
+    cells: readonly string[],
+    stream: StreamId,
+    from: number,
+    listed: CombinedList
+  ): Promise<number | undefined> {
+    const left = new Set(cells.filter(peer => this.#options.peers.isUp(peer)))
+    const ends: number[] = []
+    while (left.size > 0) {
+      const peer = listed.holders.find(holder => left.has(holder)) ?? [...left][0]!
+      left.delete(peer)
+      // A cell that has never heard of the stream reports it as unavailable.
+      const end = await this.#list(peer, stream, from, listed)
+        .catch((err: unknown) => err instanceof StreamUnavailableError ? from : undefined)
+      if (listed.complete.has(peer)) {
+        return end
+      }
+      if (end != null) {
+        ends.push(end)
+      }
+    }
+
+    return ends.length === cells.length ? Math.max(from, ...ends) : undefined
   }
 
   /**
@@ -143,6 +224,7 @@ export class SegmentHints {
         listed.newest = descriptor
       }
       listed.holders = answer.tail.shards.map(({ peerId }) => peerId)
+      listed.holders.forEach(holder => listed.everyHolder.add(holder))
       const before = next
       for (const { segment, number, shards, sealed } of answer.segments) {
         // The list must be in ascending order, so that a node can't name more than one segment for a number.
@@ -163,6 +245,10 @@ export class SegmentHints {
         // announcements names its original shards, and not its current holders.
         byNumber.set(number, [...known.filter(hint => hint !== same), { segment, holders }])
         next = number + 1
+      }
+      const start = Math.max(from, descriptor?.firstKept?.number ?? 0)
+      if (listed.holders.includes(peer) && count > answer.tail.number - start) {
+        listed.complete.add(peer)
       }
       if (next === before || answer.segments.length < PAGE_SEGMENTS) {
         break

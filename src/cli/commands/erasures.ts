@@ -109,7 +109,7 @@ function linesOf ({ stream, erasures, report }: StreamReport, output: Output): s
 
   return erasures.every(({ due }) => due == null) ? [table.toString()] : [
     table.toString(),
-    `${formatCount(report.statements.length, 'node')} stated that all due data is destroyed`,
+    `${formatCount(report.nodes, 'node')} stated that all due data is destroyed`,
     ...report.missing.map(({ peerId, reason }) => `missing: ${output.named(peerId)}: ${reason}`),
     ...report.removed.map(peerId =>
       `removed: ${peerId} may still have the data. Delete its data directory, then run: catenary node forget ${peerId}`

@@ -212,7 +212,7 @@ async function canStop (client: Client, peerId: string, options: StopOptions, ou
 
 async function showNode (client: Client, peerId: string, signal: AbortSignal, output: Output): Promise<void> {
   const { needed, segments, bytes, statements } = await client.cluster.holdings(peerId, { signal })
-  const node = (await client.cluster.nodes({ signal })).find(node => node.peerId === peerId)
+  const node = (await client.cluster.cells({ signal })).find(node => node.peerId === peerId)
   const table = makeTable(['needed for', 'segment', 'size', 'why'])
   for (const { name, number, isOpen, copies, wanted, bytes } of [...needed].sort(compareSegments)) {
     table.push([

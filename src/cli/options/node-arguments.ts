@@ -17,7 +17,7 @@ export async function findNode (client: Client, text: string, argument: string, 
   if (isPeerId(text)) {
     return text
   }
-  const meant = nodesCalled(await client.cluster.nodes({ signal }), text)
+  const meant = nodesCalled(await client.cluster.cells({ signal }), text)
   if (meant.length !== 1) {
     throw new UsageError(
       `${argument}: ${

@@ -1,4 +1,5 @@
 import { compareNames } from '../../chain/index.js'
+import { nodesOf } from '../../base/members.js'
 import type { NodeStatus } from '../../protocols/admin/service.js'
 
 /** The version of a node, as the node reports it. For a node that doesn't answer, it is the version in the catalog. */
@@ -29,7 +30,7 @@ export interface ClusterVersion {
 export function clusterVersionOf (statuses: readonly NodeStatus[]): ClusterVersion {
   const newest = statuses.reduce((best, status) => (status.catalogEnd ?? 0) > (best.catalogEnd ?? 0) ? status : best)
   const { level } = newest
-  const nodes = newest.nodes.map(seen => {
+  const nodes = nodesOf(newest.nodes).map(seen => {
     const { version, levelMax = level } = statuses.find(({ peerId }) => peerId === seen.peerId) ?? seen
 
     return { peerId: seen.peerId, name: seen.name ?? seen.peerId, version, levelMax }

@@ -28,6 +28,7 @@ import { blockToErase } from '../validators.js'
 import { askAnyNode } from '../ask-any-node.js'
 import { NodeReports } from './node-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
+import { hostAmong } from '../../base/members.js'
 import type { OptionTable } from '../../base/options.js'
 import type {
   Block,
@@ -110,6 +111,8 @@ const blocksToErase = listOf(blockToErase)
 
 /** The nodes' signed statements that they have destroyed erased data, and the nodes that haven't made one. */
 export interface ErasureReport {
+  /** the number of nodes all of whose cells have signed a statement. Each cell signs for its own files */
+  readonly nodes: number
   /** signed statements of the nodes that have destroyed everything that was due in the stream */
   readonly statements: ReadonlyArray<ErasureStatement & { readonly signed: Uint8Array }>
   /** the nodes that have no entry in `statements`, each with the reason */
@@ -433,7 +436,8 @@ export class PartitionErasures {
     const known = await this.#reports.once(signal)
     // The client may also know nodes that have left the cluster. So a node that doesn't answer only counts as missing
     // if another node lists it as a member.
-    const members = new Set(known.flatMap(({ status }) => status?.nodes ?? []).map(({ peerId }) => peerId))
+    const cells = known.flatMap(({ status }) => status?.nodes ?? [])
+    const members = new Set(cells.map(({ peerId }) => peerId))
     const reports = known.filter(({ peerId, status }) => status != null || members.has(peerId))
     const cluster = reports.find(({ status }) => status != null)!.status!.cluster
     const statements: NodeStatement[] = []
@@ -463,8 +467,12 @@ export class PartitionErasures {
       }
     }))
     const removed = [...new Set(statements.flatMap(({ removed }) => removed))]
+    const finished = new Set(statements.map(({ peerId }) => hostAmong(cells, peerId)))
+    for (const { peerId } of missing) {
+      finished.delete(hostAmong(cells, peerId))
+    }
 
-    return { report: { statements, missing, removed }, isWorking }
+    return { report: { statements, nodes: finished.size, missing, removed }, isWorking }
   }
 
   async #statementOf (peer: PeerAddresses, cluster: StreamId, signal: AbortSignal | undefined): Promise<NodeStatement> {

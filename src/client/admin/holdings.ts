@@ -1,5 +1,8 @@
 /** Combines the nodes' reports about one node's segments, to find out whether the cluster can do without that node. */
 import { majority } from '../../chain/index.js'
+import { countNodes } from '../../base/members.js'
+import { groupBy } from '../../base/group-by.js'
+import type { CellPlace } from '../../base/members.js'
 import type { SegmentId, Statement } from '../../chain/index.js'
 import type { HeldSegment } from '../../protocols/admin/service.js'
 
@@ -47,17 +50,17 @@ export type HeldCopies = HeldSegment & { readonly holders: Set<string> }
 
 export class HoldingsCount {
   readonly #peerId: string
-  readonly #remaining: readonly string[]
+  readonly #remaining: readonly CellPlace[]
   readonly #found = new Map<SegmentId, HeldCopies>()
   /** the sealed segments that the node lacks. Removing the node doesn't reduce their number of copies */
   readonly #lacking = new Set<SegmentId>()
   readonly #reportedByOthers = new Set<SegmentId>()
 
   /**
-   * @param peerId - the node whose segments are counted
-   * @param remaining - the other nodes that stay in the cluster
+   * @param peerId - the cell whose segments are counted
+   * @param remaining - the cells that stay in the cluster. Copies in several cells of one node count once
    */
-  constructor (peerId: string, remaining: readonly string[]) {
+  constructor (peerId: string, remaining: readonly CellPlace[]) {
     this.#peerId = peerId
     this.#remaining = remaining
   }
@@ -72,7 +75,7 @@ export class HoldingsCount {
       ...copiesNeeded(known, held),
       bytes: Math.max(known.bytes, held.bytes)
     })
-    if (held.isHere && this.#remaining.includes(reporter)) {
+    if (held.isHere && this.#remaining.some(({ peerId }) => peerId === reporter)) {
       known.holders.add(reporter)
     }
     if (held.lacks && reporter === this.#peerId) {
@@ -121,8 +124,10 @@ export class HoldingsCount {
     const hasSigned = (holder: string): boolean =>
       statements.some(({ statement }) => statement.peerId === holder && statement.segments.includes(segment))
     const isReportEnough = isOpen || (!areSigned && this.#reportedByOthers.has(segment))
-    const copies = isReportEnough ? holders.size : [...holders].filter(hasSigned).length
-    const wanted = Math.min(held.copies, this.#remaining.length)
+    const copies = countNodes(
+      this.#remaining.filter(({ peerId }) => holders.has(peerId) && (isReportEnough || hasSigned(peerId)))
+    )
+    const wanted = Math.min(held.copies, countNodes(this.#remaining))
     if (!isOpen && (copies >= wanted || this.#lacking.has(segment))) {
       return undefined
     }
@@ -137,6 +142,18 @@ export class HoldingsCount {
       bytes,
       isLost: isOpen ? copies < majority(shards) : copies === 0
     }
+  }
+}
+
+/** Adds up the holdings of a node's cells. A segment that needs several of them is listed once, with its worst case. */
+export function combinedHoldings (cells: readonly Holdings[]): Holdings {
+  const bySegment = groupBy(cells.flatMap(({ needed }) => needed), ({ segment }) => segment)
+
+  return {
+    segments: cells.reduce((sum, { segments }) => sum + segments, 0),
+    bytes: cells.reduce((sum, { bytes }) => sum + bytes, 0),
+    statements: cells.flatMap(({ statements }) => statements),
+    needed: [...bySegment.values()].map(cases => cases.find(({ isLost }) => isLost) ?? cases[0]!)
   }
 }
 

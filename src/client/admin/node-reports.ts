@@ -2,6 +2,7 @@ import { ClusterUnavailableError, NotAllowedError } from '../../base/errors.js'
 import { lruCache } from '../../base/lru-cache.js'
 import { nodesCalled } from '../../chain/index.js'
 import { scrubNode } from './scrub.js'
+import { hostAmong } from '../../base/members.js'
 import type { NodeStatus, ScrubProgress } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -73,7 +74,10 @@ export class NodeReports {
   async scrub ({ nodes, onProgress, signal }: ScrubOptions): Promise<ScrubReport[]> {
     return await this.#context.calls.run(signal, async signal => {
       const all = (await this.once(signal)).map(report => ({ ...report, name: this.nameOf(report.peerId) }))
-      const known = nodes == null ? all : [...new Set(nodes.flatMap(node => nodesCalled(all, node)))]
+      const cells = all.flatMap(({ status }) => status?.nodes ?? [])
+      const named = nodes?.flatMap(node => nodesCalled(all, node)) ?? all
+      const theirCells = all.filter(cell => named.some(({ peerId }) => peerId === hostAmong(cells, cell.peerId)))
+      const known = [...new Set([...named, ...theirCells])]
       const missing = nodes?.find(node => nodesCalled(all, node).length === 0)
       if (missing != null) {
         throw new ClusterUnavailableError(`scrub ${missing}`, [missing], [`${missing} is not known`])

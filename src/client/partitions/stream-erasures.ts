@@ -74,6 +74,7 @@ function joined (reports: readonly ErasureReport[]): ErasureReport {
 
   return {
     statements: reports.flatMap(({ statements }) => statements),
+    nodes: Math.min(...reports.map(({ nodes }) => nodes)),
     missing: [...new Map(missing.map(node => [node.peerId, node])).values()],
     removed: [...new Set(reports.flatMap(({ removed }) => removed))]
   }

@@ -7,10 +7,11 @@ import { ArchivePart as PbArchivePart } from '../../chain/pb/catalog.pb.js'
 import { kindOf } from '../../chain/index.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
-import { members } from './members.js'
+import { members, nodeOfPeer } from './members.js'
 import { recoveries } from './recoveries.js'
 import { checkAdmin, checkWhole } from './stream-checks.js'
 import { lowerArchivedBelow, setArchiving, streams } from './streams.js'
+import { nodesOf } from '../../base/members.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Timestamp } from '../../chain/index.js'
 import type { ArchivedStream, ArchivingRecord } from '../../chain/pb/catalog.pb.js'
@@ -116,9 +117,9 @@ function progressOf (
   const { author, part } = context
   const { archivedBelow: before = 0, proposed: earlier } = part(streams).byId.get(streamId)!.archiving ?? {}
   let archivedBelow = before
-  if (!context.isNode(author) || part(members).members.size === 1) {
+  if (!context.isNode(author) || nodesOf(part(members).members.values()).length === 1) {
     archivedBelow = below
-  } else if (earlier != null && earlier.by !== author) {
+  } else if (earlier != null && nodeOfPeer(part(members), earlier.by) !== nodeOfPeer(part(members), author)) {
     archivedBelow = Math.min(below, earlier.below)
   }
   const highest = earlier == null || below > earlier.below ? { by: author, below } : earlier

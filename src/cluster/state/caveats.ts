@@ -6,6 +6,7 @@ import { NODES } from '../../access/rules.js'
 import { access } from './access.js'
 import { partOf } from './catalog-state.js'
 import { JOIN_SECRET, members } from './members.js'
+import { nodesOf } from '../../base/members.js'
 import type { Timestamp } from '../../chain/index.js'
 import type { CatalogState } from './catalog-state.js'
 
@@ -22,7 +23,8 @@ const NODES_MIN = 3
 export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
   const { members: all, tickets } = partOf(state, members)
   const { rules, groups } = partOf(state, access)
-  const active = [...all.values()].filter(({ draining, lost }) => draining == null && lost == null).length
+  const nodes = nodesOf(all.values())
+  const active = nodes.filter(({ draining, lost }) => draining == null && lost == null).length
   const secret = [...tickets.values()].find(({ until, uses }) => until === JOIN_SECRET.until && uses > 0)
   const isNode = (subject: string): boolean =>
     subject === NODES || (groups.get(subject) ?? [subject]).some(peer => all.has(peer))
@@ -37,7 +39,7 @@ export function caveatsOf (state: CatalogState, at: Timestamp): string[] {
     "Nodes are admins of streams, so each can trim, lock or remove these, and grant access to them. Unless Kafka's clients administer them, revoke that: catenary access shows the grants",
     active < NODES_MIN &&
     `Only ${active} of the ${NODES_MIN} nodes that can outvote a malicious one are active. Add nodes`,
-    state.genesis.descriptor.shards.length === 1 && all.size > 1 &&
+    state.genesis.descriptor.shards.length === 1 && nodes.length > 1 &&
     "The catalog began on one node, which clients trust until they know a later state. Give them a context, or the option 'catalog'"
   ].filter(caveat => caveat !== false)
 }

@@ -1,11 +1,19 @@
 /** The recoveries that nodes accept. A recovery key alone must not be able to take over a living cluster's streams. */
 import { CatenaryError, InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
-import { checkCertifiedFrame, decodeCertificate, encodeCertificate, parseFrame, recoveryOf } from '../../chain/index.js'
+import {
+  checkCertifiedFrame,
+  decodeCertificate,
+  encodeCertificate,
+  namedBySeal,
+  parseFrame,
+  recoveryOf
+} from '../../chain/index.js'
 import { RecoveriesPart as PbRecoveriesPart } from '../../chain/pb/catalog.pb.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
 import { sorted } from './catalog-module.js'
 import { lowerArchivedBelow, streams } from './streams.js'
+import { members, nodeOfPeer } from './members.js'
 import type { CertifiedSeal, Height, Recovery, StreamId } from '../../chain/index.js'
 import type { ListedRecovery, StreamRecovered } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
@@ -113,6 +121,13 @@ function checked (part: Recoveries, recovered: StreamRecovered, context: ApplyCo
   if (before != null && resumeAt <= before.resumeAt) {
     return new InvalidArgumentError(
       `${named.name} would continue at height ${resumeAt}, but its last recovery has used the heights from ${before.resumeAt}. Check this machine's clock, or skip more heights`
+    )
+  }
+  // a single node has proposed these shards
+  const { shards = [] } = namedBySeal(stream, sealed.seal.frameBytes)?.descriptor ?? {}
+  if (new Set(shards.map(({ peerId }) => nodeOfPeer(context.part(members), peerId))).size < shards.length) {
+    return new InvalidArgumentError(
+      `${named.name} can't continue on the proposed shards, because two of them are cells of one node. Repeat the command with another node's address`
     )
   }
 

@@ -14,6 +14,7 @@ import { isUserId } from '../../access/users.js'
 import { access } from './access.js'
 import { members } from './members.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
+import { countNodes } from '../../base/members.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { ApplyContext } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
@@ -54,17 +55,17 @@ export function checkShards (added: readonly NamedStream[], { part }: ApplyConte
   return undefined
 }
 
-/** Checks that a stream with data is assigned to different members. */
+/** Checks that a stream with data is assigned to members on different nodes. */
 export function checkAssigned (
   { name }: NamedStream,
   peers: readonly string[],
   { part }: ApplyContext
 ): CatenaryError | undefined {
   return kindOf(name).holds === 'data' &&
-      new Set(peers.filter(peer => part(members).members.has(peer))).size === peers.length
+      countNodes(peers.flatMap(peer => part(members).members.get(peer) ?? [])) === peers.length
     ? undefined
     : new InvalidArgumentError(
-      `${name} can't be assigned to these nodes: that needs a stream with data, and different members`
+      `${name} can't be assigned to these nodes: that needs a stream with data, and different members, no two of which are cells of one node`
     )
 }
 

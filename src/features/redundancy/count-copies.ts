@@ -5,6 +5,7 @@
 import { isSameShard } from '../../chain/index.js'
 import { activeMembers, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
+import { countNodes, hostAmong, nodesOf } from '../../base/members.js'
 import type { Shard, StreamId } from '../../chain/index.js'
 import type { PlacementMember } from '../../placement/holders.js'
 import type {
@@ -73,7 +74,7 @@ export function countCopies (
   const { stream, name, answers } = counted
   const own = surveyOf(counted)
   const survivors = companion && surveyOf(companion)
-  const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)]
+  const runs = [...runsOf(own), ...survivors == null ? [] : runsOf(survivors)].map(run => oncePerNode(run, members))
   const wanted = shardsWanted({ name, replication: own.newest.replication }, members)
   const shortSegments = segmentsIn(runs.filter(({ nodes }) => nodes.length < wanted))
   const silent = members.filter(({ peerId }) => answers.every(({ node }) => node.peerId !== peerId))
@@ -82,7 +83,7 @@ export function countCopies (
     stream,
     name,
     wanted,
-    copies: runs.reduce((fewest, { nodes }) => Math.min(fewest, nodes.length), members.length),
+    copies: runs.reduce((fewest, { nodes }) => Math.min(fewest, nodes.length), countNodes(members)),
     segments: segmentsIn(runs),
     shortSegments,
     archivedSegments: own.archivedSegments,
@@ -180,6 +181,11 @@ function runsOf ({ needed, holders }: Survey): Run[] {
   return runs
 }
 
+/** Leaves one copy of each node in a run. Two cells of a node both have a segment while it moves between them. */
+function oncePerNode ({ segments, nodes }: Run, members: readonly PlacementMember[]): Run {
+  return { segments, nodes: [...new Map(nodes.map(cell => [hostAmong(members, cell.peerId), cell])).values()] }
+}
+
 function segmentsIn (runs: readonly Run[]): number {
   return runs.reduce((sum, { segments }) => sum + segments, 0)
 }
@@ -193,7 +199,7 @@ function zoneMajorityIn (
   wanted: number,
   members: readonly PlacementMember[]
 ): ZoneMajority | undefined {
-  const active = activeMembers(members)
+  const active = activeMembers(nodesOf(members))
   if (wanted < 2 || countByZone(active).size < 2) {
     return undefined
   }

@@ -9,6 +9,7 @@ import PQueue from 'p-queue'
 import { toString as bytesToString } from 'uint8arrays/to-string'
 import { StaleDirectoryError } from '../../base/errors.js'
 import { GENERATIONS_MAX } from '../../chain/pb/options.pb.js'
+import { hostAmong, nodesOf } from '../../base/members.js'
 import type { Clock } from '../../base/clock.js'
 import type { Logger } from '../../base/log.js'
 import type { Hello, Generation, Generations } from '../../protocols/replicate/service.js'
@@ -81,9 +82,16 @@ export class DataDirGenerations implements Generations, Service {
    */
   get refusal (): StaleDirectoryError | undefined {
     const { self, members } = this.#options
-    const others = members.cells().filter(({ peerId }) => peerId !== self).length
+    if (this.#refusedBy.size === 0) {
+      return undefined
+    }
+    const cells = members.cells()
+    const others = nodesOf(cells).filter(({ peerId }) => peerId !== hostAmong(cells, self))
+    const refusing = new Set([...this.#refusedBy].map(peer => hostAmong(cells, peer)))
 
-    return this.#refusedBy.size > 0 && 2 * this.#refusedBy.size > others ? this.#stale.get(self) : undefined
+    return 2 * others.filter(({ peerId }) => refusing.has(peerId)).length > others.length
+      ? this.#stale.get(self)
+      : undefined
   }
 
   /**

@@ -1,5 +1,6 @@
 import { successorOf } from '../../actors/lifecycle/open-proof.js'
 import { HELD_PAGE } from '../../chain/pb/options.pb.js'
+import { hostAmong, hostOf } from '../../base/members.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { Members } from '../../base/members.js'
 import type { Shard, StreamId } from '../../chain/index.js'
@@ -52,7 +53,12 @@ function listedSegments (
   { shards: manager, segments, sealedSegments, members, self }: HeldOptions
 ): Found[] {
   // treat a draining node as if it stayed, to get the segments that it holds now
-  const all = members.cells().map(member => member.peerId === peer ? { ...member, isDraining: false } : member)
+  const cells = members.cells()
+  const node = hostAmong(cells, peer)
+  const isNodeDraining = cells.some(({ peerId, isDraining }) => peerId === node && isDraining === true)
+  const all = cells.map(member =>
+    member.peerId === peer || (isNodeDraining && hostOf(member) === node) ? { ...member, isDraining: false } : member
+  )
 
   const describe = (entry: ListedSegment): Found[] => {
     const { segment, stream, number, shards } = entry

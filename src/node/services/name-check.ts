@@ -1,6 +1,7 @@
 import { BusyError } from '../../base/errors.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { memberNamed, members as family } from '../../cluster/state/members.js'
+import { nodesOf } from '../../base/members.js'
 import type { Clock } from '../../base/clock.js'
 import type { CatalogActor } from '../../cluster/catalog.js'
 import type { NodePeers } from '../components/node-peers.js'
@@ -41,7 +42,7 @@ export async function checkNameIsFree (
   const isSeenBy = async ({ peerId }: { readonly peerId: string }): Promise<boolean> =>
     (await peers.status(peerId, clock.timeout(ASK_TIMEOUT_MS))).nodes
       .some(node => node.peerId === holder && node.connected)
-  const witnesses = peers.cells().filter(({ peerId }) => peerId !== self && peers.isUp(peerId))
+  const witnesses = nodesOf(peers.cells()).filter(({ peerId }) => peerId !== self && peers.isUp(peerId))
   if (
     holder === self || peers.isUp(holder) ||
     (await Promise.allSettled(witnesses.map(isSeenBy))).some(seen => seen.status === 'fulfilled' && seen.value)

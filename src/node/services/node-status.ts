@@ -47,6 +47,7 @@ export interface NodeStatusOptions {
   readonly storage: Storage
   readonly peers: NodePeers
   readonly pressure: Pressure
+  readonly loadWatch?: Pick<NodeStatus, 'load'> | undefined
   readonly clock: Clock
   /** the gateway for Kafka clients, if the node has one */
   readonly listeners: readonly string[]
@@ -74,8 +75,14 @@ export class NodeStatusReader {
     }
     const shards = await judged(clock, [...this.shards()], shard => this.mayFind(caller, shard))
     const caveats = access.may(caller, 'maintain') ? await this.#caveats() : []
+    const load = this.#options.loadWatch?.load
 
-    return { ...this.readWithoutShards(caller), shards, ...caveats.length === 0 ? {} : { caveats } }
+    return {
+      ...this.readWithoutShards(caller),
+      shards,
+      ...load && { load },
+      ...caveats.length === 0 ? {} : { caveats }
+    }
   }
 
   async #caveats (): Promise<string[]> {

@@ -41,7 +41,7 @@ import {
 } from '../../cluster/state/partitions.js'
 import { companionShardsMin } from '../../cluster/state/stream-checks.js'
 import { quotaOwnerOf } from '../../cluster/state/stream-quotas.js'
-import { activeMembers } from '../../placement/holders.js'
+import { inCell } from '../../placement/holders.js'
 import type { Access } from '../../access/access.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { ShardPeers } from '../../actors/ports.js'
@@ -423,7 +423,7 @@ export class StreamCreator {
 
   /** Returns a genesis with arbitrary shards. A node that has just joined may not know all data directories. */
   #anywhere (draft: Draft): Uint8Array {
-    const shards = activeMembers(this.#options.members.cells()).slice(0, draft.settings.replication)
+    const shards = inCell(this.#options.members.cells(), 0).slice(0, draft.settings.replication)
 
     return this.#genesis(
       draft,

@@ -10,6 +10,8 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { firstKeptBy } from '../../../chain/index.js'
 import { policyOf, takeoverMsOf } from './archive-runtime.js'
 import { RECORD_STREAMS_MAX } from './archiver.js'
+import { byNode } from '../../../placement/holders.js'
+import { hostAmong, hostOf } from '../../../base/members.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { ArchivedStream } from '../../../chain/pb/catalog.pb.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
@@ -58,9 +60,7 @@ export class ArchiveWitness extends Job {
    * node starts after another `takeoverMsOf` without progress.
    */
   #due (): StreamId[] {
-    const { catalog, peers, self, clock } = this.#runtime
-    const up = peers.cells().map(({ peerId }) => peerId).filter(peerId => peerId === self || peers.isUp(peerId))
-      .sort()
+    const { catalog, self, clock } = this.#runtime
     const before = this.#waiting
     const nowMs = clock.nowMs()
     this.#waiting = new Map()
@@ -70,11 +70,11 @@ export class ArchiveWitness extends Job {
     const due: StreamId[] = []
     for (const { stream, archiving } of catalog.allStreams.byId.values()) {
       const { archivedBelow = 0, proposed } = archiving ?? {}
-      if (proposed != null && proposed.by !== self && this.#isOn(stream)) {
+      const rank = proposed == null ? -1 : this.#witnessesOf(proposed.by).indexOf(self)
+      if (rank !== -1 && this.#isOn(stream)) {
         const last = before.get(stream)
         const waiting = last?.archivedBelow === archivedBelow ? last : { archivedBelow, sinceMs: nowMs }
         this.#waiting.set(stream, waiting)
-        const rank = [...up.filter(peer => peer > proposed.by), ...up.filter(peer => peer < proposed.by)].indexOf(self)
         if (nowMs - waiting.sinceMs >= rank * takeoverMsOf(this.#runtime) && this.#retries.isDue(stream)) {
           due.push(stream)
         }
@@ -82,6 +82,19 @@ export class ArchiveWitness extends Job {
     }
 
     return due.slice(0, RECORD_STREAMS_MAX)
+  }
+
+  /** Returns one running cell of each node except the proposer's, in the order of their turns. */
+  #witnessesOf (proposer: string): string[] {
+    const { peers, self } = this.#runtime
+    const number = peers.cells().find(({ peerId }) => peerId === proposer)?.cell ?? 0
+    const own = hostAmong(peers.cells(), proposer)
+    const others = peers.cells().filter(cell =>
+      hostOf(cell) !== own && (cell.peerId === self || peers.isUp(cell.peerId))
+    )
+    const up = byNode(others).map(cells => cells[number % cells.length]!.peerId).sort()
+
+    return [...up.filter(peer => peer > proposer), ...up.filter(peer => peer < proposer)]
   }
 
   /**

@@ -24,6 +24,7 @@ import { createClientHost } from '../../../transport/client-host.js'
 import { makeKey, OPERATOR_KEY_FILE, signerOf } from '../../../transport/keys.js'
 import { CATALOG_SHARDS_MAX, initNodes, nodeFolder } from '../../../node/start/cluster-file.js'
 import { checkSupported } from '../../../base/level.js'
+import { nodesOf } from '../../../base/members.js'
 import type { CertifiedSeal, Recovery, Signer } from '../../../chain/index.js'
 import type { Cut } from '../../../client/admin/choose-cut.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
@@ -89,7 +90,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   const { backup, recoveryKey, joinKey, trustKeys = [], signal = new AbortController().signal, ...layout } = options
   const catalog = await readCatalogToRestore(await BackupFolder.open(backup, trustKeys), signal)
   const { manifest, state, cut } = catalog
-  const former = [...partOf(state, members).members.values()]
+  const former = nodesOf(partOf(state, members).members.values())
   // This is read before the recovery, because the recovery's seal removes the archive's claims from the catalog's
   // state.
   const hadArchive = partOf(state, archive).claims.length > 0

@@ -181,7 +181,7 @@ export class ConfigAdmin {
       const { configs, settings } = await this.#currentOf(whole)
       const described = describeTopic(configs, {
         ...settings,
-        replication: Math.min(settings.replication, members.cells().length)
+        replication: Math.min(settings.replication, members.nodes().length)
       })
       return withArchiveConfigs(described, catalog, whole, settings)
     }
@@ -198,7 +198,7 @@ export class ConfigAdmin {
     }
     const configs = isGroup
       ? describeGroup()
-      : describeNode(catalog.kafkaDefaults, { nodeId, nodes: members.cells().length })
+      : describeNode(catalog.kafkaDefaults, { nodeId, nodes: members.nodes().length })
 
     return resourceName === '' ? configs.filter(({ configSource }) => configSource === SOURCE.cluster) : configs
   }

@@ -13,6 +13,7 @@ import { distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { administeredPartition, demandNodeAdmin, topicAsked } from '../topics/topic-access.js'
 import { allTopics, partitionOf, partitionsOf } from '../topics/topics.js'
+import { countNodes } from '../../../base/members.js'
 import type { Descriptor } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { NamedStream } from '../../../cluster/catalog.js'
@@ -65,6 +66,14 @@ export function peersOf (
       `A partition needs ${
         Math.min(Math.max(1, count), SHARDS_MAX)
       } different replicas among the nodes that are up and not leaving: ${[...nodes.keys()].join(', ')}`
+    )
+  }
+  if (countNodes(available.filter(({ peerId }) => peers.includes(peerId))) < count) {
+    throw new KafkaError(
+      KAFKA.invalidReplicaAssignment,
+      `Some of the brokers ${
+        ids.join(', ')
+      } are cells of one node, and would fail together. Choose brokers whose ids differ in their last three digits`
     )
   }
 

@@ -148,7 +148,7 @@ export class TopicAdmin {
     return {
       topicId: id,
       numPartitions: count,
-      replicationFactor: Math.min(replication, members.cells().length),
+      replicationFactor: Math.min(replication, members.nodes().length),
       configs: describeTopic(configs, settings).map(({ name, value, configSource }) => ({ name, value, configSource }))
     }
   }
@@ -186,7 +186,7 @@ export class TopicAdmin {
     if (reason != null) {
       throw new KafkaError(KAFKA.invalidPartitions, `Can't create ${name}: ${reason}`)
     }
-    const most = Math.min(SHARDS_MAX, members.cells().length)
+    const most = Math.min(SHARDS_MAX, members.nodes().length)
     if (replicationFactor !== -1 && (replicationFactor < 1 || replicationFactor > most)) {
       throw new KafkaError(
         KAFKA.invalidReplicationFactor,

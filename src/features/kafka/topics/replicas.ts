@@ -3,6 +3,7 @@
  * move adds or removes. It does no I/O.
  */
 import { activeMembers, isPlacedOn } from '../../../placement/holders.js'
+import { hostAmong, nodesOf } from '../../../base/members.js'
 import type { Shard } from '../../../chain/index.js'
 import type { PlacementMember } from '../../../placement/holders.js'
 import type { CopyCount, NodeCopies } from '../../redundancy/protocol/redundancy.pb.js'
@@ -63,7 +64,8 @@ function placedReplicas (facts: PartitionFacts): Replicas {
   const leaders = leader == null ? [] : [leader]
   // A segment that was opened while nodes were down may have too few shards. Nodes that are down then fill up the list
   // of replicas, so that monitors see that the partition is under-replicated.
-  const down = members.map(({ peerId }) => peerId).filter(peer => !isUp(peer))
+  const down = nodesOf(members).map(({ peerId }) => peerId)
+    .filter(node => !isUp(node) && peers.every(peer => hostAmong(members, peer) !== node))
   const all = [...new Set([...leaders, ...peers, ...down])].slice(0, Math.max(peers.length, replication))
   if (count == null) {
     return { all, inSync: leaders }

@@ -35,6 +35,29 @@ function report (index: number, connected: readonly number[], shards: Status['sh
 }
 
 describe('the status of a cluster', () => {
+  it('has one row for a node with cells, and suggests more cells for a busy one beside idle cores', () => {
+    const nodes = peers.map((peerId, cell) => ({
+      peerId,
+      addresses,
+      connected: true,
+      ...cell === 1 && { host: peers[0], cell }
+    }))
+    const reports = [10, 90, 80].map((busyPercent, index) => ({
+      peerId: peers[index]!,
+      addresses: ['/ip4/10.0.0.1/tcp/1'],
+      status: { ...report(index, []).status!, nodes, sealed: 7, load: { busyPercent, idleCores: 3 } }
+    }))
+    const output = { isTerminal: true, nameOf: (peerId: string) => ['a', 'a.1', 'b'][peers.indexOf(peerId)] }
+    const rowsOf = (text: string): string[][] =>
+      text.split('\n\n')[0]!.split('\n').slice(1).map(row => row.trim().split(/ {2,}/).toSpliced(1, 5))
+    const text = describeStatus(reports, NOW, output)
+
+    expect(rowsOf(text)).to.deep.equal([['a', '14', '2', '90 %'], ['b', '7', '1', '80 %']])
+    expect(text.match(/^\S+(?= has a main thread)/gm)).to.deep.equal(['b'])
+    expect(rowsOf(describeStatus(reports, NOW, output, true)))
+      .to.deep.equal([['a', '7', '10 %'], ['a.1', '7', '90 %'], ['b', '7', '80 %']])
+  })
+
   it('fits 100 columns with names of any length, and lists problems outside the table', () => {
     const shard: Status['shards'][number] = {
       stream: someId(2),

@@ -10,6 +10,9 @@ import { COLUMNS, cut, makeTable, wrapped } from '../output/table.js'
 import { eachLook } from '../output/watch.js'
 import { clusterVersionOf } from '../../client/admin/cluster-version.js'
 import { compareSegments } from '../output/segment-order.js'
+import { hostAmong, nodesOf } from '../../base/members.js'
+import { groupBy } from '../../base/group-by.js'
+import type { NodeSeen, NodeStatus } from '../../protocols/admin/service.js'
 import type { NodeReport } from '../../api/surface.js'
 import type { Output } from '../output/terminal.js'
 import type { ClusterVersion } from '../../client/admin/cluster-version.js'
@@ -18,9 +21,10 @@ export const command = defineCommand('status', 'show the state of nodes and shar
   example: '--watch',
   options: cli =>
     cli
+      .option('cells', { type: 'boolean', default: false, describe: 'list each cell of a node in a row of its own' })
       .option('watch', { type: 'boolean', default: false, describe: 'refresh until Ctrl-C' })
       .option('every', everyOption),
-  run: ({ watch, every }) => async ({ client, terminal, output }) => {
+  run: ({ cells, watch, every }) => async ({ client, terminal, output }) => {
     await eachLook({ everyMs: every, looks: watch ? 0 : 1 }, terminal, output, async signal => {
       const reports = await client.status({ signal })
       if (!watch && reports.every(report => report.status == null)) {
@@ -39,8 +43,8 @@ export const command = defineCommand('status', 'show the state of nodes and shar
       const atRisk = hasFailed || !isAnswered ? undefined : streamsAtRisk(counts)
 
       return {
-        value: { level, levelMax, version, nodes: reports.map(asObject), atRisk },
-        text: [describeStatus(reports, Date.now(), output), ...risks].join('\n\n')
+        value: { level, levelMax, version, nodes: reportsByNode(reports).map(nodeAsObject), atRisk },
+        text: [describeStatus(reports, Date.now(), output, cells), ...risks].join('\n\n')
       }
     })
   }
@@ -54,36 +58,57 @@ const NAME_LENGTH_MIN = 8
 
 const NAME_LENGTH = 20
 
+/** More cells are suggested if a main thread is at least this busy, and this many cores are idle for each cell. */
+const BUSY_PERCENT = 70
+const IDLE_CORES_PER_CELL = 2
+
 /**
  * Describes nodes by their own reports, and those that don't answer by what the others report. On a terminal it fits
  * the usual width.
+ *
+ * @param listsCells - each cell gets a row, instead of each node
  */
 export function describeStatus (
   reports: readonly NodeReport[],
   nowMs: number,
-  output: Pick<Output, 'isTerminal' | 'nameOf'>
+  output: Pick<Output, 'isTerminal' | 'nameOf'>,
+  listsCells = false
 ): string {
   const { isTerminal } = output
-  const nodes = makeTable(['node', 'address', 'uptime', 'peers', 'free', 'open', 'sealed'])
-  const remarks: string[] = []
-  const isKafkaServed = reports.some(({ status }) => status?.servesKafka === true)
-  for (const { peerId, addresses, status, error } of reports) {
+  const byNode = reportsByNode(reports)
+  const hasCells = byNode.length < reports.length
+  const aboutCells = hasCells ? ['cells', 'busiest'] : []
+  const more = listsCells ? ['busy'] : aboutCells
+  const nodes = makeTable([
+    listsCells ? 'cell' : 'node',
+    'address',
+    'uptime',
+    'peers',
+    'free',
+    'open',
+    'sealed',
+    ...more
+  ])
+  const rows = listsCells ? byNode.flat().map(cell => [cell]) : byNode
+  for (const cells of rows) {
+    const { peerId, addresses, status } = cells[0]!
     const at = addresses.map(address => isTerminal ? cut(shortAddress(address), ADDRESS_LENGTH) : shortAddress(address))
       .join('\n')
-    const others = status?.nodes.filter(node => node.peerId !== peerId) ?? []
-    nodes.push(
-      status == null
-        ? [nodeInTable(peerId, output), at, { content: `no response; ${seenBy(peerId, reports)}`, colSpan: 5 }]
-        : [
-          nodeInTable(peerId, output),
-          at,
-          formatDuration(nowMs - status.startedAtMs),
-          `${others.filter(({ connected }) => connected).length} of ${others.length}`,
-          formatSize(status.roomBytes),
-          status.shards.filter(shard => shard.state === 'opened').length,
-          status.sealed
-        ]
-    )
+    const figures = status == null
+      ? [{ content: `no response; ${seenBy(peerId, byNode.map(([first]) => first!))}`, colSpan: 5 + more.length }]
+      : [...figuresOf(cells, nowMs), ...more.map(column => column === 'cells' ? answeringOf(cells) : busiestOf(cells))]
+    nodes.push([nodeInTable(peerId, output), at, ...figures])
+  }
+
+  const remarks = byNode.filter(needsMoreCells).map(cells =>
+    `${nodeInTable(cells[0]!.peerId, output)} has a main thread that is ${
+      busiestOf(cells)
+    } busy beside idle cores. If it has several busy partitions, restart it with more --cells`
+  )
+  const isKafkaServed = reports.some(({ status }) => status?.servesKafka === true)
+  // the cells of a node that is down need no remarks of their own
+  const remarked = byNode.flatMap(cells => cells[0]!.status == null ? cells.slice(0, 1) : cells)
+  for (const { peerId, status, error } of remarked) {
     if (status?.overloadedMs != null) {
       const time = formatDuration(status.overloadedMs)
       remarks.push(`${nodeInTable(peerId, output)} has been overloaded for ${time}: clients and background work wait`)
@@ -108,6 +133,54 @@ export function describeStatus (
     ...caveatsList(reports, output),
     ...forksTable(reports, output)
   ].join('\n\n')
+}
+
+/** Returns the reports of each node's cells, ordered by their numbers. */
+function reportsByNode (reports: readonly NodeReport[]): NodeReport[][] {
+  const seen = new Map<string, NodeSeen>(
+    statusesOf(reports).flatMap(({ nodes }) => nodes).map(cell => [cell.peerId, cell])
+  )
+  const numberOf = ({ peerId }: NodeReport): number => seen.get(peerId)?.cell ?? 0
+  const ordered = reports.toSorted((a, b) => numberOf(a) - numberOf(b))
+
+  return [...groupBy(ordered, ({ peerId }) => seen.get(peerId)?.host ?? peerId).values()]
+}
+
+function statusesOf (reports: readonly NodeReport[]): NodeStatus[] {
+  return reports.flatMap(({ status }) => status ?? [])
+}
+
+/** Returns the uptime and the connections of the first of these cells, and the sums of all that have answered. */
+function figuresOf (cells: readonly NodeReport[], nowMs: number): Array<string | number> {
+  const statuses = statusesOf(cells)
+  const { peerId, nodes, startedAtMs } = statuses[0]!
+  const others = nodesOf(nodes).filter(node => node.peerId !== hostAmong(nodes, peerId))
+
+  return [
+    formatDuration(nowMs - startedAtMs),
+    `${others.filter(({ connected }) => connected).length} of ${others.length}`,
+    formatSize(statuses.reduce((sum, { roomBytes }) => sum + roomBytes, 0)),
+    statuses.flatMap(({ shards }) => shards).filter(({ state }) => state === 'opened').length,
+    statuses.reduce((sum, { sealed }) => sum + sealed, 0)
+  ]
+}
+
+function answeringOf (cells: readonly NodeReport[]): string {
+  const { length } = statusesOf(cells)
+
+  return length === cells.length ? `${length}` : `${length} of ${cells.length}`
+}
+
+function busiestOf (cells: readonly NodeReport[]): string {
+  const known = statusesOf(cells).flatMap(({ load }) => load?.busyPercent ?? [])
+
+  return known.length === 0 ? '?' : `${Math.max(...known)} %`
+}
+
+function needsMoreCells (cells: readonly NodeReport[]): boolean {
+  return statusesOf(cells).some(({ load }) =>
+    load != null && load.busyPercent >= BUSY_PERCENT && load.idleCores >= IDLE_CORES_PER_CELL * cells.length
+  )
 }
 
 /** Returns a row for each open shard, and a remark for each shard that has a reason for its state. */
@@ -144,7 +217,7 @@ function describeShards (
 }
 
 function versionIn (reports: readonly NodeReport[]): ClusterVersion | undefined {
-  const statuses = reports.flatMap(({ status }) => status ?? [])
+  const statuses = statusesOf(reports)
 
   return statuses.length === 0 ? undefined : clusterVersionOf(statuses)
 }
@@ -237,6 +310,11 @@ function openShards (
       (status?.shards ?? []).filter(shard => shard.state !== 'sealed').map(shard => ({ peerId, shard }))
     )
     .sort((a, b) => compareSegments(a.shard, b.shard))
+}
+
+/** Returns the report of a node's first cell, with those of its further cells if it has any. */
+function nodeAsObject ([first, ...further]: readonly NodeReport[]): object {
+  return { ...asObject(first!), ...further.length === 0 ? {} : { furtherCells: further.map(asObject) } }
 }
 
 function asObject ({ peerId, addresses, status, error }: NodeReport): object {

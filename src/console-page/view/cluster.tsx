@@ -11,6 +11,8 @@ import { MarkOf } from './marks.js'
 import { moveFocus } from './move-focus.js'
 import { hasTooFewCopies, problemsIn } from './problems.js'
 import { Runbook } from './runbook.js'
+import { wholeNodes } from './whole-nodes.js'
+import type { WholeNode } from './whole-nodes.js'
 import type { JSX } from 'preact'
 import type { GroupRow } from '../messages.js'
 import type { CopyState, NodeRow, StreamRow } from '../worker/overview.js'
@@ -55,7 +57,8 @@ export function ClusterPage (
       </main>
     )
   }
-  const { nodes, streams } = cluster
+  const { nodes: cells, streams } = cluster
+  const nodes = wholeNodes(cells)
   const known = streams.flatMap(({ blocksPerSecond }) => blocksPerSecond ?? [])
   const zones = new Set(nodes.flatMap(({ zone }) => zone ?? []))
 
@@ -73,7 +76,7 @@ export function ClusterPage (
             }/s`}
         </span>
       </h1>
-      <Problems problems={problemsIn(nodes, streams, groups, pipelines?.rows, recent?.unusuallyErased)} />
+      <Problems problems={problemsIn(cells, streams, groups, pipelines?.rows, recent?.unusuallyErased)} />
       <div class='columns'>
         <div>
           {PHONE.matches
@@ -83,7 +86,7 @@ export function ClusterPage (
         </div>
         <div>
           <WriteRate state={state} />
-          <Ongoing nodes={nodes} />
+          <Ongoing nodes={cells} />
           <LastBackup nodes={nodes} />
           <RecentEvents state={state} />
         </div>
@@ -142,7 +145,7 @@ export function Problems ({ problems }: { readonly problems: readonly Problem[] 
   )
 }
 
-function NodeCards ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Element {
+function NodeCards ({ nodes }: { readonly nodes: readonly WholeNode[] }): JSX.Element {
   return (
     <section aria-labelledby='nodes'>
       <h2 id='nodes'>
@@ -162,7 +165,7 @@ function NodeCards ({ nodes }: { readonly nodes: readonly NodeRow[] }): JSX.Elem
 
 function Placement (
   { nodes, streams, all }: {
-    readonly nodes: readonly NodeRow[],
+    readonly nodes: readonly WholeNode[],
     readonly streams: readonly StreamRow[],
     readonly all: readonly StreamRow[]
   }
@@ -248,9 +251,9 @@ function Placement (
   )
 }
 
-/** The cells of a stream. There may be a hundred, and they rarely change. */
-function Copies ({ nodes, copies }: Pick<StreamRow, 'copies'> & { readonly nodes: readonly NodeRow[] }): JSX.Element {
-  const states = nodes.map(({ peerId }) => copies[peerId])
+/** The marks in a stream's row. There may be a hundred, and they rarely change. */
+function Copies ({ nodes, copies }: Pick<StreamRow, 'copies'> & { readonly nodes: readonly WholeNode[] }): JSX.Element {
+  const states = nodes.map(({ cells }) => cells.flatMap(({ peerId }) => copies[peerId] ?? [])[0])
 
   return useMemo(() => (
     <>
@@ -268,13 +271,14 @@ function Copies ({ nodes, copies }: Pick<StreamRow, 'copies'> & { readonly nodes
 }
 
 function NodeHead (
-  { node: { peerId, address: where, state, error, freeBytes, masters, health }, isWide }: {
-    readonly node: NodeRow,
+  { node: { peerId, address: where, state, error, freeBytes, masters, health, cells }, isWide }: {
+    readonly node: WholeNode,
     readonly isWide: boolean
   }
 ): JSX.Element {
   const facts = [
     address(where),
+    ...cells.length === 1 ? [] : [counted(cells.length, 'cell')],
     ...freeBytes == null ? [] : [`${size(freeBytes)} free`, counted(masters, 'mastership')]
   ]
   const { capacityBytes = 0 } = health ?? {}

@@ -7,6 +7,8 @@ import { Loading } from './loading.js'
 import { MarkOf } from './marks.js'
 import { METRICS } from './metrics.js'
 import { problemsOfNode } from './problems.js'
+import { wholeNodes } from './whole-nodes.js'
+import { hashOf } from './address.js'
 import type { JSX } from 'preact'
 import type { State } from './state.js'
 
@@ -24,6 +26,9 @@ export function NodePage (
     )
   }
   const { state, zone, startedAtMs, build, connected, others } = node
+  const nodes = wholeNodes(cluster.nodes)
+  const cells = nodes.find(whole => whole.cells.includes(node))?.cells ?? [node]
+  const first = cells[0]!
 
   return (
     <main>
@@ -43,7 +48,18 @@ export function NodePage (
           connected to {connected} of {counted(others, 'other node')} <MarkOf mark='peer' />
         </span>
       </h1>
-      <Problems problems={problemsOfNode(node, cluster.nodes, cluster.streams)} />
+      {cells.length === 1 ? '' : (
+        <p>
+          This page shows one of the node’s cells:
+          {cells.map(cell => (
+            <span key={cell.peerId}>
+              {' '}
+              <a href={hashOf({ page: 'node', peerId: cell.peerId })}>{shortPeer(cell.peerId)}</a>
+            </span>
+          ))}
+        </p>
+      )}
+      <Problems problems={problemsOfNode(node, nodes, cluster.streams)} />
       {metrics == null
         ? (
           <p class='quiet'>
@@ -69,7 +85,9 @@ export function NodePage (
         )}
       <Dashboard session={session} />
       <p class='actions'>
-        <Command text={`catenary node ${state === 'draining' ? 'resume' : 'drain'} ${node.name ?? peerId}`} />
+        <Command
+          text={`catenary node ${first.state === 'draining' ? 'resume' : 'drain'} ${first.name ?? first.peerId}`}
+        />
       </p>
     </main>
   )

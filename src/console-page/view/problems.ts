@@ -2,6 +2,7 @@
 import { groupBy } from '../../base/group-by.js'
 import { hashOf } from './address.js'
 import { counted, DAY_MS, duration, shortPeer, size } from './format.js'
+import { wholeNodes } from './whole-nodes.js'
 import type { GroupRow, Mark, PipelineRow } from '../messages.js'
 import type { NodeRow, StreamRow } from '../worker/overview.js'
 
@@ -34,13 +35,14 @@ const ARCHIVE_SECONDS_MAX = 3_600
 
 /** @param unusuallyErased - names of the streams with such an erasure, as far as the catalog was read */
 export function problemsIn (
-  nodes: readonly NodeRow[],
+  cells: readonly NodeRow[],
   streams: readonly StreamRow[],
   groups: readonly GroupRow[],
   pipelines: readonly PipelineRow[] = [],
   unusuallyErased: readonly string[] = []
 ): readonly Problem[] {
-  if (nodes.length > 0 && nodes.every(({ state }) => state === 'unreachable')) {
+  const nodes = wholeNodes(cells)
+  if (cells.length > 0 && cells.every(({ state }) => state === 'unreachable')) {
     return [{
       isSevere: true,
       title: 'No node answers this page.',
@@ -52,7 +54,10 @@ export function problemsIn (
   }
 
   return [
-    ...nodes.flatMap(node => problemsOfNode(node, nodes, streams)),
+    // a node that is down is one problem, however many cells it has
+    ...nodes.flatMap(node => node.error == null ? node.cells : [node]).flatMap(cell =>
+      problemsOfNode(cell, nodes, streams)
+    ),
     ...unusuallyErased.length > 0 || nodes.some(({ health }) => (health?.unusualErasures ?? 0) > 0)
       ? [{
         isSevere: false,

@@ -291,6 +291,12 @@ function wordsOf (change: AnyCatalogChange, name: string): string | undefined {
   if (change.nodeForgotten != null) {
     return `confirmed that the data of node ${change.nodeForgotten.peerId} was deleted`
   }
+  if (change.cellAdmitted != null) {
+    return `added its cell ${change.cellAdmitted.cell}`
+  }
+  if (change.cellsLimited != null) {
+    return `set the number of its cells to ${change.cellsLimited.count}`
+  }
   if (change.nodeLost != null) {
     return `declared node ${change.nodeLost.peerId} lost`
   }

@@ -11,8 +11,11 @@ type Status = NonNullable<NodeReport['status']>
 
 export type WatchedReport = NodeReport & { readonly health?: Health | undefined }
 
+/** A cell of a node. Most nodes have only one. */
 export interface NodeRow {
   readonly peerId: string
+  /** the peer id of its node, unless it is the node's first cell */
+  readonly host?: string | undefined
   readonly name?: string | undefined
   readonly address: string
   readonly zone: string | undefined
@@ -185,15 +188,18 @@ function nodeRowsOf (
   statuses: readonly Status[],
   newest: Status | undefined
 ): NodeRow[] {
+  const firstCells = statuses.filter(({ peerId }) => newest?.nodes.find(node => node.peerId === peerId)?.host == null)
+
   return reports.filter(({ peerId }) => newest?.nodes.some(node => node.peerId === peerId) !== false).map(
     ({ peerId, addresses, status, error, health }): NodeRow => {
       const seen = newest?.nodes.find(node => node.peerId === peerId)
-      const others = statuses.filter(status => status.peerId !== peerId)
+      const others = firstCells.filter(status => status.peerId !== (seen?.host ?? peerId))
       const shards = (status?.shards ?? []).filter(({ state, name }) => state === 'opened' && isShown(name))
 
       return {
         peerId,
         name: seen?.name,
+        host: seen?.host,
         address: addresses[0] ?? '',
         zone: seen?.zone,
         state: nodeStateOf(seen, status != null),

@@ -144,6 +144,16 @@ describe("the catalog's state of the archive", () => {
     expect([after(BOB, 3e9), after(BOB, 4e9)]).to.deep.equal([2e9, 2e9])
   })
 
+  it('counts the cells of a node as one witness', () => {
+    const { members: all } = partOf(state, members)
+    all.set(ALICE, { ...all.get(NODE)!, peerId: ALICE, host: NODE, cell: 1 })
+    apply(state, archived(ALICE, [a, 2]))
+    all.set(BOB, { ...all.get(NODE)!, peerId: BOB })
+    apply(state, archived(NODE, [a, 5]), archived(ALICE, [a, 5]))
+
+    expect(below()[0]).to.equal(2)
+  })
+
   it("lets a stream's admins change its options one at a time", () => {
     const set = (author: string, change: Partial<CatalogChange['streamArchiving']>): CatalogCommand =>
       signed(author, { streamArchiving: { streamId: a, resetsKeepLocal: false, ...change } })

@@ -9,6 +9,7 @@ import {
   apply,
   closedCatalog,
   grant,
+  NODE,
   OPERATOR,
   SECOND,
   signed,
@@ -16,6 +17,7 @@ import {
   streamGenesis,
   streamNamed
 } from './commands.js'
+import { members } from '../../src/cluster/state/members.js'
 import type { CatalogCommand, CertifiedSeal, DescribedSegment } from '../../src/chain/index.js'
 import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
 import type { RecoveredSegment } from '../../src/chain/log/seal-by-recovery.js'
@@ -65,6 +67,15 @@ describe("the catalog's recoveries", () => {
   const outcomes = (...commands: CatalogCommand[]): unknown[] => apply(state, ...commands).map(err => err?.name)
   const listed = ({ stream }: DescribedSegment): unknown =>
     partOf(state, recoveries).get(stream)?.all.map(({ id }) => id)
+
+  it('refuse a next segment with two shards on one node', async () => {
+    const { members: all } = partOf(state, members)
+    all.set(ALICE, { ...all.get(NODE)!, peerId: ALICE, host: NODE, cell: 1 })
+    const shards = [NODE, ALICE].map(peerId => ({ ...a.descriptor.shards[0]!, peerId }))
+    const recovered = await recover({ ...a, descriptor: { ...a.descriptor, shards } }, 1)
+
+    expect(apply(state, recorded(OPERATOR, [recovered]))[0]?.message).to.contain('cells of one node')
+  })
 
   it('are recorded by operators only, for streams of the cluster other than the catalog', async () => {
     const first = await recover(a, 1)

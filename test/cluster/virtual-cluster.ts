@@ -23,6 +23,7 @@ import { eventually } from './eventually.js'
 import { restoreDisks } from './restored-disks.js'
 import { SeededKeys } from './seeded-keys.js'
 import { VirtualTime, WAIT_MS_MAX } from './virtual-time.js'
+import { Machine } from '../simulation/node/machine.js'
 import type { Meter } from '../../src/base/meter.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { ConnectOptions } from '../../src/api/connect.js'
@@ -36,6 +37,10 @@ import type { Life, NodeArchiveParts, SimMachine, World } from '../simulation/no
 
 /** the number of the first key of a client: nodes and the operator have lower numbers */
 const FIRST_CLIENT = 1000
+/** Further cells have keys from this number on. */
+const FIRST_CELL = 100
+/** more than the longest pause between two dials of a member, in ms */
+const REDIAL_MS = 1_500
 
 export type VirtualNodeOptions = Partial<
   Pick<
@@ -54,6 +59,8 @@ export type VirtualNodeOptions = Partial<
 >
 
 export interface VirtualOptions extends Omit<VirtualNodeOptions, 'roomBytes'> {
+  /** the number of cells of node `index` @default 1 */
+  readonly cells?: (index: number) => number
   /** room of node `index` */
   readonly roomBytes?: (index: number) => number | undefined
   /** meter of node `index` @default no metrics */
@@ -101,7 +108,7 @@ class Machines extends CalmCluster {
       trimDelayMs: undefined,
       ...this.#options,
       roomBytes: this.#options.roomBytes?.(this.#indexOf(machine)),
-      ...this.ownOptions.get(machine)
+      ...this.ownOptions.get(this.machines[this.#indexOf(machine)]!)
     }
   }
 
@@ -132,7 +139,7 @@ class Machines extends CalmCluster {
   }
 
   #indexOf (machine: SimMachine): number {
-    return this.machines.findIndex(other => other === machine)
+    return this.machines.findIndex(node => [node, ...node.furtherCells].some(cell => cell === machine))
   }
 }
 
@@ -145,6 +152,7 @@ export class VirtualCluster extends Cluster<Node> {
   readonly #keys: SeededKeys
   readonly #clientProcesses: SimProcess[] = []
   #keysMade = 0
+  #cellsMade = 0
   #isStopped = false
 
   private constructor (keys: SeededKeys, world: Machines, file: ClusterFile, operatorKey: Ed25519PrivateKey) {
@@ -163,7 +171,7 @@ export class VirtualCluster extends Cluster<Node> {
     const keys = new SeededKeys(time.clock.randomHex(8))
     const world = new Machines(time, keys, count, options)
 
-    return await new VirtualCluster(keys, world, world.cluster, keys.keyOf(OPERATOR_NUMBER)).#startNodes()
+    return await new VirtualCluster(keys, world, world.cluster, keys.keyOf(OPERATOR_NUMBER)).#startNodes(options)
   }
 
   /**
@@ -188,20 +196,68 @@ export class VirtualCluster extends Cluster<Node> {
       throw err
     }
 
-    return await new VirtualCluster(keys, world, file, this.operatorKey).#startNodes()
+    return await new VirtualCluster(keys, world, file, this.operatorKey).#startNodes(options)
   }
 
-  async #startNodes (): Promise<this> {
+  async #startNodes ({ cells }: VirtualOptions): Promise<this> {
     const { machines } = this.world
     machines.forEach(machine => machine.start(this.file))
     try {
       await eventually('all nodes have started', () => machines.every(({ life }) => life?.hasStarted))
+      if (cells != null) {
+        for (const index of this.file.nodes.keys()) {
+          await this.setCells(index, cells(index))
+        }
+        await this.untilConnected()
+      }
     } catch (err) {
       await this.stop()
       throw err
     }
 
     return this
+  }
+
+  /** Returns the cells of a node, beginning with the first one. */
+  cellsOf (index: number): Machine[] {
+    const node = this.world.machines[index]!
+
+    return [node, ...node.furtherCells]
+  }
+
+  /**
+   * Changes the number of a running node's cells. Resolves when new cells have started, and when surplus ones are
+   * removed and their disks are wiped.
+   */
+  async setCells (index: number, count: number): Promise<void> {
+    const { world, time } = this
+    const node = world.machines[index]!
+    const { cellRoster } = node.life!.core!
+    cellRoster.keep(count)
+    while (this.cellsOf(index).length < count) {
+      const number = FIRST_CELL + this.#cellsMade++
+      const cell = new Machine(world, number, this.#keys.peerIdOf(number), String(number).padStart(32, '0'))
+      world.add(cell, await time.within('a cell is admitted', node.admitCell(cell)))
+      await eventually('a new cell has started', () => cell.life?.hasStarted)
+    }
+    await eventually(
+      `node ${index + 1} has ${count} cells`,
+      () => cellRoster.further().length === count - 1,
+      WAIT_MS_MAX
+    )
+    for (const cell of node.furtherCells.splice(count - 1)) {
+      cell.leave()
+      cell.wipe()
+      await time.within('a cell is forgotten', cellRoster.forget(cell.peerId))
+    }
+  }
+
+  /** Resolves when all running cells are ready, and have had the time to connect to each other. */
+  async untilConnected (): Promise<void> {
+    for (const { core } of this.world.lives) {
+      await eventually('a cell is ready', async () => (await core!.whyUnready()).length === 0)
+    }
+    await this.sleep(REDIAL_MS)
   }
 
   /** Returns the time of the nodes' wall clocks, in ms since 1970. */
@@ -243,23 +299,26 @@ export class VirtualCluster extends Cluster<Node> {
   async startNode (index: number, options: VirtualNodeOptions = {}): Promise<Node> {
     const machine = this.world.machines[index]!
     this.world.ownOptions.set(machine, options)
-    machine.start(this.file)
-    await eventually(`node ${index + 1} has started`, () => machine.life?.hasStarted)
+    const cells = this.cellsOf(index)
+    cells.forEach(cell => cell.start(this.file))
+    await eventually(`node ${index + 1} has started`, () => cells.every(({ life }) => life?.hasStarted))
 
     return this.node(index)
   }
 
   async stopNode (index: number): Promise<void> {
-    const core = this.world.machines[index]!.life?.core
-    if (core != null) {
-      await this.time.within(`node ${index + 1} has stopped`, core.stop())
+    for (const cell of this.cellsOf(index).reverse()) {
+      const core = cell.life?.core
+      if (core != null) {
+        await this.time.within(`node ${index + 1} has stopped`, core.stop())
+      }
+      cell.die(true)
     }
-    this.killNode(index)
   }
 
   /** Ends a node immediately, as SIGKILL does. */
   killNode (index: number): void {
-    this.world.machines[index]!.die(true)
+    this.cellsOf(index).forEach(cell => cell.die(true))
   }
 
   /** @throws always, so that no test searches an empty directory and finds nothing wrong */
@@ -269,9 +328,12 @@ export class VirtualCluster extends Cluster<Node> {
 
   /** Returns the files of a node's data directory, by their paths in it. The buffers are the files, not copies. */
   files (index: number): Map<string, Buffer> {
-    const { files } = this.world.machines[index]!.disk
-
-    return new Map([...files].map(([path, { memory, size }]) => [path, memory.subarray(0, size)]))
+    return new Map(
+      this.cellsOf(index).flatMap(({ disk: { files } }, cell) => {
+        const folder = cell === 0 ? '' : `cells/${cell}/`
+        return [...files].map(([path, { memory, size }]) => [folder + path, memory.subarray(0, size)] as const)
+      })
+    )
   }
 
   /** Returns the paths of a stream's files on a node that have this ending, in order. */
@@ -294,8 +356,11 @@ export class VirtualCluster extends Cluster<Node> {
 
   /** Returns the names of all files, database entries and archived objects that contain a text, also in packs. */
   filesWith (text: string | Uint8Array): string[] {
-    const places = this.world.machines.flatMap(({ disk }, index) =>
-      [...this.files(index), ...disk.values].map(([path, data]) => ({ name: `node-${index + 1}/${path}`, data }))
+    const places = this.file.nodes.flatMap((_, index) =>
+      [...this.files(index), ...this.cellsOf(index).flatMap(({ disk }) => [...disk.values])].map(([path, data]) => ({
+        name: `node-${index + 1}/${path}`,
+        data
+      }))
     )
     for (const [key, { data }] of this.world.bucket.memory.objects) {
       places.push({ name: `archive/${key}`, data })
@@ -347,7 +412,7 @@ export class VirtualCluster extends Cluster<Node> {
   }
 
   protected async stopNodes (): Promise<void> {
-    await Promise.all([...this.world.machines.keys()].map(async index => {
+    await Promise.all([...this.file.nodes.keys()].map(async index => {
       await this.stopNode(index)
     }))
   }

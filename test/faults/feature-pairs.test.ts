@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { inParallel } from '../../src/base/in-parallel.js'
 import { World } from '../sequences/world.js'
+import { groupBy } from '../../src/base/group-by.js'
 import type { Operation } from '../sequences/operations.js'
 import type { Depth } from '../sequences/world.js'
 
@@ -22,8 +23,12 @@ const FEATURES: Readonly<Record<string, Operation>> = {
   archive: { op: 'archive' },
   erasure: { op: 'erase', share: 0.5 },
   lock: { op: 'lock' },
-  restore: { op: 'restore', archive: true }
+  restore: { op: 'restore', archive: true },
+  // most streams move to other cells, and half of them move again with their sealed segments
+  cells: { op: 'cells', counts: [4, 2] }
 }
+/** These concern all streams, so they happen once, between the two rounds. */
+const OF_CLUSTER = ['restore', 'cells']
 const NAMES = Object.keys(FEATURES)
 /** they mostly wait for the nodes' jobs */
 const CONCURRENCY = 12
@@ -34,12 +39,16 @@ type Pair = readonly [first: string, second: string]
 
 const PAIRS = NAMES.flatMap(first => NAMES.filter(second => second !== first).map((second): Pair => [first, second]))
 
-/** Returns the cell of each pair. A restore concerns all streams, so it happens once, between the two rounds. */
-async function tryPairs (pairs: readonly Pair[]): Promise<Array<[string, string]>> {
-  return await World.run({ nodes: 1, partitions: pairs.map(() => 1) }, async world => await cellsOf(world, pairs))
+function ofCluster (pair: Pair): string[] {
+  return pair.filter(feature => OF_CLUSTER.includes(feature))
 }
 
-async function cellsOf (world: World, pairs: readonly Pair[]): Promise<Array<[string, string]>> {
+/** Returns the outcome of each pair. All pairs must have the same features of `OF_CLUSTER`, in the same order. */
+async function tryPairs (pairs: readonly Pair[]): Promise<Array<[string, string]>> {
+  return await World.run({ nodes: 1, partitions: pairs.map(() => 1) }, async world => await outcomesOf(world, pairs))
+}
+
+async function outcomesOf (world: World, pairs: readonly Pair[]): Promise<Array<[string, string]>> {
   const forEach = async <T>(work: (pair: Pair, stream: number) => Promise<T>): Promise<T[]> =>
     await inParallel(
       [...pairs.entries()],
@@ -51,7 +60,7 @@ async function cellsOf (world: World, pairs: readonly Pair[]): Promise<Array<[st
     )
   const use = async (feature: string, stream: number, depth: Depth): Promise<string> => {
     await world.write(stream, ['trim', 'archive'].includes(feature) ? SEGMENT_RECORDS : 4)
-    const refusal = feature === 'restore'
+    const refusal = OF_CLUSTER.includes(feature)
       ? undefined
       : await world.perform({ ...FEATURES[feature]!, stream }, depth)
 
@@ -59,28 +68,29 @@ async function cellsOf (world: World, pairs: readonly Pair[]): Promise<Array<[st
   }
 
   await forEach(async ([first], stream) => expect(await use(first, stream, 'records')).to.equal('works'))
-  if (pairs[0]!.includes('restore')) {
-    await world.perform(FEATURES.restore!)
+  for (const feature of ofCluster(pairs[0]!)) {
+    await world.perform(FEATURES[feature]!)
   }
 
   return await forEach(async (pair, stream) => {
-    const cell = await use(pair[1], stream, 'all')
+    const outcome = await use(pair[1], stream, 'all')
     await world.finish([world.models[stream]!])
-    return [pair.join(), cell]
+    return [pair.join(), outcome]
   })
 }
 
 describe('the pairs of features', () => {
   it('work together or are refused, as their table says', async () => {
-    const cells = new Map([
-      ...await tryPairs(PAIRS.filter(pair => !pair.includes('restore'))),
-      ...await tryPairs(PAIRS.filter(pair => pair.includes('restore')))
-    ])
+    const tried: Array<[string, string]> = []
+    for (const pairs of groupBy(PAIRS, pair => ofCluster(pair).join()).values()) {
+      tried.push(...await tryPairs(pairs))
+    }
+    const outcomes = new Map(tried)
 
     const table = [
       ['first, then', ...NAMES],
       ['first', ...NAMES].map(() => '---'),
-      ...NAMES.map(first => [`**${first}**`, ...NAMES.map(second => cells.get(`${first},${second}`) ?? '')])
+      ...NAMES.map(first => [`**${first}**`, ...NAMES.map(second => outcomes.get(`${first},${second}`) ?? '')])
     ].map(row => `| ${row.join(' | ')} |`.replaceAll('  ', ' ')).join('\n')
     expect(await readFile(PAGE, 'utf8'), `the page must have this table:\n${table}\n`).to.contain(table)
   })

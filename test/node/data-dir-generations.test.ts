@@ -9,6 +9,8 @@ import type { Hello } from '../../src/protocols/replicate/service.js'
 /** The named values of a data directory, which can be copied. */
 type Values = Map<string, Uint8Array>
 
+const CELLS_OF_A = ['a.1', 'a.2', 'a.3']
+
 describe('the recorded lives of data directories', () => {
   const started: DataDirGenerations[] = []
   let clock: ManualClock
@@ -32,7 +34,13 @@ describe('the recorded lives of data directories', () => {
       self: 'this node',
       members: {
         cells: () =>
-          ['this node', 'a', 'b', 'c', 'd'].map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] }))
+          ['this node', 'a', 'b', 'c', 'd', ...CELLS_OF_A].map(peerId => ({
+            peerId,
+            host: CELLS_OF_A.includes(peerId) ? 'a' : undefined,
+            incarnation: '',
+            zone: '',
+            addresses: []
+          }))
       },
       storage: {
         getValue: async name => values.get(name),
@@ -71,6 +79,15 @@ describe('the recorded lives of data directories', () => {
       await clock.advance(10_000)
     }
   }
+
+  it("don't count as stale because all cells of one node say so", async () => {
+    const { generations } = await start(new Map())
+    for (const peer of ['a', ...CELLS_OF_A]) {
+      generations.isStale(new StaleDirectoryError('this node'), peer)
+    }
+
+    expect(generations.refusal).to.equal(undefined)
+  })
 
   it('consist of one for each start, which grows while other nodes rely on it', async () => {
     const values: Values = new Map()

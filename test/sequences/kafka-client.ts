@@ -12,6 +12,7 @@ import { compressed } from '../features/kafka/compressed-batches.js'
 import { batchOf, RawClient } from '../features/kafka/raw-client.js'
 import { readFromLeader } from '../features/kafka/read-partition.js'
 import { connectToGateway } from '../simulation/node/sim-socket.js'
+import { CELL_NUMBER_STEP } from '../../src/cluster/state/members.js'
 import type { Signer } from '../../src/chain/index.js'
 import type { ApiName, ResponseOf } from '../../src/features/kafka/wire/apis.js'
 import type { BatchProducer } from '../../src/features/kafka/wire/batch.js'
@@ -44,6 +45,7 @@ const ARRIVAL_MS = 2_000
 
 /** A partition as the cluster reports it. Nodes are named by their indexes. */
 export interface Described {
+  /** the index of its node, plus `CELL_NUMBER_STEP` for each cell before it */
   readonly leader: number | undefined
   readonly replicas: readonly number[]
   readonly inSync: readonly number[]
@@ -76,8 +78,8 @@ export class KafkaClient {
 
     return (topics![0]!.partitions ?? []).map(({ leaderId, replicaNodes = [], isrNodes = [] }) => ({
       leader: isUp(leaderId!) ? leaderId! - FIRST_ID : undefined,
-      replicas: replicaNodes.map(id => id - FIRST_ID),
-      inSync: isrNodes.map(id => id - FIRST_ID)
+      replicas: replicaNodes.map(id => id % CELL_NUMBER_STEP - FIRST_ID),
+      inSync: isrNodes.map(id => id % CELL_NUMBER_STEP - FIRST_ID)
     }))
   }
 
@@ -148,8 +150,8 @@ export class KafkaClient {
     if (kafka.hasFailed) {
       await this.#sendLostRecords(sending, leader)
     } else if (sending.isInterrupted === true) {
-      await this.#cluster.stopNode(leader)
-      await this.#cluster.startNode(leader)
+      await this.#cluster.stopNode(leader % CELL_NUMBER_STEP)
+      await this.#cluster.startNode(leader % CELL_NUMBER_STEP)
     }
   }
 
@@ -261,9 +263,13 @@ export class KafkaClient {
   /** Connects to a node, and logs in. Returns undefined if the node is down. */
   async #connect (index: number): Promise<RawClient | undefined> {
     const { file } = this.#cluster
+    const cell = this.#cluster.cellsOf(index % CELL_NUMBER_STEP)[Math.floor(index / CELL_NUMBER_STEP)]
+    if (cell == null) {
+      return undefined
+    }
     let kafka: RawClient
     try {
-      kafka = new RawClient(await connectToGateway(this.#host, file.nodes[index]!.peerId))
+      kafka = new RawClient(await connectToGateway(this.#host, cell.peerId))
     } catch (err) {
       if (err instanceof ClosedError) {
         return undefined

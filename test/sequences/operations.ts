@@ -82,6 +82,8 @@ export type Operation =
     | { readonly op: 'outage' } & Outage
     /** raises the cluster to the highest level */
     | { readonly op: 'upgrade' }
+    /** gives each node these numbers of cells in turn, and lets the streams move after each change */
+    | { readonly op: 'cells', readonly counts: readonly number[] }
   )
 
 export interface Sequence {
@@ -89,6 +91,8 @@ export interface Sequence {
   readonly seed?: number
   /** one node is three times as fast as three, and enough for most faults between features */
   readonly nodes: number
+  /** the first number of each node's cells, if the level allows cells @default 1 */
+  readonly cells?: number
   /** the first replication of the streams @default three, or the number of nodes */
   readonly copies?: number
   /** the first level of the cluster @default the highest */
@@ -150,7 +154,8 @@ const OPERATIONS: readonly Weighted[] = [
   [3, 'backup', { stream, busy, slow }],
   [3, 'restore', { stream, busy, archive: fc.boolean() }],
   [2, 'restart', { stream, busy, slow, node }],
-  [1, 'upgrade', { stream, busy }]
+  [1, 'upgrade', { stream, busy }],
+  [3, 'cells', { stream, busy, counts: fc.array(fc.integer({ min: 1, max: 3 }), { minLength: 1, maxLength: 2 }) }]
 ]
 
 /** These need more than one node. */
@@ -171,6 +176,7 @@ function sequencesOf (nodes: fc.Arbitrary<number>, table: readonly Weighted[], m
     {
       seed: fc.nat(999_999),
       nodes,
+      cells: fc.constantFrom(1, 2),
       copies: fc.constantFrom(3, 3, 1),
       level: fc.constantFrom(2, 1),
       partitions: fc.array(fc.integer({ min: 1, max: 2 }), { minLength: 2, maxLength: 2 }),

@@ -5,6 +5,7 @@ import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import { KafkaClient } from './kafka-client.js'
 import { ZONES } from './operations.js'
+import { CELLS_LEVEL } from '../../src/base/members.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Client, QuotaOptions } from '../../src/api/surface.js'
 import type { ObjectStore } from '../../src/features/archive/store/object-store.js'
@@ -64,8 +65,10 @@ export class Site {
   }
 
   /** Starts the nodes. Call `prepare` next, and `stop` in any case. */
-  static async start ({ nodes, seed, level }: Pick<Sequence, 'nodes' | 'seed' | 'level'>): Promise<Site> {
-    return new Site(await VirtualCluster.start(nodes, { ...OPTIONS, seed: seed ?? 1, level }))
+  static async start ({ nodes, seed, level, cells = 1 }: Omit<Sequence, 'operations'>): Promise<Site> {
+    const withCells = cells > 1 && level !== 1 ? { cells: () => cells } : {}
+
+    return new Site(await VirtualCluster.start(nodes, { ...OPTIONS, ...withCells, seed: seed ?? 1, level }))
   }
 
   /** Connects the clients, grants their permissions, and enables the archive. */
@@ -83,9 +86,11 @@ export class Site {
     await this.cluster.stop()
   }
 
-  /** Loses all nodes, and starts new ones with the catalog of the backup. */
-  async replaceCluster (): Promise<void> {
-    this.cluster = await this.cluster.replace(this.#backup, OPTIONS)
+  /** Loses all nodes, and starts new ones with the catalog of the backup, which has this level. */
+  async replaceCluster (level: number): Promise<void> {
+    const { length } = this.cluster.cellsOf(0)
+    const withCells = length > 1 && level >= CELLS_LEVEL ? { cells: () => length } : {}
+    this.cluster = await this.cluster.replace(this.#backup, { ...OPTIONS, ...withCells })
     await this.#connect()
   }
 
@@ -111,8 +116,9 @@ export class Site {
 
   /** Makes the nodes of a zone fail, and lets them return after `work`. */
   async duringOutage ({ zone, how }: Outage, work: () => Promise<void>): Promise<void> {
-    const { machines, network } = this.cluster.world
-    const failing = machines.filter((_, index) => index % ZONES.length === zone)
+    const { network } = this.cluster.world
+    const nodes = [...this.cluster.file.nodes.keys()].filter(index => index % ZONES.length === zone)
+    const failing = nodes.flatMap(index => this.cluster.cellsOf(index))
     const others = this.#peers().filter(peer => failing.every(({ peerId }) => peerId !== peer))
     for (const machine of failing) {
       if (how === 'cut off') {
@@ -128,7 +134,7 @@ export class Site {
       await work()
     } finally {
       network.healAll()
-      await Promise.all(failing.map(async machine => await this.cluster.startNode(machines.indexOf(machine))))
+      await Promise.all(nodes.map(async index => await this.cluster.startNode(index)))
     }
   }
 
@@ -149,7 +155,7 @@ export class Site {
 
   /** Returns the peer ids of all nodes and clients. */
   #peers (): string[] {
-    return [...this.cluster.file.nodes, this.operator, this.tenant].map(({ peerId }) => peerId)
+    return [...this.cluster.world.machines, this.operator, this.tenant].map(({ peerId }) => peerId)
   }
 
   #setLinks ({ bytesPerMs, delayFactor }: typeof SLOW_LINK): void {

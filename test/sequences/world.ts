@@ -5,13 +5,15 @@ import { StreamLockedError, TrimmedError } from '../../src/base/errors.js'
 import { LEVEL_MAX } from '../../src/base/level.js'
 import { parseHeights } from '../../src/client/partitions/position.js'
 import { backup, restore } from '../../src/features/backup/index.js'
-import { eventually } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { checkDisks, loseNodes, SETTLED_MS } from './copies.js'
 import { checkCut, StreamModel, VALUE_START } from './model.js'
 import { KEYS } from './operations.js'
 import { readAll, READINGS, readOffline } from './readings.js'
 import { REFUSALS } from './refusals.js'
 import { ARCHIVE, BACKUP, REPAIR_DELAY_MS, Site } from './site.js'
+import { CELLS_LEVEL } from '../../src/base/members.js'
+import { BALANCE_EVERY_MS } from '../../src/actors/maintenance/master-balancer.js'
 import type { CopyCount, RecordData, Stream } from '../../src/api/surface.js'
 import type { Results, Written } from './model.js'
 import type { Operation, Outage, Producing, Reassignment, Records, Sequence } from './operations.js'
@@ -32,7 +34,7 @@ const LOAD = { clients: 3, transactions: 10 }
  */
 const RACES: Partial<Record<Operation['op'], number>> = { backup: 12, restore: 12, grow: 4 }
 /** these operations can harm every stream, so all streams are checked */
-const OF_CLUSTER: ReadonlyArray<Operation['op']> = ['restore', 'restart', 'outage', 'lose']
+const OF_CLUSTER: ReadonlyArray<Operation['op']> = ['restore', 'restart', 'outage', 'lose', 'cells']
 /** the limit for one operation with its checks, in virtual ms */
 const STEP_MS_MAX = 300_000
 /** the pauses before each look for records with `acks=0` or `acks=1`, which are committed later, in virtual ms */
@@ -254,11 +256,25 @@ export class World {
         return await loseNodes(this.#site, model, operation.partition % model.shape.partitions, operation.node)
       case 'outage':
         return await this.#outage(model, stream, operation, loaded)
+      case 'cells':
+        return await loaded(async () => await this.#changeCells(operation.counts))
       case 'upgrade':
         return await loaded(async () => {
           expect(await operator.cluster.upgrade()).to.deep.equal({ before: this.#level, level: LEVEL_MAX })
           this.#level = LEVEL_MAX
         })
+    }
+  }
+
+  async #changeCells (counts: readonly number[]): Promise<void> {
+    const { cluster } = this.#site
+    if (this.#level < CELLS_LEVEL) {
+      expect(await failureOf(cluster.setCells(0, 2))).to.have.property('name', 'UpgradeNeededError')
+      return
+    }
+    for (const count of counts) {
+      await Promise.all(cluster.file.nodes.map(async (_, index) => await cluster.setCells(index, count)))
+      await cluster.sleep(1.5 * BALANCE_EVERY_MS)
     }
   }
 
@@ -300,7 +316,7 @@ export class World {
   /** Only the present shards know of a trim when it returns. Other nodes serve old segments a moment longer. */
   async #untilTrimIsKnown (): Promise<void> {
     const { cluster } = this.#site
-    if (cluster.size > 1) {
+    if (cluster.world.machines.length > 1) {
       await cluster.sleep(TRIM_NEWS_MS)
     }
   }
@@ -547,7 +563,7 @@ export class World {
 
   /** Follows docs/operations/disaster-recovery.md. */
   async #restore (withArchive: boolean): Promise<void> {
-    await this.#site.replaceCluster()
+    await this.#site.replaceCluster(this.#backupLevel!)
     this.#handles.clear()
     this.#level = this.#backupLevel!
     const options = withArchive ? { archive: ARCHIVE, acceptErased: true } : {}

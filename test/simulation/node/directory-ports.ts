@@ -12,7 +12,7 @@ const GOSSIP_LOSS = 0.2
 
 /** Returns the tails that a node announces; a malicious node announces false ones. */
 async function asTold (record: Uint8Array, { network, peerId }: SimHost): Promise<Uint8Array> {
-  return network.liar === peerId ? await falsifiedTail(record, network.random) : record
+  return network.liars.has(peerId) ? await falsifiedTail(record, network.random) : record
 }
 
 export class SimNews implements News {

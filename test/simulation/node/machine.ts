@@ -53,6 +53,8 @@ export class Machine implements SimMachine {
   isStale = false
   isLiar = false
   lostMs = -Infinity
+  /** the node's cells after the first one, ordered by their numbers. Each is simulated as a machine of its own */
+  readonly furtherCells: Machine[] = []
   readonly #world: World
   #cluster: ClusterFile | undefined
   #lives = 0
@@ -169,6 +171,26 @@ export class Machine implements SimMachine {
       })
     }
     this.isStale = true
+  }
+
+  /**
+   * Lets the running node admit its next cell.
+   *
+   * @returns the cluster file with which that cell starts
+   */
+  async admitCell (cell: Machine): Promise<ClusterFile> {
+    const { keys = CHEAP_KEYS } = this.#world
+    const { core, members } = this.life!
+    const file = await core!.cellRoster.admit({
+      signer: keys.signerOf(cell.peerId),
+      cell: this.furtherCells.length + 1,
+      incarnation: cell.incarnation,
+      addresses: []
+    })
+    this.furtherCells.push(cell)
+
+    // a real file leaves out members without addresses, and the simulated network needs none
+    return { ...file, nodes: members.cells() }
   }
 
   leave (): void {

@@ -27,7 +27,7 @@ export class SimNetwork implements Fabric {
   readonly coverage: Coverage
   readonly trouble: NetworkTrouble = { loss: 0, duplication: 0, reordering: 0 }
   readonly latencyMs: number
-  liar: string | undefined
+  readonly liars = new Set<string>()
   forger: string | undefined
   /** bytes that were sent in directions with a limited bandwidth */
   limitedBytes = 0

@@ -29,7 +29,7 @@ export interface Medium {
   readonly random: Random
   readonly coverage: Coverage
   /** peer id of a member that lies */
-  readonly liar: string | undefined
+  readonly liars: ReadonlySet<string>
   /** peer id of a member that forges the blocks that it serves */
   readonly forger: string | undefined
   lag(from: string, to: string): number
@@ -88,10 +88,10 @@ export class SimStream {
     if (this.status !== 'open') {
       throw new ClosedError(`the stream is ${this.status}`)
     }
-    const { liar, random: generator } = this.connection.network
+    const { liars, random: generator } = this.connection.network
     const given = Buffer.from(data instanceof Uint8Array ? data : data.subarray())
     for (const { bytes, lateMs } of this.#fate(
-      liar === this.host.peerId ? falsified(this.protocol, given, generator) : this.#forged?.rewrite(given) ?? given
+      liars.has(this.host.peerId) ? falsified(this.protocol, given, generator) : this.#forged?.rewrite(given) ?? given
     )) {
       this.#onWay += bytes.length
       this.connection.carryData(this, bytes, piece => {

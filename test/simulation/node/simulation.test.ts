@@ -68,6 +68,15 @@ describe('simulated nodes', () => {
     }
   })
 
+  it('lose nothing to a node whose sixteen cells all lie', async () => {
+    const simulation = new NodeSimulation(LYING_SEED)
+    simulation.hasLyingCells = true
+    const { violation, counts } = await simulation.run()
+
+    expect(violation).to.equal(undefined)
+    expect(counts.liars).to.equal(16)
+  })
+
   it('do the same for the same seed', async () => {
     const { trace } = await simulateNodes(4)
 

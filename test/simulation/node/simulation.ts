@@ -46,6 +46,7 @@ import { TransactionSimulation } from './transaction-simulation.js'
 import { Violation, must } from './violation.js'
 import { CompactionSimulation } from './compaction-simulation.js'
 import { COMPACTION_MISTAKES } from './miscompact.js'
+import { CELLS_MAX } from '../../../src/base/members.js'
 import type { Random } from '../../../src/replication/random.js'
 import type { ClusterFile } from '../../../src/node/start/cluster-file.js'
 import type { Stream } from '../../../src/api/surface.js'
@@ -151,6 +152,8 @@ export class NodeSimulation implements World {
   readonly rotted = new Set<string>()
   readonly purging = new Set<StreamId>()
   readonly madeUp = new Map<SegmentId, DescribedSegment>()
+  /** If this seed has a liar, that node admits as many cells as it may, and all of them lie. Set it before `run`. */
+  hasLyingCells = false
   readonly #seed: number
   readonly #cluster: ClusterFile
   readonly #faults: Faults
@@ -295,6 +298,9 @@ export class NodeSimulation implements World {
       machine.start(this.#cluster)
     })
     await this.#until(START_MS, () => false)
+    if (liar != null && this.hasLyingCells) {
+      await this.#admitCells(liar)
+    }
     const names = profile.streams.map((_, index) => `stream-${index}`)
     this.#clients.forEach(client => {
       client.start(names)
@@ -311,7 +317,9 @@ export class NodeSimulation implements World {
     if (liar == null) {
       operator?.start()
     } else {
-      this.#startLying(liar)
+      for (const cell of [liar, ...liar.furtherCells]) {
+        this.#startLying(cell)
+      }
     }
     const flows = profile.flows ? new SimFlows(this, names[0]!) : undefined
     flows?.start()
@@ -463,6 +471,19 @@ export class NodeSimulation implements World {
     }
   }
 
+  async #admitCells (liar: Machine): Promise<void> {
+    while (liar.furtherCells.length < CELLS_MAX - 1) {
+      const cell = this.newMachine()
+      cell.isLiar = true
+      const file = await this.#await('admitting a cell', liar.admitCell(cell))
+      // each cell claims a zone of its own, which would attract a shard of every stream
+      this.add(cell, {
+        ...file,
+        nodes: file.nodes.map(one => one.peerId === cell.peerId ? { ...one, zone: cell.name } : one)
+      })
+    }
+  }
+
   /** A member lies from now on: in what it sends, and by its clock. */
   #startLying (liar: Machine): void {
     const turnClock = (): void => {
@@ -472,7 +493,7 @@ export class NodeSimulation implements World {
       }
     }
     turnClock()
-    this.network.liar = liar.peerId
+    this.network.liars.add(liar.peerId)
     this.trace?.(`FAULT ${liar.name} lies`)
     this.coverage.count('liars')
   }
@@ -480,20 +501,25 @@ export class NodeSimulation implements World {
   /** Streams of which it has no shard go on all the while. The others do once it is removed. */
   async #endLies (liar: Machine, operator: SimOperator): Promise<void> {
     const client = this.#clients[0]!
+    for (const { segment, descriptor: { shards } } of this.lives.flatMap(({ core }) => [...core?.owners ?? []])) {
+      const { length } = shards.filter(({ peerId }) => this.network.liars.has(peerId))
+      must(length <= 1, () => `${liar.name} has ${length} shards of segment ${segment}`)
+    }
     for (const stream of client.streams) {
       const tail =
         this.lives.flatMap(({ core }) => [...core?.owners ?? []]).filter(owner => owner.stream === stream.id).sort((
           a,
           b
         ) => b.descriptor.number - a.descriptor.number)[0]
-      if (tail != null && tail.shardIndexOf(liar.peerId) === -1) {
+      if (tail != null && tail.descriptor.shards.every(({ peerId }) => !this.network.liars.has(peerId))) {
         this.coverage.count('streams without the liar')
         await this.#await(`a fresh read of ${stream.name}, of which ${liar.name} has no shard`, stream.tail())
       }
     }
     this.trace?.(`${liar.name} is removed`)
+    liar.furtherCells.forEach(cell => cell.leave())
     await this.#await(`removing ${liar.name}, which lied`, operator.expel(liar))
-    this.network.liar = undefined
+    this.network.liars.clear()
   }
 
   /** What a client's call gives, while the time goes on for it. */

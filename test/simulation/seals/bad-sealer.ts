@@ -1,7 +1,7 @@
 /**
- * A master that sends arbitrary seals to the real voters and followers. It has its own key and a second one, the
- * requests that admins have sent it, and all votes that it was ever given. Whatever seal a follower appends must keep
- * the promise: the stream isn't taken over, changed, trimmed or locked unasked.
+ * A master that sends arbitrary seals to the real voters and followers. It has its own key and a second one, its
+ * 15 cells, the requests that admins have sent it, and all votes that it was ever given. Whatever seal a follower
+ * appends must keep the promise: the stream isn't taken over, changed, trimmed or locked unasked.
  */
 import { checkedMessage } from '../../../src/actors/shard/checked-message.js'
 import { listedOf } from '../../../src/actors/sealed/segment-list.js'
@@ -26,6 +26,8 @@ import { signRequest } from '../../../src/protocols/admin/stream-request.js'
 import { cloneShard, createShard, draftSeal, step } from '../../../src/replication/index.js'
 import { random } from '../../../src/replication/random.js'
 import { genesisOf, shardOf } from '../../replication/fixtures.js'
+import { CELLS_MAX } from '../../../src/base/members.js'
+import { peerIdOf } from '../node/keys.js'
 import type { SealVoterOptions, VotingShard } from '../../../src/actors/lifecycle/seal-voter.js'
 import type {
   CheckedGeneration,
@@ -50,11 +52,12 @@ const SUCCESSOR_FIELDS = [
 ] as const
 const SEAL_FIELDS = ['successorBytes', 'request', 'dataEnd'] as const
 
-/** Faults that the simulation must find: a field that votes don't cover, and two voters that check too little. */
+/** Faults that the simulation must find: a field that votes don't cover, and voters that check too little. */
 export const SEAL_FAULTS = [
   ...[...SUCCESSOR_FIELDS, ...SEAL_FIELDS].map(field => `unvoted-${field}` as const),
   'replayed-request',
-  'hasty-voter'
+  'hasty-voter',
+  'counted-cells'
 ] as const
 export type SealFault = typeof SEAL_FAULTS[number]
 
@@ -72,6 +75,12 @@ const MEMBERS = [0, 1, 2, 3, 4].map(shardOf)
 const BAD = MEMBERS[0]!
 /** the malicious node's second key, which is not a member */
 const SECOND = shardOf(5)
+/** the malicious node's further cells, which are members. Each claims a zone of its own */
+const BAD_CELLS = Array.from({ length: CELLS_MAX - 1 }, (_, index) => ({
+  peerId: peerIdOf(index),
+  incarnation: BAD.incarnation,
+  zone: `zone-${index}`
+}))
 const ADMIN = shardOf(6).peerId
 const RECOVERY_KEYS = [ADMIN]
 const PARTITIONS = 2
@@ -253,7 +262,7 @@ class BadSealer {
     const outsider = MEMBERS.find(member => shards.every(({ peerId }) => peerId !== member.peerId))!
     const others = this.#pick([
       ...[given, given, given, given, []],
-      [own(BAD), own(BAD)],
+      [own(BAD), own(BAD_CELLS[0]!)],
       [own(SECOND), { ...own(SECOND), peerId: outsider.peerId }],
       this.#pick(this.#oldVotes)
     ])
@@ -298,7 +307,14 @@ class BadSealer {
     const bytes = (this.#tail.descriptor.baseBytes ?? 0) + log.bytes
     const all = { number, id: OWN_ID, height: baseHeight }
     const wrong = this.#pick<Partial<Descriptor>>([
-      { shards: this.#pick([[BAD], [BAD], [BAD, MEMBERS[1]!], [BAD, SECOND, MEMBERS[1]!]]) },
+      {
+        shards: this.#pick([
+          [BAD],
+          [BAD, ...BAD_CELLS].slice(0, settings.replication),
+          [BAD, MEMBERS[1]!],
+          [BAD, SECOND, MEMBERS[1]!]
+        ])
+      },
       {
         shards: next.shards.map(shard =>
           shard.peerId === BAD.peerId ? shard : { ...shard, incarnation: 'f'.repeat(32) }
@@ -333,7 +349,9 @@ class BadSealer {
   #voter (self: number): SealVoter {
     const { descriptor } = this.#tail
     const { peerId, incarnation } = descriptor.shards[self]!
-    const members = MEMBERS.slice(0, this.#pick([1, 2, 5, 5, 5, 5]))
+    const host = this.#fault === 'counted-cells' ? undefined : BAD.peerId
+    const cells = BAD_CELLS.map((shard, index) => ({ ...shard, host, cell: index + 1 }))
+    const members = [...MEMBERS.slice(0, this.#pick([1, 2, 5, 5, 5, 5])), ...cells]
     const shard = {
       ...this.#tail,
       descriptor: this.#fault === 'replayed-request' ? { ...descriptor, requestsFrom: undefined } : descriptor,

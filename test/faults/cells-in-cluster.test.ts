@@ -1,0 +1,176 @@
+/** Nodes with several cells, on virtual time: where streams go, and what counts as a node. */
+import { expect } from 'chai'
+import { hostAmong } from '../../src/base/members.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { collect } from '../cluster/keyed-records.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { KafkaClient } from '../sequences/kafka-client.js'
+import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import { signerOf } from '../../src/transport/keys.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { VirtualOptions } from '../cluster/virtual-cluster.js'
+
+const SMALL = { segmentBytes: 64 * 1024, content: 'records' } as const
+const SETTLE_MS = 120_000
+
+describe('nodes with cells', () => {
+  let cluster: VirtualCluster
+  let client: Client
+
+  async function start (cells: readonly number[], options: VirtualOptions = {}): Promise<void> {
+    cluster = await VirtualCluster.start(cells.length, { ...options, cells: index => cells[index]! })
+    client = await cluster.operator()
+  }
+
+  /** Returns how many segments of users each cell of each node masters. */
+  function masterships (): number[][] {
+    return cluster.file.nodes.map((_, index) =>
+      cluster.cellsOf(index).map(({ life }) =>
+        [...life!.core!.owners].filter(({ role, isCatalog, certificate }) =>
+          role === 'master' && !isCatalog && certificate == null
+        ).length
+      )
+    )
+  }
+
+  /** Appends records of which about 15 fill a segment. */
+  async function fill (stream: Stream, count: number): Promise<void> {
+    for (let index = 0; index < count; index++) {
+      await stream.append({ key: `key-${index}`, value: 'x'.repeat(4_000) })
+    }
+  }
+
+  /** Returns the nodes that hold each segment of a stream. */
+  async function nodesBySegment (stream: Stream): Promise<number[][]> {
+    const cells = await client.cluster.cells()
+    const infos = await Promise.all(stream.partitions.map(async partition => await partition.info()))
+
+    return infos.flatMap(({ segments }) => segments)
+      .map(({ shards }) => shards.map(({ peerId }) => cluster.indexOf(hostAmong(cells, peerId))).sort())
+  }
+
+  async function copiesOf ({ partitions }: Stream): Promise<number[]> {
+    return (await client.countCopies({ streams: partitions.map(({ id }) => id) })).map(({ copies }) => copies)
+  }
+
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  it('give each cell its share of the partitions, and put other streams into the emptiest cells', async () => {
+    await start([2, 2, 2])
+    await client.createStream('orders', { ...SMALL, partitions: 6 })
+    await cluster.sleep(1_000)
+    expect(masterships()).to.deep.equal([[1, 1], [1, 1], [1, 1]])
+
+    await client.createStream('single', SMALL)
+    await cluster.sleep(1_000)
+    // the first cells have the catalog, too
+    expect(masterships().map(cells => cells[1]).sort()).to.deep.equal([1, 1, 2])
+  })
+
+  it('never get two shards of a segment, even while a node is lost', async () => {
+    await start([2, 3, 4], { repairDelayMs: 1_000, lostAfterMs: 5_000 })
+    const stream = await client.createStream('orders', { ...SMALL, partitions: 4, replication: 5 })
+    cluster.killNode(2)
+    await cluster.sleep(20_000)
+    await fill(stream, 80)
+
+    expect(new Set((await nodesBySegment(stream)).map(String))).to.deep.equal(new Set(['0,1,2']))
+    expect(await copiesOf(stream)).to.deep.equal([2, 2, 2, 2])
+    const lost = (await client.cluster.cells()).filter(({ lost }) => lost != null)
+    expect(lost.map(({ name }) => name)).to.have.members(['node-3', 'node-3.1', 'node-3.2', 'node-3.3'])
+
+    await cluster.startNode(2)
+    await eventually('all copies are back', async () => (await copiesOf(stream)).join() === '3,3,3,3', SETTLE_MS)
+  })
+
+  it('spread their streams over added cells, and keep all records when cells retire', async () => {
+    await start([1, 1, 1])
+    const stream = await client.createStream('orders', { ...SMALL, partitions: 12 })
+    for (const count of [4, 2]) {
+      await fill(stream, 100)
+      for (const index of [0, 1, 2]) {
+        await cluster.setCells(index, count)
+      }
+      await cluster.sleep(60_000)
+      expect(masterships().flat()).to.deep.equal(Array.from({ length: 3 * count }, () => 4 / count))
+    }
+
+    expect(await collect(stream.stream())).to.have.length(200)
+    expect(new Set(await copiesOf(stream))).to.deep.equal(new Set([3]))
+    expect(await client.cluster.cells()).to.have.length(6)
+  })
+
+  it('keep the only copies of a retiring cell on its node', async () => {
+    await start([2, 2])
+    const stream = await client.createStream('orders', { ...SMALL, partitions: 4, replication: 1 })
+    await fill(stream, 100)
+    const before = (await nodesBySegment(stream)).filter(([node]) => node === 1)
+    await cluster.setCells(0, 1)
+
+    expect((await nodesBySegment(stream)).filter(([node]) => node === 1)).to.deep.equal(before)
+    expect(await collect(stream.stream())).to.have.length(100)
+  })
+
+  it('are drained, removed and forgotten as a whole', async () => {
+    await start([2, 2, 2, 3])
+    const stream = await client.createStream('orders', { ...SMALL, partitions: 6 })
+    await fill(stream, 150)
+    expect(await failureOf(client.cluster.drain('node-4.1'))).to.have.property('name', 'InvalidArgumentError')
+    await client.cluster.drain('node-4')
+    await eventually('it has drained', async () => (await client.cluster.needed('node-4')).length === 0, SETTLE_MS)
+    await client.cluster.remove('node-4')
+    cluster.killNode(3)
+    await client.cluster.forget('node-4')
+
+    expect((await client.cluster.nodes()).map(({ name }) => name)).to.deep.equal(['node-1', 'node-2', 'node-3'])
+    expect(await client.cluster.cells()).to.have.length(6)
+    expect(await copiesOf(stream)).to.deep.equal([3, 3, 3, 3, 3, 3])
+  })
+
+  it('are not removed by force while a further cell has the only copy', async () => {
+    await start([2, 2, 2])
+    const stream = await client.createStream('single', { ...SMALL, replication: 1 })
+    const node = (await nodesBySegment(stream))[0]![0]!
+    expect(masterships()[node]).to.deep.equal([0, 1])
+
+    const failure = await failureOf(client.cluster.remove(`node-${node + 1}`, { force: true }))
+    expect(failure).to.have.property('name', 'NodeLossError')
+  })
+
+  it("refuse Kafka's assignment of two replicas to one node", async () => {
+    await start([2, 2], { kafka: gatewayWithSockets })
+    await client.createStream('orders', { ...SMALL, replication: 2 })
+    const kafka = new KafkaClient(cluster, signerOf(cluster.operatorKey))
+
+    expect(String(await failureOf(kafka.reassign('orders', 0, [0, 1000])))).to.contain('invalidReplicaAssignment')
+    await kafka.reassign('orders', 0, [0, 1001])
+  })
+
+  it("don't follow the clock of a node with most of the cells", async () => {
+    await start([1, 1, 5])
+    for (const { wall } of cluster.cellsOf(2)) {
+      wall.offsetMicros = 3_600_000_000
+    }
+    await cluster.sleep(130_000)
+    await client.status()
+    await cluster.sleep(1_000)
+
+    const minutes = (await client.status()).map(({ status }) =>
+      Math.round(Math.abs(status!.nowMicros! / 1000 - cluster.now()) / 60_000)
+    )
+    expect(minutes).to.deep.equal([0, 0, 0, 0, 0, 0, 0])
+  })
+
+  it('add a cell to the only node after the catalog has got another segment', async () => {
+    await start([1])
+    await client.cluster.setRecoveryKeys([signerOf(cluster.newKey()).peerId])
+    await eventually('the catalog is sealed', async () => (await client.cluster.catalog()).number === 1)
+    await cluster.setCells(0, 2)
+    await cluster.untilConnected()
+    await client.createStream('orders', { ...SMALL, partitions: 2 })
+
+    expect(masterships()).to.deep.equal([[1, 1]])
+  })
+})

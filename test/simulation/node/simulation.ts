@@ -472,6 +472,8 @@ export class NodeSimulation implements World {
   }
 
   async #admitCells (liar: Machine): Promise<void> {
+    await turn() // nodes that have just started have not planned anything yet
+    await this.#until(this.timeline.nowMs + START_MS, () => false)
     while (liar.furtherCells.length < CELLS_MAX - 1) {
       const cell = this.newMachine()
       cell.isLiar = true

@@ -52,5 +52,15 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     nodes: 1,
     partitions: [1],
     operations: [{ op: 'put', key: 0 }, { op: 'lock' }, { op: 'restore', archive: false }]
+  },
+  'hide compacted records that have stayed in a cell which the stream has left': {
+    nodes: 3,
+    partitions: [2, 2],
+    operations: [
+      { op: 'append', key: 0, count: 24 },
+      { op: 'put', key: 1 },
+      { op: 'cells', counts: [3] },
+      { op: 'compact' }
+    ]
   }
 }

@@ -10,6 +10,7 @@ import { unlessAborted } from '../base/abort.js'
 import { KeyedJob } from '../actors/runtime/keyed-job.js'
 import { partOf } from './state/catalog-state.js'
 import { formerCellsOf, members as family } from './state/members.js'
+import { retry } from '../base/retry.js'
 import type { WorkOutcome } from '../actors/runtime/keyed-job.js'
 import type { SealHistory } from '../actors/sealed/seal-history.js'
 import type { Members } from '../base/members.js'
@@ -22,8 +23,8 @@ import type { TakeoverOptions } from './takeover.js'
 const LOOK_EVERY_MS = 1_000
 /** pauses between attempts to remove a cell, each of which lists the cell's segments on every member */
 const RETRY = { firstMs: 1_000, maxMs: 10_000 }
-/** time limit for finding the catalog's newest segment, in ms */
-const CHECKPOINT_TIMEOUT_MS = 30_000
+/** pauses between attempts to find the catalog's newest segment */
+const CHECKPOINT_RETRY = { firstMs: 100, maxMs: 1_000, forMs: 30_000 }
 
 export interface CellRosterOptions extends Pick<TakeoverOptions, 'self' | 'catalog' | 'client' | 'clock' | 'log'> {
   readonly clusterFile: ClusterFile
@@ -71,15 +72,13 @@ export class CellRoster extends KeyedJob<string> {
    * @throws {UpgradeNeededError} if the cluster's level is too low for cells
    */
   async admit ({ signer, cell, incarnation, addresses }: NewCell): Promise<ClusterFile> {
-    const { self, clusterFile, catalogStream, members, shards, sealHistory, clock } = this.#options
+    const { self, clusterFile, catalogStream, members } = this.#options
     const { cluster, checkpoint } = clusterFile
     const consent = await signer.sign(cellConsentBytes(cluster, self))
     const asOf = await catalogStream.submit({
       cellAdmitted: { peerId: signer.peerId, cell, incarnation: fromHex(incarnation), addresses, consent }
     })
-    const newest = shards.tail(cluster) ??
-      await sealHistory.newestOf(cluster, clock.timeout(CHECKPOINT_TIMEOUT_MS), checkpoint)
-    const { segment, descriptor: { number } } = newest
+    const { segment, descriptor: { number } } = await this.#newestOfCatalog()
     const isNewer = number > (checkpoint?.number ?? 0)
     const nodes = members.cells().filter(member => member.addresses.length > 0)
       .map(({ isDraining: _, isLost: __, formerCells: ___, ...member }) => member)
@@ -102,6 +101,17 @@ export class CellRoster extends KeyedJob<string> {
   /** Confirms that a removed cell's directory was deleted. Until then, statements about erased data name the cell. */
   async forget (peerId: string): Promise<void> {
     await this.#options.catalogStream.submit({ nodeForgotten: { peerId } })
+  }
+
+  /** Returns the catalog's newest segment. Just after a start, the nodes that know it may not be connected yet. */
+  async #newestOfCatalog (): Promise<Pick<DescribedSegment, 'segment' | 'descriptor'>> {
+    const { clusterFile: { cluster, checkpoint }, shards, sealHistory, clock } = this.#options
+    const { signal } = this
+
+    return await retry(
+      async () => shards.tail(cluster) ?? await sealHistory.newestOf(cluster, signal, checkpoint),
+      { ...CHECKPOINT_RETRY, clock, signal }
+    )
   }
 
   get #part (): MembersState {

@@ -252,10 +252,10 @@ export class VirtualCluster extends Cluster<Node> {
     }
   }
 
-  /** Resolves when all running cells are ready, and have had the time to connect to each other. */
+  /** Resolves when all running cells follow the catalog, and have had the time to connect to each other. */
   async untilConnected (): Promise<void> {
     for (const { core } of this.world.lives) {
-      await eventually('a cell is ready', async () => (await core!.whyUnready()).length === 0)
+      await eventually('a cell has read its admission', () => core!.name)
     }
     await this.sleep(REDIAL_MS)
   }

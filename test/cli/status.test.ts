@@ -35,7 +35,7 @@ function report (index: number, connected: readonly number[], shards: Status['sh
 }
 
 describe('the status of a cluster', () => {
-  it('has one row for a node with cells, and suggests more cells for a busy one beside idle cores', () => {
+  it('has one row for a node with cells, and suggests more cells for a busy one with idle cores', () => {
     const nodes = peers.map((peerId, cell) => ({
       peerId,
       addresses,

@@ -95,6 +95,8 @@ const LIMITS: ReadonlyArray<readonly [string, ...number[]]> = [
   ['a commit waits, and after #', constant('features/transactions/node/commit-pause', 'WAIT_MS')],
   ['heartbeats, every #', HEARTBEAT_MS],
   ['has been silent for #', SILENCE_MS],
+  ['a heartbeat only every #', constant('protocols/replicate/link', 'SPARSE_HEARTBEAT_MS')],
+  ['its receiver allows #', constant('protocols/replicate/link', 'SPARSE_HEARTBEAT_MS')],
   ['waits longer, for up to #', Math.ceil((SILENCE_MS + GAPS_TOLERATED * (GAP_MS_MAX - USUAL_GAP_MS)) / 1_000) * 1_000],
   ['A message is at most # plus #', FRAME_BYTES_MAX, REPLICATE_BYTES_MAX - FRAME_BYTES_MAX],
   [

@@ -103,7 +103,7 @@ export function describeStatus (
   const remarks = byNode.filter(needsMoreCells).map(cells =>
     `${nodeInTable(cells[0]!.peerId, output)} has a main thread that is ${
       busiestOf(cells)
-    } busy beside idle cores. If it has several busy partitions, restart it with more --cells`
+    } busy while cores are idle. If it has several busy partitions, restart it with more --cells`
   )
   const isKafkaServed = reports.some(({ status }) => status?.servesKafka === true)
   // the cells of a node that is down need no remarks of their own

@@ -22,6 +22,8 @@ interface OwnerLike {
 describe('the check whether a node can be stopped now', () => {
   let clock: ManualClock
   let owners: OwnerLike[]
+  /** the further cells, each named after its node */
+  let further: string[]
   let down: string[]
   let answers: Record<string, StopObstacle[] | Error>
   /** the nodes that answer with their own check, instead of `answers` */
@@ -32,6 +34,7 @@ describe('the check whether a node can be stopped now', () => {
   beforeEach(() => {
     clock = new ManualClock()
     owners = []
+    further = []
     down = []
     answers = {}
     running = {}
@@ -72,7 +75,10 @@ describe('the check whether a node can be stopped now', () => {
         return answer
       },
       isUp: (peer: string) => !down.includes(peer),
-      cells: () => NODES.map(peerId => ({ peerId, incarnation: '', zone: '', addresses: [] }))
+      cells: () =>
+        [...NODES.map(peerId => ({ peerId })), ...further.map(peerId => ({ peerId, host: peerId[0], cell: 1 }))].map(
+          place => ({ ...place, incarnation: '', zone: '', addresses: [] })
+        )
     },
     segments: {
       isArchived: () => false,
@@ -104,6 +110,37 @@ describe('the check whether a node can be stopped now', () => {
   it('answers yes while every segment keeps a majority without it', async () => {
     owners = [{ role: 'master', master: 'a', shards: ['a', 'b', 'c'], lag: [0, 0, 0] }]
     expect(await settled(check('a').ownObstacles(false))).to.deep.equal([])
+  })
+
+  it('answers for all cells of its node, and names an obstacle once', async () => {
+    const reserved: StopObstacle = { reason: 'reserved', stream: '', number: 0, nodes: ['b'] }
+    const behind: StopObstacle = { reason: 'no-majority', stream: 'orders', number: 2, nodes: ['c1'] }
+    further = ['a1']
+    answers = { b: [reserved], a1: [reserved, behind] }
+    expect(await settled(check('a').ownObstacles(true))).to.deep.equal([reserved, behind])
+
+    answers = { a1: new Error('frozen') }
+    down = ['a1']
+    expect(await settled(check('a').ownObstacles(true))).to.deep.equal([{
+      ...reserved,
+      reason: 'no-answer',
+      nodes: ['a1']
+    }])
+  })
+
+  it("doesn't count a copy in another cell of its own node", async () => {
+    further = ['a1']
+    sealed = [{ shards: ['a', 'b'], copies: ['a', 'a1'] }]
+    expect(await settled(check('a').ownObstacles(false)))
+      .to.deep.equal([{ reason: 'last-copy', stream: 'orders', number: 0, nodes: ['b'] }])
+  })
+
+  it("doesn't count a cell whose first cell can't be asked", async () => {
+    further = ['a1', 'b1', 'c1']
+    owners = [{ role: 'master', master: 'a1', shards: further, lag: [0, 0, 0] }]
+    down = ['b']
+    expect(await settled(check('a1').ownObstacles(false)))
+      .to.deep.equal([{ reason: 'no-majority', stream: 'orders', number: 2, nodes: ['b1'] }])
   })
 
   it('names the stream and the node that is unreachable or behind', async () => {

@@ -1,9 +1,14 @@
 /**
  * Checks whether a node can be stopped now: without it, every open segment must keep a majority and every sealed one a
  * copy, and no other node may be about to stop.
+ *
+ * No segment has two shards on one node, so each cell checks its own segments. The node's first cell collects their
+ * answers, and holds the reservation for all of them.
  */
+import { hostAmong, hostOf } from '../../base/members.js'
 import { majority } from '../../chain/index.js'
 import { shardsWanted } from '../../placement/holders.js'
+import { describeObstacle } from '../../protocols/admin/stop-obstacle.js'
 import { StopReservation } from './stop-reservation.js'
 import { HELD_PAGE } from '../../chain/pb/options.pb.js'
 import type { SealedSegments } from '../../actors/sealed/sealed-segments.js'
@@ -20,6 +25,8 @@ import type { AskObstacles, StopObstacle } from '../../protocols/admin/service.j
 const CATCH_UP_MS = 1_000
 const LOOK_EVERY_MS = 50
 const ASK_TIMEOUT_MS = 3_000
+/** A cell of this node has to ask the other nodes before it can answer. */
+const OWN_CELL_TIMEOUT_MS = 2 * ASK_TIMEOUT_MS
 /** maximum number of sealed segments that are reported: there may be thousands, for the same reason */
 const LAST_COPIES_MAX = 20
 
@@ -54,7 +61,11 @@ export class StopCheck {
    * @param reserve - if it is safe, no other node passes this check for a minute, or until this one has stopped
    */
   async ownObstacles (reserve: boolean): Promise<readonly StopObstacle[]> {
-    const { self, shards } = this.#options
+    const { self, shards, peers } = this.#options
+    const node = hostAmong(peers.cells(), self)
+    if (reserve && node !== self) {
+      return await this.#askOwnCell(node, true)
+    }
     if (shards.unopened.size > 0) {
       return [obstacleOf('no-answer', self)]
     }
@@ -68,8 +79,11 @@ export class StopCheck {
 
   /** Returns this node's reasons against stopping another one. */
   async obstaclesTo ({ peer, reserve, away }: Required<AskObstacles>): Promise<readonly StopObstacle[]> {
+    const { self, peers } = this.#options
+    const node = hostAmong(peers.cells(), self)
+
     return this.#reservation.objectsTo(peer, reserve)
-      ? [obstacleOf('reserved', this.#options.self)]
+      ? [obstacleOf('reserved', node)]
       : await this.#withoutMajority(peer, away)
   }
 
@@ -79,19 +93,33 @@ export class StopCheck {
    */
   async #askAll (reserve: boolean): Promise<StopObstacle[]> {
     const { self, peers, clock } = this.#options
-    const others = peers.cells().map(({ peerId }) => peerId).filter(peer => peer !== self)
-    const connected = others.filter(peer => peers.isUp(peer))
-    const away = others.filter(peer => !connected.includes(peer))
+    const cells = peers.cells()
+    const node = hostAmong(cells, self)
+    const others = cells.filter(cell => hostOf(cell) !== node)
+    // Only a first cell knows whether its node is about to stop.
+    const connected = others.filter(cell => peers.isUp(cell.peerId) && peers.isUp(hostOf(cell))).map(({ peerId }) =>
+      peerId
+    )
+    const away = others.map(({ peerId }) => peerId).filter(peer => !connected.includes(peer))
     const obstacles = await Promise.all([
       this.#withoutMajority(self, away),
       ...connected.map(async peer =>
         await peers.askObstacles(peer, { peer: self, reserve, away }, clock.timeout(ASK_TIMEOUT_MS))
           .catch(() => [obstacleOf('no-answer', peer)])
       ),
-      this.#lastCopies(connected)
+      this.#lastCopies(connected),
+      ...cells.filter(({ host }) => host === self).map(async ({ peerId }) => await this.#askOwnCell(peerId, false))
     ])
 
-    return obstacles.flat()
+    // Several cells may report the same obstacle.
+    return [...new Map(obstacles.flat().map(obstacle => [describeObstacle(obstacle), obstacle])).values()]
+  }
+
+  async #askOwnCell (cell: string, reserve: boolean): Promise<readonly StopObstacle[]> {
+    const { peers, clock } = this.#options
+
+    return await peers.askObstacles(cell, { reserve, away: [] }, clock.timeout(OWN_CELL_TIMEOUT_MS))
+      .catch(() => [obstacleOf('no-answer', cell)])
   }
 
   /**
@@ -101,10 +129,13 @@ export class StopCheck {
   async #lastCopies (connected: readonly string[]): Promise<StopObstacle[]> {
     const { self, segments, sealedSegments, peers, catalog, clock } = this.#options
     const members = peers.cells()
+    const node = hostAmong(members, self)
     const onlyHere = new Map<SegmentId, StopObstacle>()
     for (const listed of segments.all()) {
       const { segment, stream, number } = listed
-      const nodes = segments.holdersOf(listed, members).map(({ peerId }) => peerId).filter(peer => peer !== self)
+      const nodes = segments.holdersOf(listed, members).filter(holder => hostOf(holder) !== node).map(({ peerId }) =>
+        peerId
+      )
       if (nodes.length > 0 && sealedSegments.serves(segment) && !segments.isArchived(stream, number)) {
         onlyHere.set(segment, { reason: 'last-copy', stream: catalog.ownNameOf(stream) ?? stream, number, nodes })
       }

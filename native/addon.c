@@ -12,7 +12,7 @@ NAPI_MODULE_INIT() {
   }
 #endif
   if (!add_file_system(env, exports) || !add_checksums(env, exports) || !add_kafka_batch(env, exports) ||
-      !add_codecs(env, exports) || !add_packs(env, exports) ||
+      !add_codecs(env, exports) || !add_packs(env, exports) || !add_process(env, exports) ||
       (has_sha256() && !(add_chain(env, exports) && add_sealed_index(env, exports)))) {
     return NULL;
   }

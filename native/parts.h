@@ -11,6 +11,7 @@ bool add_maps(napi_env env, napi_value exports);
 bool add_file_system(napi_env env, napi_value exports);
 bool add_kafka_batch(napi_env env, napi_value exports);
 bool add_codecs(napi_env env, napi_value exports);
+bool add_process(napi_env env, napi_value exports);
 bool add_packs(napi_env env, napi_value exports);
 
 #endif

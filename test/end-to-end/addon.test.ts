@@ -45,7 +45,7 @@ describe('the native addon', () => {
     expect(addonProblem == null).to.equal(places.some(existsSync))
     const parts = [
       ...process.platform === 'win32' ? [] : ['maps'],
-      ...process.platform === 'linux' ? ['fileSystem'] : [],
+      ...process.platform === 'linux' ? ['fileSystem', 'process'] : [],
       ...['x64', 'arm64'].includes(process.arch) ? ['checksums'] : [],
       ...process.arch === 'x64' ? ['kafka'] : [],
       'codecs',

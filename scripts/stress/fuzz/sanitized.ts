@@ -25,7 +25,7 @@ const FLAGS = [
   '-fvisibility=hidden'
 ]
 /** These files parse no bytes: they only call the operating system, or assemble the addon. */
-const WITHOUT_INPUT = ['addon.c', 'file_system.c', 'map.c']
+const WITHOUT_INPUT = ['addon.c', 'file_system.c', 'map.c', 'process.c']
 /** These files only run on some processors. */
 const OPTIONAL = ['sha256_lanes.c', 'sha256_pair.c']
 /** the share of each other file's lines that must run, in percent */

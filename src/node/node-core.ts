@@ -209,6 +209,11 @@ export class NodeCore<C = unknown> {
     return this.#runtime.cellRoster
   }
 
+  /** for the code that runs the node's cells */
+  get runtime (): NodeRuntime {
+    return this.#runtime
+  }
+
   get addresses (): readonly string[] {
     return this.#parts.host.addresses()
   }

@@ -1,6 +1,8 @@
 /** A node on this machine: the core with a data directory and libp2p. */
 import { join } from 'node:path'
 import { systemClock } from '../base/clock.js'
+import { WrongDirectoryError } from '../base/errors.js'
+import { cellsIn } from '../storage/cell-folders.js'
 import { openTelemetry } from '../base/open-telemetry.js'
 import { Options } from '../base/options.js'
 import { dialable } from '../bootstrap/addresses.js'
@@ -31,6 +33,8 @@ import { validatorsOf } from './start/option-kinds.js'
 import { NODE_OPTIONS } from './start/options.js'
 import { LoadWatch } from './components/load-watch.js'
 import type { Logger } from '../base/log.js'
+import type { CellHealth, CellRole } from './cells/cell-role.js'
+import type { ClusterNode } from './start/cluster-file.js'
 import type { LockHolder } from './start/lock-holder.js'
 import type { NodeOptions } from './start/options.js'
 import type { Feature } from './feature.js'
@@ -70,12 +74,14 @@ export function checkNodeOptions (options: NodeOptions): CheckedNodeOptions {
 /**
  * Starts a node; resolves when it serves requests. It throws what `createNode` does.
  *
+ * @param role - undefined if the caller can't run further cells
  * @param featuresOf - gets the first multiaddr at which other nodes reach this one
  */
 export async function startNode<C> (
   nodeOptions: CheckedNodeOptions,
   clientClass: ClientClass<C>,
-  featuresOf: (announced: string | undefined) => Promise<readonly Feature[]>
+  featuresOf: (announced: string | undefined) => Promise<readonly Feature[]>,
+  role?: CellRole
 ): Promise<RunningNode<C>> {
   const { cluster, data, name, listen, announce = [], dht, gossip, http, firstPeers, onLog } = nodeOptions
   const endpointAt = http == null ? undefined : parseHttpAddress(http)
@@ -83,7 +89,7 @@ export async function startNode<C> (
   let core: NodeCore<C> | undefined
   const logger = (part: string): Logger =>
     partLogger(part, unnamed => {
-      const line = { ...unnamed, node: core?.name, message: core?.withNames(unnamed.message) ?? unnamed.message }
+      const line = { ...unnamed, node: nameOfNode(core), message: core?.withNames(unnamed.message) ?? unnamed.message }
       recentLines.add(line, Math.floor(systemClock.nowMicros() / 1000))
       onLog?.(line)
     })
@@ -99,7 +105,16 @@ export async function startNode<C> (
   metricHistory.addProcess()
   let disk: DiskWatch | undefined
   const loadWatch = new LoadWatch({ clock: systemClock, log })
+  const health: CellHealth = {
+    metrics: meter,
+    unready: async () => [
+      ...disk?.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
+      ...await core?.whyUnready() ?? []
+    ]
+  }
+  const served = role == null ? health : role.healthOfNode?.(health)
   try {
+    await checkRole(data, self, role)
     await noteLockHolder(log, data, { ...lockHolder, addresses: [] })
     const listenOn = listen ?? listenAddresses(self)
     const announcedAt = announce.length > 0 ? announce.map(text => dialable(text)!) : announcedAddresses(self, listenOn)
@@ -169,21 +184,20 @@ export async function startNode<C> (
         meter: metricHistory,
         metricHistory,
         tracer: await openTelemetry(),
-        endpoint: endpointAt == null || meter == null
+        endpoint: endpointAt == null || served?.metrics == null
           ? undefined
           : new HttpEndpoint({
             ...endpointAt,
-            metrics: meter,
-            unready: async () => [
-              ...disk?.trouble == null ? [] : [`the data directory can't be written to: ${disk.trouble}`],
-              ...await core?.whyUnready() ?? []
-            ],
+            ...served,
+            metrics: served.metrics,
             unstoppable: async reserve => await core?.whyUnstoppable(reserve) ?? []
           })
       },
       features,
       clientClass
     )
+    const options = { ...nodeOptions, listen: listenOn, announce: announcedAt }
+    await role?.attach({ runtime: core.runtime, options, privateKey, room: storage.room, health })
     await core.start()
     core.unsupported.then(async () => await core!.stop()).catch((err: unknown) => log.error('could not stop: %e', err))
     const { maps, chain, index } = nativeParts()
@@ -199,6 +213,27 @@ export async function startNode<C> (
       await core.stop()
     }
     throw err
+  }
+}
+
+/** Returns the name of the node to which a cell belongs. */
+function nameOfNode (core: NodeCore | undefined): string | undefined {
+  const own = core?.runtime.catalog.member(core.peerId)
+
+  return own?.host == null ? own?.name : core?.runtime.catalog.member(own.host)?.name
+}
+
+/** @throws {WrongDirectoryError} if a cell would run without the other cells of its node */
+async function checkRole (data: string, { cell }: ClusterNode, role: CellRole | undefined): Promise<void> {
+  const isFirst = role == null || role.healthOfNode != null
+  if (isFirst && cell != null) {
+    throw new WrongDirectoryError(data, `is only cell ${cell} of a node. Start the node with its own data directory`)
+  }
+  if (role == null && (await cellsIn(data)).length > 0) {
+    throw new WrongDirectoryError(
+      data,
+      'has several cells, and createNode runs only one. Run catenary node --cells 1 until it has deleted the others'
+    )
   }
 }
 

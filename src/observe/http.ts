@@ -36,6 +36,8 @@ export interface MetricsSource {
 }
 
 export interface HttpOptions extends HttpAddress {
+  /** returns the reasons why the node needs a restart, although this process responds @default none */
+  readonly unlive?: () => readonly string[]
   /** returns the reasons why the node isn't ready; empty if it is */
   readonly unready: () => readonly string[] | Promise<readonly string[]>
   /**
@@ -181,7 +183,7 @@ export class HttpEndpoint {
     const [path, query] = request.url?.split('?', 2) ?? []
     switch (path) {
       case '/livez':
-        sendHealth(request, response, [])
+        sendHealth(request, response, this.#options.unlive?.() ?? [])
         return
       case '/readyz':
         sendHealth(request, response, await this.#options.unready())

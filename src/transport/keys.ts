@@ -27,6 +27,13 @@ const KEY_FILE_BYTES_MAX = 1024
  */
 export async function makeKey (file: string): Promise<Ed25519PrivateKey> {
   const key = await generateKeyPair('Ed25519')
+  await saveKey(file, key)
+
+  return key
+}
+
+/** Writes a key to a new file. @throws as {@link makeKey} */
+export async function saveKey (file: string, key: Ed25519PrivateKey): Promise<void> {
   try {
     await writeFresh(file, privateKeyToProtobuf(key), 0o600)
   } catch (err) {
@@ -35,8 +42,6 @@ export async function makeKey (file: string): Promise<Ed25519PrivateKey> {
     }
     throw new StorageError(`Writing the key ${file}: ${(err as Error).message}`, { cause: err })
   }
-
-  return key
 }
 
 /**

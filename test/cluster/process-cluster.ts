@@ -10,7 +10,7 @@ import { Cluster } from './cluster.js'
 import type { Testnet, TestnetNode } from '../../src/cli/testnet/testnet.js'
 
 /** Starts nodes that V8 doesn't optimize: they live for seconds, and that takes a quarter of their CPU time. */
-const UNOPTIMIZED = IS_WINDOWS ? [] : ['sh', '-c', 'exec "$0" --no-opt "$@"']
+export const UNOPTIMIZED = IS_WINDOWS ? [] : ['sh', '-c', 'exec "$0" --no-opt "$@"']
 
 export interface ProcessOptions {
   /** lets V8 optimize the nodes, for long runs @default false */

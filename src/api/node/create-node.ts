@@ -4,6 +4,7 @@ import { readSecret } from '../../features/passwords/password-vault.js'
 import { checkNodeOptions, startNode } from '../../node/node.js'
 import { nodeFeatures } from './features.js'
 import { Client } from '../client.js'
+import type { CellRole } from '../../node/cells/cell-role.js'
 import type { NodeOptions } from '../../node/start/options.js'
 import type { RunningNode } from '../../node/node.js'
 
@@ -14,10 +15,16 @@ export interface Node extends RunningNode<Client> {}
  * Starts a node; resolves when it serves requests.
  *
  * @throws {InvalidArgumentError} naming the invalid option, or the address that it can't listen on
- * @throws {WrongDirectoryError} if the directory belongs to another cluster or node, or was never initialised
+ * @throws {WrongDirectoryError} if the directory belongs to another cluster or node, was never initialised, or has
+ * several cells, which only `catenary node` can run
  * @throws {DirectoryLockedError} if another process uses the directory
  */
 export async function createNode (options: NodeOptions): Promise<Node> {
+  return await createCell(options, undefined)
+}
+
+/** Starts one cell of a node. Without a role, that is the node's only cell. @internal */
+export async function createCell (options: NodeOptions, role: CellRole | undefined): Promise<Node> {
   const checked = checkNodeOptions(options)
   const { archive, data, kafka = [], kafkaSecret, console } = checked
   const archiveStore = archive == null ? undefined : openStore(archive, { dataDir: data })
@@ -32,9 +39,9 @@ export async function createNode (options: NodeOptions): Promise<Node> {
     }
     if (kafka.length > 0) {
       const { kafka: gateway } = await import('../../features/kafka/feature.js')
-      features.push(gateway(checked, announced, secret))
+      features.push(gateway(checked, announced, secret, role?.cells))
     }
 
     return features
-  })
+  }, role)
 }

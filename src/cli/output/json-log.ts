@@ -25,15 +25,15 @@ export function jsonLogTo (stderr: Writable): LogSink {
 }
 
 /** Logs the warnings of this process, and the error that ends it, in place of what Node.js would print. */
-export function logProcessEvents (stderr: Writable): void {
+export function logProcessEvents (stderr: Writable, cell?: number): void {
   const log = jsonLogTo(stderr)
   process.removeAllListeners('warning') // Node.js prints them in the first one
   process.on('warning', ({ name, message, stack }) => {
-    log({ level: 'error', part: 'process', message: `${name}: ${message}`, stack })
+    log({ level: 'error', cell, part: 'process', message: `${name}: ${message}`, stack })
   })
   process.on('uncaughtException', (err: unknown) => {
     const { message, stack } = err instanceof Error ? err : new Error(String(err))
-    log({ level: 'error', part: 'process', message: `exiting because of an unexpected error: ${message}`, stack })
+    log({ level: 'error', cell, part: 'process', message: `exiting because of an unexpected error: ${message}`, stack })
     process.exit(1)
   })
 }

@@ -1,4 +1,5 @@
 /** Adds a run to a backup from the files of stopped nodes, for a cluster whose catalog has lost its majority. */
+import { resolve } from 'node:path'
 import { AnySignal } from '../../base/abort.js'
 import { systemClock } from '../../base/clock.js'
 import {
@@ -13,6 +14,7 @@ import { CatalogStore } from '../../cluster/catalog-store.js'
 import { access } from '../../cluster/state/access.js'
 import { foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
 import { decodeOpenProof } from '../../protocols/open/codec.js'
+import { cellFolder, cellsIn } from '../../storage/cell-folders.js'
 import { CLUSTER_VALUE, isInitialised, openFileStorage } from '../../storage/index.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { segmentsOf, verifySegment } from './backed-up-frames.js'
@@ -87,7 +89,7 @@ export async function backupFromData (
   const nodes: DataDirectory[] = []
   try {
     let cluster: StreamId | undefined
-    for (const path of data) {
+    for (const path of await withCells(data)) {
       nodes.push(await openData(path, cluster))
       cluster ??= toText(await nodes[0]!.storage.getValue(CLUSTER_VALUE) ?? new Uint8Array(0))
       if (cluster === '') {
@@ -106,6 +108,22 @@ export async function backupFromData (
   } finally {
     await Promise.all(nodes.map(async ({ storage }) => await storage.close()))
   }
+}
+
+/** Adds the directories of the nodes' further cells, unless the caller has named them too. */
+async function withCells (data: readonly string[]): Promise<string[]> {
+  const paths = [...data]
+  for (const node of data) {
+    for (const cell of await cellsIn(node)) {
+      const folder = cellFolder(node, cell)
+      // A cell whose creation was interrupted has no data.
+      if (await isInitialised(folder) && !data.some(named => resolve(named) === resolve(folder))) {
+        paths.push(folder)
+      }
+    }
+  }
+
+  return paths
 }
 
 async function openData (path: string, clusterId: StreamId | undefined): Promise<DataDirectory> {

@@ -55,12 +55,28 @@ export async function portsFrom (first: number, count: number): Promise<number[]
  */
 export async function checkFree (addresses: readonly string[]): Promise<void> {
   for (const address of addresses) {
-    const { type, host, port = 0 } = tryGetNetConfig(multiaddr(address)) ?? {}
-    const isOfMachine = host != null && (type === 'ip4' || type === 'ip6')
-    if (isOfMachine && !await isFree(port, host).catch(() => true)) {
+    const endpoint = endpointOf(address)
+    if (endpoint != null && await isTaken(endpoint)) {
       throw new InvalidArgumentError(`can't listen on ${address}: its port is taken`)
     }
   }
+}
+
+export interface Endpoint {
+  readonly host: string
+  readonly port: number
+}
+
+/** Returns the IP address and the port of a multiaddr; undefined if it has no IP address. */
+export function endpointOf (address: string): Endpoint | undefined {
+  const { type, host, port = 0 } = tryGetNetConfig(multiaddr(address)) ?? {}
+
+  return host != null && (type === 'ip4' || type === 'ip6') ? { host, port } : undefined
+}
+
+/** Returns true if a program listens there. Other obstacles are left to the listener, which reports them. */
+export async function isTaken ({ host, port }: Endpoint): Promise<boolean> {
+  return !await isFree(port, host).catch(() => true)
 }
 
 /** Holds the UDP port with the same number as a lock, which leaves the TCP port free. Returns false if it is held. */

@@ -6,6 +6,7 @@
  * A new option is a line in `NodeOptions` and an entry in `NODE_OPTIONS`; the compiler asks for both. Components find
  * its value in the runtime's `nodeOptions`. Afterwards, `npm run reference` updates the reference.
  */
+import { CELLS_MAX } from '../../base/members.js'
 import { callback, custom, objectWith, oneOf, text } from '../../base/options.js'
 import { isNodeName, isPeerId, NODE_NAME_WORDS, NODE_ZONE_BYTES_MAX, PEERS_MAX } from '../../chain/index.js'
 import { ADDRESSES_MAX } from '../../cluster/state/members.js'
@@ -424,6 +425,11 @@ const founders = custom<number | readonly string[]>(
       : value as number >= 1 && value as number <= PEERS_MAX
 )
 
+const cellCount = custom<number | 'auto'>(
+  `a number from 1 to ${CELLS_MAX}, or auto`,
+  value => value === 'auto' || (Number.isInteger(value) && value as number >= 1 && value as number <= CELLS_MAX)
+)
+
 /** The options of `catenary node`: those of a node, and those that create it, find its cluster and write its log. */
 export const COMMAND_OPTIONS = {
   ...NODE_OPTIONS,
@@ -432,6 +438,13 @@ export const COMMAND_OPTIONS = {
     value: 'file',
     help: 'cluster file, as created by cluster init',
     otherwise: 'the one in the data directory'
+  }),
+  cells: single(cellCount.or(1), {
+    flag: 'cells',
+    value: 'number',
+    parse: given => given === 'auto' ? given : Number(given),
+    help:
+      "number of processes that divide the node's streams, or auto for one per 1.5 cores and 1 GiB, at most 8; each listens on the ports of --listen and --kafka plus its number"
   }),
   init: toggle({ flag: 'init', default: false, help: 'first create a cluster with only this node' }),
   join: single(custom<string>('a ticket', value => typeof value === 'string'), {

@@ -19,10 +19,14 @@ export class RequestMemory {
   readonly #shares: FairShares
   readonly #waitingByPeer = new Map<string, Waiting[]>()
 
-  constructor (bytesMax: number) {
+  /**
+   * @param cells - the number of processes that divide the memory. A quarter of it isn't divided, so that each of them
+   * can still receive the largest request
+   */
+  constructor (bytesMax: number, cells = 1) {
     this.#shares = new FairShares({
-      shared: bytesMax / 2,
-      reserve: bytesMax / 2,
+      shared: bytesMax / 4 + bytesMax / 4 / cells,
+      reserve: bytesMax / 2 / cells,
       reservePerUser: RESERVED_BYTES_PER_PEER
     })
   }

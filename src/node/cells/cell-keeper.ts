@@ -1,0 +1,246 @@
+/**
+ * Makes a node's processes and directories match the wanted number of cells. Existing cells start without the catalog,
+ * because a whole cluster may be starting. Creating and deleting a cell waits until the catalog has been read.
+ */
+import { join } from 'node:path'
+import { Job } from '../../actors/runtime/job.js'
+import { unlessAborted } from '../../base/abort.js'
+import { WrongDirectoryError } from '../../base/errors.js'
+import { CELLS_LEVEL } from '../../base/members.js'
+import { partOf } from '../../cluster/state/catalog-state.js'
+import { ADDRESSES_MAX, members as family } from '../../cluster/state/members.js'
+import { cellsIn } from '../../storage/cell-folders.js'
+import { addressesForOthers } from '../../transport/node-host.js'
+import { CLUSTER_FILE, readClusterFile } from '../start/cluster-file.js'
+import { CellDirectory } from './cell-directory.js'
+import { addressesOfCell, checkCellPorts } from './cell-options.js'
+import type { NewCell } from '../../cluster/cell-roster.js'
+import type { ClusterFile } from '../start/cluster-file.js'
+import type { NodeOptions } from '../start/options.js'
+import type { CellProcess } from './cell-process.js'
+import type { CellParts } from './cell-role.js'
+
+const LOOK_EVERY_MS = 1_000
+const CATCH_UP_MS = 5_000
+
+export interface KeptCells {
+  /** the number of cells that the node is to have */
+  readonly cells: number
+  readonly processes: ReadonlyMap<number, CellProcess>
+  /** Starts a cell's process, and resolves when it serves. A failure ends the node. */
+  launch(number: number, peerId: string, options: NodeOptions): Promise<void>
+  /** Ends the node. */
+  fail(err: Error): void
+}
+
+export class CellKeeper extends Job {
+  readonly #group: KeptCells
+  readonly #parts: CellParts
+  /** the numbers of the cells that may have a directory */
+  readonly #onDisk = new Set<number>()
+  #hasReportedLevel = false
+  #lastFailure = ''
+
+  constructor (group: KeptCells, parts: CellParts) {
+    super('keeping the cells', LOOK_EVERY_MS, parts.runtime)
+    this.#group = group
+    this.#parts = parts
+  }
+
+  /** Returns the numbers of the further cells that should be running. */
+  expected (): number[] {
+    return this.#parts.runtime.catalog.level < CELLS_LEVEL ? [] : this.#wanted()
+  }
+
+  /** Checks the cells' directories and ports, before the first cell starts. */
+  async check (): Promise<void> {
+    const { options } = this.#parts
+    for (const number of await cellsIn(options.data)) {
+      const { peerId } = await this.#directoryOf(number).inspect()
+      if (peerId != null) {
+        this.#onDisk.add(number)
+      }
+    }
+    await checkCellPorts(options, [...new Set([...this.#wanted(), ...this.#onDisk])])
+  }
+
+  /** Starts the cells that have a directory. @throws {WrongDirectoryError} if a member's directory is missing */
+  async startExisting (): Promise<void> {
+    const { catalogStream, cellRoster, clock, log } = this.#parts.runtime
+    try {
+      await this.#checkNoneIsLost()
+    } catch {
+      // The saved state of the catalog may be older than the cell's removal.
+      await unlessAborted(catalogStream.catchUp(), clock.timeout(CATCH_UP_MS)).catch(() => {/* that state decides */})
+      await this.#checkNoneIsLost()
+    }
+    await Promise.all([...this.#onDisk].map(async number => {
+      const { peerId, isComplete } = await this.#directoryOf(number).inspect()
+      if (isComplete && !this.#isRemoved(peerId)) {
+        await this.#launch(number, peerId!)
+      }
+    }))
+    this.signal.throwIfAborted()
+    const { cells, processes } = this.#group
+    for (const number of [...processes.keys()].filter(number => number >= cells)) {
+      log.warn(
+        'cell %d is surplus with --cells %d. It runs until its data has moved, and is then deleted',
+        number,
+        cells
+      )
+    }
+    cellRoster.keep(cells)
+    this.start()
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { catalog, catalogStream, cellRoster, log } = this.#parts.runtime
+    const numbers = new Set([...this.#wanted(), ...this.#onDisk, ...cellRoster.further().map(({ cell }) => cell!)])
+    if (numbers.size === 0 && cellRoster.former().every(({ isForgotten }) => isForgotten)) {
+      return
+    }
+    try {
+      if (!catalogStream.isRead) {
+        await unlessAborted(catalogStream.catchUp(), signal)
+      }
+      if (catalog.level < CELLS_LEVEL) {
+        this.#reportLevel()
+        return
+      }
+      await this.#checkNoneIsLost()
+      await this.#keepAll(numbers)
+      this.#lastFailure = ''
+    } catch (err) {
+      if (err instanceof WrongDirectoryError) {
+        this.#group.fail(err)
+      } else if (!signal.aborted && (err as Error).message !== this.#lastFailure) {
+        this.#lastFailure = (err as Error).message
+        log.error('could not add or delete a cell yet, and keeps trying: %e', err)
+      }
+    }
+  }
+
+  async #keepAll (numbers: ReadonlySet<number>): Promise<void> {
+    const { cellRoster } = this.#parts.runtime
+    // This list comes first, because only the cells that are removed by now are certain to be deleted below.
+    const retired = cellRoster.former().filter(({ peerId, isForgotten }) => !isForgotten && this.#hasRetired(peerId))
+    const keeping = [...numbers].map(async number => await this.#keep(number))
+    await Promise.allSettled(keeping)
+    await Promise.all(keeping)
+    for (const { peerId } of retired) {
+      await unlessAborted(cellRoster.forget(peerId), this.signal)
+    }
+  }
+
+  async #keep (number: number): Promise<void> {
+    const { self, cellRoster, log } = this.#parts.runtime
+    const running = this.#group.processes.get(number)
+    if (running != null && !this.#isRemoved(running.peerId)) {
+      return
+    }
+    await running?.stop()
+    const directory = this.#directoryOf(number)
+    const { peerId, isComplete } = await directory.inspect()
+    if (this.#isRemoved(self)) {
+      return // A removed node keeps all its files.
+    }
+    const isNeeded = number < this.#group.cells || cellRoster.further().some(({ cell }) => cell === number)
+    if (this.#isRemoved(peerId) && !this.#hasRetired(peerId!)) {
+      throw new WrongDirectoryError(
+        directory.path,
+        'is from before this node was removed and joined again. Move it away'
+      )
+    }
+    if (this.#isRemoved(peerId) || (peerId != null && !isNeeded && !isComplete)) {
+      await directory.delete()
+      this.#onDisk.delete(number)
+      log.warn('cell %d is no longer needed, and its directory was deleted', number)
+    } else if (isNeeded) {
+      this.#onDisk.add(number)
+      await this.#launch(number, await this.#complete(directory))
+    }
+  }
+
+  async #complete (directory: CellDirectory): Promise<string> {
+    const { options, runtime: { cellRoster } } = this.#parts
+    const { listen, announce } = addressesOfCell(options, directory.number)
+    const dialled = announce.length > 0 ? announce : addressesForOthers(listen)
+    const admit = async (cell: NewCell): Promise<ClusterFile> =>
+      await unlessAborted(cellRoster.admit(cell), this.signal)
+
+    return await directory.complete({ admit, former: () => cellRoster.former() }, dialled.slice(0, ADDRESSES_MAX))
+  }
+
+  async #launch (number: number, peerId: string): Promise<void> {
+    const { options, runtime: { host } } = this.#parts
+    const data = this.#directoryOf(number).path
+    const addresses = addressesOfCell(options, number)
+    const saved = await readClusterFile(join(data, CLUSTER_FILE))
+    // The cell must not announce the addresses of its first start, because the node may have moved since.
+    const nodes = saved.nodes.map(node => node.peerId === peerId ? { ...node, addresses: [] } : node)
+    const { sources = [], etcd } = options.firstPeers ?? {}
+    this.signal.throwIfAborted()
+
+    await this.#group.launch(number, peerId, {
+      ...options,
+      ...addresses,
+      data,
+      cluster: { ...saved, nodes, trustKeys: options.cluster.trustKeys },
+      firstPeers: { sources: [...sources, ...host.addresses()], etcd },
+      name: undefined,
+      console: undefined,
+      onLog: undefined
+    })
+  }
+
+  /** @throws {WrongDirectoryError} if the catalog lists a cell whose data is gone, unless the operator accepts that */
+  async #checkNoneIsLost (): Promise<void> {
+    const { options, runtime: { cellRoster } } = this.#parts
+    if (options.newDirectory === true) {
+      return
+    }
+    for (const { cell } of cellRoster.further().filter(({ cell }) => !this.#group.processes.has(cell!))) {
+      const directory = this.#directoryOf(cell!)
+      const { hasDatabase } = await directory.inspect()
+      if (!hasDatabase) {
+        throw new WrongDirectoryError(
+          directory.path,
+          `is missing or has no database, but this node has a cell ${cell}. Put the directory back. If it is lost, start the node with --new-directory, and the other nodes restore its data`
+        )
+      }
+    }
+  }
+
+  #reportLevel (): void {
+    const { catalog, log } = this.#parts.runtime
+    if (!this.#hasReportedLevel) {
+      this.#hasReportedLevel = true
+      log.warn(
+        'could not start %d cells: they need level %d, and the cluster has level %d. This node runs one cell until you upgrade all nodes, and run catenary cluster upgrade',
+        this.#group.cells,
+        CELLS_LEVEL,
+        catalog.level
+      )
+    }
+  }
+
+  #isRemoved (peerId: string | undefined): boolean {
+    return peerId != null && partOf(this.#parts.runtime.catalog.state, family).removed.has(peerId)
+  }
+
+  /** Returns true for a cell that was removed alone, after its data had moved, and not together with its node. */
+  #hasRetired (peerId: string): boolean {
+    const { catalog, self } = this.#parts.runtime
+    const { members, removed } = partOf(catalog.state, family)
+
+    return (removed.get(peerId) ?? 0) > (members.get(self)?.height ?? Infinity)
+  }
+
+  #wanted (): number[] {
+    return Array.from({ length: this.#group.cells - 1 }, (_, index) => index + 1)
+  }
+
+  #directoryOf (number: number): CellDirectory {
+    return new CellDirectory(this.#parts.options.data, this.#parts.privateKey, number)
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * Asks a node's further cells every second how much disk space they have reserved, and gives each the others' total.
+ * The same question reveals a cell that is frozen.
+ */
+import { Job } from '../../actors/runtime/job.js'
+import { unlessAborted } from '../../base/abort.js'
+import { withTimeout } from '../../base/deadline.js'
+import type { JobOptions } from '../../actors/runtime/job.js'
+import type { ReservedBytes, Room, SharedRoom } from '../../storage/room/room.js'
+import type { CellProcess } from './cell-process.js'
+
+const CHECK_EVERY_MS = 1_000
+/** After this time, the earlier answer of a slow cell is used. */
+const ANSWER_MS = 500
+/** A cell is frozen after so many checks. A stall of the whole machine counts as only one check. */
+const FROZEN_CHECKS = 15
+
+export interface CellWatchOptions extends JobOptions {
+  readonly processes: ReadonlyMap<number, CellProcess>
+  /** the number of cells that the node is to have. Surplus cells get no new segments, so they need no part */
+  readonly wanted: number
+  /** of the first cell */
+  readonly room: Pick<Room, 'shared' | 'usage'>
+}
+
+export class CellWatch extends Job {
+  readonly #options: CellWatchOptions
+
+  constructor (options: CellWatchOptions) {
+    super('watching the cells', CHECK_EVERY_MS, options)
+    this.#options = options
+  }
+
+  /** Returns what a cell with this usage needs to know about the others. */
+  roomOf (own: ReservedBytes): SharedRoom {
+    const { processes, room, wanted } = this.#options
+    const others = { promised: -own.promised, unwritten: -own.unwritten }
+    for (const { usage } of [{ usage: room.usage() }, ...processes.values()]) {
+      others.promised += usage.promised
+      others.unwritten += usage.unwritten
+    }
+
+    return { cells: Math.min(wanted, processes.size + 1), others, promised: own.promised }
+  }
+
+  protected async run (signal: AbortSignal): Promise<void> {
+    const { processes, room, clock } = this.#options
+    if (processes.size === 0) {
+      room.shared = undefined
+      return
+    }
+    const checks = Promise.allSettled([...processes.values()].map(async cell => await this.#check(cell)))
+    await withTimeout(clock, ANSWER_MS, signal, async limit => await unlessAborted(checks, limit))
+      .catch(() => {/* the next check counts a missing answer */})
+
+    room.shared = this.roomOf(room.usage())
+    for (const cell of processes.values()) {
+      if (!isFrozen(cell)) {
+        cell.call('share', this.roomOf(cell.usage)).catch(() => {/* its end is reported */})
+      }
+    }
+  }
+
+  async #check (cell: CellProcess): Promise<void> {
+    const { log } = this.#options
+    cell.missedChecks++
+    if (cell.missedChecks === FROZEN_CHECKS + 1) {
+      log.error('%s. Other nodes serve its streams. Restart this node unless the cell recovers', describeFrozen(cell))
+    }
+    if (isFrozen(cell) && cell.state === 'stopping') {
+      cell.kill()
+    }
+    if (cell.missedChecks > 1) {
+      return
+    }
+    cell.usage = await cell.call('usage') ?? cell.usage
+    if (isFrozen(cell)) {
+      log.warn('cell %d responds again', cell.number)
+    }
+    cell.missedChecks = 0
+  }
+}
+
+export function isFrozen ({ missedChecks }: CellProcess): boolean {
+  return missedChecks > FROZEN_CHECKS
+}
+
+export function describeFrozen ({ number, pid }: CellProcess): string {
+  return `cell ${number} (process ${pid}) has not responded for at least ${FROZEN_CHECKS * CHECK_EVERY_MS / 1000} s`
+}

@@ -209,6 +209,18 @@ tests:
         alertname: CatenaryRoomLow
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
+  - name: CatenaryRoomLow fires once for a node with cells
+    interval: 1m
+    input_series:
+      - series: 'catenary_room_bytes{instance="a:9464",cell="0"}'
+        values: '400000000x30'
+      - series: 'catenary_room_bytes{instance="a:9464",cell="1"}'
+        values: '400000000x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryRoomLow
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "a:9464 will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" } }
   - name: CatenaryRoomLow fires without room for a large segment
     interval: 1m
     input_series:

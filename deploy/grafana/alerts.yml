@@ -94,11 +94,12 @@ groups:
         annotations: { summary: "a group on {{ $labels.instance }} may have missed deletes", runbook: "docs/operations/runbooks.md#catenarygroupmisseddeletes" }
       - alert: CatenaryRoomLow
         # A tenth of the disk, or not enough for one segment of the largest size. A new cluster promises much in its first hours:
-        # what is left in a day is only predicted once half of the disk is promised.
+        # what is left in a day is only predicted once half of the disk is promised. The cells of a node share its disk, so they give one alert.
         expr: >-
-          catenary_room_bytes < 1 * 1024 ^ 3
-          or catenary_room_bytes < 0.1 * catenary_capacity_bytes
-          or (predict_linear(catenary_room_bytes[6h], 24 * 3600) < 0 and catenary_room_bytes < 0.5 * catenary_capacity_bytes)
+          sum without (cell) (catenary_room_bytes) < 1 * 1024 ^ 3
+          or sum without (cell) (catenary_room_bytes) < 0.1 * sum without (cell) (catenary_capacity_bytes)
+          or (sum without (cell) (predict_linear(catenary_room_bytes[6h], 24 * 3600)) < 0
+          and sum without (cell) (catenary_room_bytes) < 0.5 * sum without (cell) (catenary_capacity_bytes))
         for: 15m
         labels: { severity: warning }
         annotations: { summary: "{{ $labels.instance }} will soon have no disk space for new segments", runbook: "docs/operations/runbooks.md#catenaryroomlow" }

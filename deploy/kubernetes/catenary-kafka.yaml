@@ -24,7 +24,10 @@ spec:
   ingress:
     - ports:
         - { port: catenary }
+        # The ranges cover all possible cells, because surplus cells need their ports until they have drained.
+        - { port: 4002, endPort: 4016 }
         - { port: kafka }
+        - { port: 9093, endPort: 9107 }
     - from:
         - podSelector: {}
       ports:

@@ -23,6 +23,8 @@ spec:
   ingress:
     - ports:
         - { port: catenary }
+        # The ranges cover all possible cells, because surplus cells need their ports until they have drained.
+        - { port: 4002, endPort: 4016 }
     - from:
         - podSelector: {}
       ports:

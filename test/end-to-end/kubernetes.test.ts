@@ -196,6 +196,8 @@ describe('the chart (where Helm is installed)', () => {
       [{ replica: 5 }, /'?replica'? (is )?not allowed/],
       [{ kafka: { enable: true } }, /'?enable'? (is )?not allowed/],
       [{ replicas: 0 }, /replicas/],
+      [{ cells: 17 }, /cells/],
+      [{ cells: 2, external: { native: true } }, /Set external.portsPerPod/],
       [{ external: { kafka: true } }, /without kafka.enabled/],
       [{ console: { host: 'console.example' } }, /without console.enabled/],
       [{ restore: { enabled: true } }, /Set client.enabled/],
@@ -302,7 +304,7 @@ describe('the chart (where Helm is installed)', () => {
 
       expect(given['kafka']).to.deep.equal([
         '0.0.0.0:9092=orders-12.orders.team.svc.cluster.local:9092',
-        `0.0.0.0:9094=${kafka}`
+        `0.0.0.0:9194=${kafka}`
       ])
       expect(given['announce']).to.deep.equal([native])
       expect(metadata).to.deep.include({ annotations: { name: 'orders-12.example' } })
@@ -314,6 +316,41 @@ describe('the chart (where Helm is installed)', () => {
       expect(spec['ports'].map(({ nodePort }: Fields) => nodePort)).to.deep.equal(nodePorts)
     })
   }
+
+  for (
+    const [values, cells, request, limit] of [
+      [{}, 1, '1Gi', '2Gi'],
+      [{ cells: 3 }, 3, '3Gi', '6Gi'],
+      [{ cells: 2, memoryPerCell: { limitGi: 0 } }, 2, '2Gi', undefined],
+      [{ resources: { limits: { cpu: 1 } } }, 1, '1Gi', '2Gi'],
+      [{ resources: { limits: { cpu: '4500m' } } }, 3, '3Gi', '6Gi'],
+      [{ resources: { limits: { cpu: 64 } } }, 8, '8Gi', '16Gi'],
+      [{ resources: { limits: { cpu: 64, memory: '2560Mi' } } }, 2, undefined, '2560Mi'],
+      [{ resources: { limits: { cpu: 64 } }, external: { native: true, portsPerPod: 4 } }, 4, '4Gi', '8Gi'],
+      [{ resources: { limits: { cpu: 64 } }, announce: 'a.example:4001' }, 1, '1Gi', '2Gi']
+    ] as const
+  ) {
+    it(`runs ${cells} cells, with their memory, for the values ${JSON.stringify(values)}`, async () => {
+      const [container] = manifestsOf(values).get('StatefulSet')!.spec['template'].spec.containers
+      const { requests, limits } = container.resources
+
+      expect(await nodeOptionsOf(container)).to.include({ cells })
+      expect([requests.memory, limits?.memory]).to.deep.equal([request, limit])
+    })
+  }
+
+  it('gives each cell external ports, which follow those that its node announces', async () => {
+    const external = { kafka: true, native: true, portsPerPod: 2 }
+    const values = { replicas: 13, cells: 2, kafka: { enabled: true }, external }
+    const manifests = parseManifests(rendered(values, 'orders'))
+    const { template } = manifests.find(({ kind }) => kind === 'StatefulSet')!.spec
+    const { spec } = manifests.find(({ metadata }) => metadata.name === 'orders-12-external')!
+    const given = await nodeOptionsOf(template.spec.containers[0])
+
+    expect([given['announce'][0], given['kafka'][1]]).to.deep.equal(['192.0.2.1:30424', '0.0.0.0:9194=192.0.2.1:30924'])
+    expect(spec['ports'].map(({ targetPort, nodePort }: Fields) => [targetPort, nodePort]))
+      .to.deep.equal([['catenary', 30424], ['kafka-external', 30924], [4002, 30425], [9195, 30925]])
+  })
 
   it('lets Prometheus scrape the nodes from another namespace, as the job that the alerts expect', () => {
     const prometheus = { namespaceSelector: { matchLabels: { name: 'monitoring' } } }

@@ -4,6 +4,10 @@
 # and remove the nodes with the highest numbers.
 replicas: 3
 
+# The number of processes of each node, from 1 to 16 (docs/operations/cells.md). `auto` is one for each 1.5 cores of
+# `resources.limits.cpu` and for each GiB of `resources.limits.memory`, at most 8. Without a CPU limit, it is 1.
+cells: auto
+
 # An image built from deploy/Dockerfile.
 image: catenary:0.2.0
 imagePullPolicy: IfNotPresent
@@ -57,14 +61,18 @@ external:
   # The host at which clients reach a pod. $(HOST_IP) and $(POD_NAME) stand for the pod's own. Load balancers need a
   # name for each pod, such as $(POD_NAME).example.com.
   host: $(HOST_IP)
-  # With NodePort, pod N gets these ports plus N.
+  # The number of consecutive ports of each kind that a pod gets. Each cell needs one, so this also limits `cells: auto`.
+  # With NodePort, a change moves the ports of all pods but the first, so leave room for more cells.
+  portsPerPod: 1
+  # With NodePort, the ports of pod N begin at these ports plus N times `portsPerPod`.
   firstKafkaPort: 30900
   firstNativePort: 30400
   # Annotations of the Services. $(POD_NAME) is replaced here, too, for instance for ExternalDNS.
   annotations: {}
 
 # The address that a node announces if you route to the pods yourself, instead of using `external.native`: HOST:PORT or
-# a multiaddr, such as $(POD_NAME).example.com:4001. The other pods use this address, too.
+# a multiaddr, such as $(POD_NAME).example.com:4001. The other pods use this address, too. Further cells announce the
+# ports that follow. The chart can't know whether you route those, so `cells: auto` is 1 then.
 announce: ""
 
 # Serves the web console: kubectl port-forward service/catenary-console 8080
@@ -146,9 +154,12 @@ log:
 resources:
   requests:
     cpu: 500m
-    memory: 1Gi
-  limits:
-    memory: 2Gi
+  limits: {}
+# A pod gets this much memory for each of its cells, unless `resources` has a request or a limit for memory. A limit of
+# 0 is no limit.
+memoryPerCell:
+  requestGi: 1
+  limitGi: 2
 
 # These values apply to the nodes only.
 podAnnotations: {}

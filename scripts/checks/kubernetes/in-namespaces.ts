@@ -14,6 +14,8 @@ import type { Scenario } from './scenarios.js'
 
 /** The default requests of five pods don't fit on two cores. The ids are like those that OpenShift assigns. */
 const VALUES = `
+cells: 2
+external: { portsPerPod: 2 }
 client: { enabled: true }
 resources: { requests: { cpu: 250m } }
 podSecurityContext: { runAsUser: 54321, runAsGroup: 0, fsGroup: 54321 }

@@ -122,6 +122,14 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'change-cells': {
+    pauseMsMax: WITH_MAJORITY_MS,
+    run: async () => {
+      await changeCells(1, '')
+      await changeCells(2, '1')
+    }
+  },
+
   // An upgrade of a node pool with local disks does this. Only the disruption budget and the hook hold it back.
   'replace-volumes': {
     pauseMsMax: WITH_MAJORITY_MS,
@@ -182,6 +190,18 @@ export async function verifyBulk (): Promise<void> {
   assert.equal(await inClientPod('catenary read bulk | sha256sum'), await inClientPod(`${BULK} | sha256sum`))
 }
 
+/** Sets the number of cells, and waits until each pod's directory `cells` has this listing. */
+async function changeCells (cells: number, listing: string): Promise<void> {
+  await upgradeChart(`cells=${cells}`)
+  await settle()
+  for (const pod of PODS) {
+    await waitUntil(
+      `${pod} has ${cells} cells`,
+      async () => await runProgram(`kubectl exec ${pod} -- ls /data/node/cells`) === listing
+    )
+  }
+}
+
 /** Expects the chart's hook to refuse an upgrade for this reason, and to leave the StatefulSet unchanged. */
 async function expectRefusal (reason: RegExp, ...values: string[]): Promise<void> {
   const generation = 'kubectl get statefulset catenary -o jsonpath={.metadata.generation}'
@@ -209,7 +229,7 @@ async function connectFromOutside (): Promise<void> {
   const outside = ['ip', 'netns', 'exec', OUTSIDE]
   const catenary = async (command: string, input?: string): Promise<string> =>
     await runProgram(
-      [...outside, ...LOCAL_CATENARY, '--key', OPERATOR_KEY, '--peer', `${NODE_ADDRESS}:30401`, ...command.split(' ')],
+      [...outside, ...LOCAL_CATENARY, '--key', OPERATOR_KEY, '--peer', `${NODE_ADDRESS}:30402`, ...command.split(' ')],
       { input }
     )
   await catenary('stream create greetings')
@@ -222,7 +242,7 @@ async function connectFromOutside (): Promise<void> {
     ...[`${NODE_ADDRESS}:30900`, certificate, login.username, login.password]
   ])
   assert.deepEqual(JSON.parse(seen), {
-    brokers: [30900, 30901, 30902].map(port => `${NODE_ADDRESS}:${port}`),
+    brokers: [30900, 30901, 30902, 30903, 30904, 30905].map(port => `${NODE_ADDRESS}:${port}`),
     values: ['0', '1', '2', '3', '4', '5']
   })
 }

@@ -22,6 +22,47 @@ app.kubernetes.io/instance: {{ .Release.Name }}
       fieldPath: metadata.namespace
 {{- end }}
 
+{{/* Converts a quantity of Kubernetes, such as 1500m or 4Gi, to a number. */}}
+{{- define "catenary.quantity" -}}
+{{- $factors := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 }}
+{{- $factors = merge $factors (dict "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776) }}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString .) }}
+{{- mulf (trimSuffix $unit (toString .)) (get $factors $unit) }}
+{{- end }}
+
+{{/* The number of cells of each node. */}}
+{{- define "catenary.cells" -}}
+{{- $limits := .Values.resources.limits | default dict }}
+{{- if ne (toString .Values.cells) "auto" }}
+{{- int .Values.cells }}
+{{- else if or .Values.announce (not $limits.cpu) }}
+{{- 1 }}
+{{- else }}
+{{- $cells := divf (include "catenary.quantity" $limits.cpu) 1.5 | floor | min 8 }}
+{{- with $limits.memory }}
+{{- $cells = divf (include "catenary.quantity" .) 1073741824 | floor | min $cells }}
+{{- end }}
+{{- if or .Values.external.kafka .Values.external.native }}
+{{- $cells = min $cells .Values.external.portsPerPod }}
+{{- end }}
+{{- max 1 $cells }}
+{{- end }}
+{{- end }}
+
+{{/* The resources of a node's container. */}}
+{{- define "catenary.nodeResources" -}}
+{{- $resources := deepCopy .Values.resources }}
+{{- $cells := include "catenary.cells" . }}
+{{- if not (or ($resources.requests).memory ($resources.limits).memory) }}
+{{- range $kind, $each := dict "requests" .Values.memoryPerCell.requestGi "limits" .Values.memoryPerCell.limitGi }}
+{{- if $each }}
+{{- $resources = merge $resources (dict $kind (dict "memory" (printf "%dGi" (mul $cells $each)))) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- toYaml $resources }}
+{{- end }}
+
 {{/* The fields that all pods have in common. */}}
 {{- define "catenary.pod" -}}
 automountServiceAccountToken: false
@@ -145,10 +186,13 @@ install -m 600 /secret/key /private/key
 {{- if and $external.native .Values.announce }}
 {{- fail "external.native and announce both set the address that nodes announce. Use only one of them" }}
 {{- end }}
+{{- if and (or $external.kafka $external.native) (gt (int (include "catenary.cells" .)) (int $external.portsPerPod)) }}
+{{- fail "Each cell needs an external port of its own. Set external.portsPerPod to at least `cells`" }}
+{{- end }}
 {{- if and $external.kafka $external.native (eq $external.type "NodePort") }}
 {{- $distance := sub $external.firstKafkaPort $external.firstNativePort }}
-{{- if lt (max $distance (sub 0 $distance)) (int64 .Values.replicas) }}
-{{- fail "The pods' ports overlap. Set external.firstKafkaPort and external.firstNativePort at least `replicas` apart" }}
+{{- if lt (max $distance (sub 0 $distance)) (mul .Values.replicas $external.portsPerPod) }}
+{{- fail "The pods' ports overlap. Set external.firstKafkaPort and external.firstNativePort at least `replicas` times external.portsPerPod apart" }}
 {{- end }}
 {{- end }}
 {{- if and (or $external.kafka $external.native) (eq $external.type "LoadBalancer") }}

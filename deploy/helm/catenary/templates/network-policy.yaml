@@ -14,11 +14,15 @@ spec:
   ingress:
     - ports:
         - { port: catenary }
+        # The ranges cover all possible cells, because surplus cells need their ports until they have drained.
+        - { port: 4002, endPort: 4016 }
         {{- if .Values.kafka.enabled }}
         - { port: kafka }
+        - { port: 9093, endPort: 9107 }
         {{- end }}
         {{- if .Values.external.kafka }}
         - { port: kafka-external }
+        - { port: 9195, endPort: 9209 }
         {{- end }}
         {{- if .Values.console.enabled }}
         - { port: console }

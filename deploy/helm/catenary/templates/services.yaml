@@ -39,21 +39,26 @@ spec:
     {{- include "catenary.labels" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   ports:
+    {{- range $cell := until (int $external.portsPerPod) }}
+    {{- $isFirst := eq $cell 0 }}
+    {{- $suffix := ternary "" (printf "-%d" $cell) $isFirst }}
+    {{- $offset := add $cell (mul $number $external.portsPerPod) }}
     {{- if $external.native }}
-    - name: catenary
-      port: 4001
-      targetPort: catenary
+    - name: catenary{{ $suffix }}
+      port: {{ add 4001 $cell }}
+      targetPort: {{ ternary "catenary" (add 4001 $cell) $isFirst }}
       {{- if eq $external.type "NodePort" }}
-      nodePort: {{ add $external.firstNativePort $number }}
+      nodePort: {{ add $external.firstNativePort $offset }}
       {{- end }}
     {{- end }}
     {{- if $external.kafka }}
-    - name: kafka
-      port: 9094
-      targetPort: kafka-external
+    - name: kafka{{ $suffix }}
+      port: {{ add 9094 $cell }}
+      targetPort: {{ ternary "kafka-external" (add 9194 $cell) $isFirst }}
       {{- if eq $external.type "NodePort" }}
-      nodePort: {{ add $external.firstKafkaPort $number }}
+      nodePort: {{ add $external.firstKafkaPort $offset }}
       {{- end }}
+    {{- end }}
     {{- end }}
 {{- end }}
 {{- end }}

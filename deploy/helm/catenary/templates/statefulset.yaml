@@ -86,10 +86,10 @@ spec:
             - >-
               exec catenary "$@"
               {{- if $external.native }}
-              "--announce=$EXTERNAL_HOST:$$(({{ int $external.firstNativePort }} + ${POD_NAME##*-}))"
+              "--announce=$EXTERNAL_HOST:$$(({{ int $external.firstNativePort }} + {{ int $external.portsPerPod }} * ${POD_NAME##*-}))"
               {{- end }}
               {{- if $external.kafka }}
-              "--kafka=0.0.0.0:9094=$EXTERNAL_HOST:$$(({{ int $external.firstKafkaPort }} + ${POD_NAME##*-}))"
+              "--kafka=0.0.0.0:9194=$EXTERNAL_HOST:$$(({{ int $external.firstKafkaPort }} + {{ int $external.portsPerPod }} * ${POD_NAME##*-}))"
               {{- end }}
             - sh
           {{- end }}
@@ -100,6 +100,9 @@ spec:
             - --listen=/ip4/0.0.0.0/tcp/4001
             - --listen=/ip6/::/tcp/4001
             - --http=*:9464
+            {{- if ne (include "catenary.cells" .) "1" }}
+            - --cells={{ include "catenary.cells" . }}
+            {{- end }}
             {{- if .Values.announce }}
             - --announce={{ .Values.announce }}
             {{- else if and $external.native (not $hasNodePorts) }}
@@ -109,7 +112,7 @@ spec:
             - --kafka=0.0.0.0:9092=$(POD_NAME).{{ include "catenary.service" . }}:9092
             {{- end }}
             {{- if and $external.kafka (not $hasNodePorts) }}
-            - --kafka=0.0.0.0:9094=$(EXTERNAL_HOST):9094
+            - --kafka=0.0.0.0:9194=$(EXTERNAL_HOST):9094
             {{- end }}
             {{- if .Values.kafka.secretName }}
             - --kafka-cert=/kafka/tls.crt
@@ -208,7 +211,7 @@ spec:
             - { name: kafka, containerPort: 9092 }
             {{- end }}
             {{- if $external.kafka }}
-            - { name: kafka-external, containerPort: 9094 }
+            - { name: kafka-external, containerPort: 9194 }
             {{- end }}
             {{- if .Values.console.enabled }}
             - { name: console, containerPort: 8080 }
@@ -229,7 +232,7 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
           resources:
-            {{- toYaml .Values.resources | nindent 12 }}
+            {{- include "catenary.nodeResources" . | nindent 12 }}
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secret, mountPath: /secret, readOnly: true }

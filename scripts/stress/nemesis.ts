@@ -25,7 +25,9 @@ const INSIDE: Readonly<Record<Scenario, { readonly program: string, readonly nee
   churn: { program: 'nemesis/churn.js' },
   growth: { program: 'nemesis/churn.js' },
   pods: { program: 'nemesis/pods.js', needs: ['dnsmasq', 'unshare'] },
-  kafka: { program: 'nemesis/kafka.js' }
+  kafka: { program: 'nemesis/kafka.js' },
+  cells: { program: 'nemesis/cells.js' },
+  resize: { program: 'nemesis/cells.js' }
 }
 const NODES = 5
 /** a run that overruns its planned time by this much counts as hanging */
@@ -41,7 +43,7 @@ const args = scriptArguments('Injects faults into real nodes, and checks the res
       choices: SCENARIOS,
       default: 'faults' as const,
       describe:
-        'faults: faults of five nodes, with Kafka producers and transactions; groups: also of the members of a group and pipelines; bank: also of clients with transactions; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled'
+        'faults: faults of five nodes, with Kafka producers and transactions; groups: also of the members of a group and pipelines; bank: also of clients with transactions; churn: nodes join, drain, leave, are lost and replaced; growth: one node becomes five, and those three, however long that takes; pods: what Kubernetes does to them; kafka: Kafka clients while nodes are killed and stalled; cells: nodes with 2, 3 and 4 cells are killed, and single cells too; resize: from 1 to 4 to 2 cells, however long that takes'
     })
     .option(
       'seed',

@@ -108,7 +108,11 @@ export async function exchange<Name extends ApiName> (
   const api = apiOf(name)
   const response = await send(encodeRequest(name, version, request), api)
 
-  return decodeRequest(exchanged(api), version, Buffer.concat([HEADER, response])) as ResponseOf<Name>
+  return decodeAnswer(name, version, response)
+}
+
+function decodeAnswer<Name extends ApiName> (name: Name, version: number, response: Buffer): ResponseOf<Name> {
+  return decodeRequest(exchanged(apiOf(name)), version, Buffer.concat([HEADER, response])) as ResponseOf<Name>
 }
 
 /** Puts a client id into a request without its length. */
@@ -174,6 +178,11 @@ export class RawClient {
     return await exchange(name, version, request, send)
   }
 
+  /** Sends what `encodeRequest` has returned, without copying it. */
+  async askEncoded<Name extends ApiName> (name: Name, version: number, request: Buffer): Promise<ResponseOf<Name>> {
+    return decodeAnswer(name, version, (await this.#sendWhole(request)).subarray(4))
+  }
+
   /** Sends requests in one write. The client expects no responses, or won't wait for them. */
   tell (name: ApiName, version: number, requests: readonly object[]): void {
     this.#socket.write(Buffer.concat(requests.map(request => encodeRequest(name, version, request))))
@@ -181,15 +190,21 @@ export class RawClient {
 
   /** Sends a message with its length, and returns the next one without. */
   async send (message: Buffer): Promise<Buffer> {
+    const length = Buffer.alloc(4)
+    length.writeInt32BE(message.length)
+
+    return await this.#sendWhole(Buffer.concat([length, message]))
+  }
+
+  #sendWhole (bytes: Buffer): Promise<Buffer> {
     if (this.#socket.destroyed) {
       throw new Error('The connection is closed')
     }
-    const [response, length] = [Promise.withResolvers<Buffer>(), Buffer.alloc(4)]
-    length.writeInt32BE(message.length)
+    const response = Promise.withResolvers<Buffer>()
     this.#waiting.push(response)
-    this.#socket.write(Buffer.concat([length, message]))
+    this.#socket.write(bytes)
 
-    return await response.promise
+    return response.promise
   }
 
   /** Closes the connection in order, after all that was sent. */

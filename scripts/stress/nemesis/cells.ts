@@ -11,6 +11,7 @@ import { cellsIn } from '../../../src/storage/cell-folders.js'
 import { OPERATOR_KEY_FILE } from '../../../src/transport/keys.js'
 import { CellMachine, hasEnded } from '../../../test/cluster/cell-machine.js'
 import { eventually } from '../../../test/cluster/eventually.js'
+import { UNOPTIMIZED } from '../../../test/cluster/process-cluster.js'
 import { Dice } from './dice.js'
 import { startedInside } from './inside-options.js'
 import { textOf } from './report.js'
@@ -79,7 +80,7 @@ class CellScenario implements Changing {
     })
   }
 
-  /** Restarts one node after the other, and waits until each cell masters from half to twice the average. */
+  /** Restarts one node after the other, and waits until each cell number has its share of the masters. */
   async resize (count: number): Promise<void> {
     for (const machine of machines) {
       await this.#note(`restart with ${count} cells`, machine.name, async () => {
@@ -91,10 +92,11 @@ class CellScenario implements Changing {
       let counts: number[] = []
       await eventually('each cell masters its share', async () => {
         await delay(1_000)
-        counts = await masterships()
-        const average = counts.reduce((sum, some) => sum + some, 0) / this.nodes.length
-        return counts.length === this.nodes.length && counts.every(some => some >= average / 2 && some <= 2 * average)
-      }, MOVE_MS).finally(() => say(`masterships of the cells: ${counts.join(' ')}`))
+        interrupted.throwIfAborted()
+        counts = await masterships(count)
+        const average = counts.reduce((sum, some) => sum + some, 0) / count
+        return counts.every(some => Math.abs(some - average) <= average / 2)
+      }, MOVE_MS).finally(() => say(`masterships by cell number: ${counts.join(' ')}`))
     })
   }
 
@@ -134,17 +136,24 @@ class CellScenario implements Changing {
 
 const { options, interrupted } = startedInside()
 const isResize = options.scenario === 'resize'
-const machines = await CellMachine.create(options.folder, UNEQUAL_CELLS.length)
+const machines = await CellMachine.create(options.folder, UNEQUAL_CELLS.length, { command: UNOPTIMIZED })
 try {
   process.exitCode = await runScenario(new CellScenario())
 } finally {
   await Promise.all(machines.map(async machine => await machine.process.stop()))
 }
 
-async function masterships (): Promise<number[]> {
-  const answers = await Promise.all(machines.map(async machine => await machine.get('/metrics')))
+/** Returns the masterships by cell number. It adds up the nodes, because the balancer lets them differ by five. */
+async function masterships (cells: number): Promise<number[]> {
+  const counts = Array.from({ length: cells }, () => 0)
+  for (const machine of machines) {
+    const { text } = await machine.get('/metrics')
+    for (const [, cell, count] of text.matchAll(/^catenary_masterships\{cell="(\d+)"\} (\d+)/gm)) {
+      counts[Number(cell)]! += Number(count)
+    }
+  }
 
-  return answers.flatMap(({ text }) => text.match(/(?<=^catenary_masterships\S* )\d+/gm) ?? []).map(Number)
+  return counts
 }
 
 async function runScenario (scenario: CellScenario): Promise<number> {
@@ -160,7 +169,8 @@ async function runScenario (scenario: CellScenario): Promise<number> {
   }
 
   const fromMs = Date.now()
-  const loaded = await underLoad(scenario, { ...options, on: 'loopback', signal: interrupted }, async goesOn => {
+  const load = { ...options, on: 'loopback', isLight: true, signal: interrupted }
+  const loaded = await underLoad(scenario, load, async goesOn => {
     if (isResize) {
       await scenario.resize(4)
       await scenario.resize(2)

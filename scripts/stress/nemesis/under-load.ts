@@ -52,6 +52,8 @@ export interface UnderLoadOptions extends Pick<InsideOptions, 'folder' | 'minute
    * @default so long that the run fails first
    */
   readonly deadlineMs?: number
+  /** gives each stream one writer instead of two, to leave CPU time for many processes @default false */
+  readonly isLight?: boolean
   readonly signal: AbortSignal
 }
 
@@ -73,8 +75,9 @@ export async function underLoad (
   }
   const file = join(folder, 'acknowledged.log')
   const { cluster: id } = (await operator.status()).flatMap(({ status }) => status ?? [])[0]!
+  const loaded = options.isLight === true ? STREAMS.map(stream => ({ ...stream, writers: 1 })) : STREAMS
   const load = await LoadProcess.start(
-    { cluster: id, peers, key: operatorKey, file, streams: STREAMS, deadlineMs },
+    { cluster: id, peers, key: operatorKey, file, streams: loaded, deadlineMs },
     join(folder, 'writers.log')
   )
   const acked = (stream: string): number => {

@@ -2,9 +2,13 @@ import { expect } from 'chai'
 import { RequestMemory } from '../../src/features/kafka/server/request-memory.js'
 import { joinMetrics } from '../../src/node/cells/cell-metrics.js'
 import { addressesOfCell, autoCells, checkCellPorts, dividedLimits } from '../../src/node/cells/cell-options.js'
+import { CellWatch } from '../../src/node/cells/cell-watch.js'
+import { partLogger } from '../../src/observe/log.js'
 import { PrometheusMeter } from '../../src/observe/prometheus.js'
 import { Room } from '../../src/storage/room/room.js'
 import { failureOf } from '../cluster/eventually.js'
+import { ManualClock } from '../manual-clock.js'
+import type { CellProcess } from '../../src/node/cells/cell-process.js'
 
 const MIB = 1024 ** 2
 const GIB = 1024 ** 3
@@ -60,6 +64,31 @@ describe("a node's cells", () => {
       second.promise({ bytes: 60, writtenBytes: 0 })
       expect(second.availableBytes).to.equal(40)
       expect(() => second.promise({ bytes: 41, writtenBytes: 0 })).to.throw('Its 2 cells divide the rest')
+    })
+  }
+
+  for (const [state, seconds] of [['serving', 15], ['starting', 120]] as const) {
+    it(`count as frozen after ${seconds} s of silence while they are ${state}, until they answer`, async () => {
+      const clock = new ManualClock()
+      const room = new Room(GIB, () => undefined, () => 0)
+      const answer = Promise.withResolvers<undefined>()
+      const call = async (): Promise<undefined> => await answer.promise
+      const cell = { number: 1, pid: 7, state, missedChecks: 0, usage: room.usage(), call } as unknown as CellProcess
+      const levels: string[] = []
+      const log = partLogger('node', ({ level }) => levels.push(level))
+      const watch = new CellWatch({ processes: new Map([[1, cell]]), wanted: 2, room, clock, log })
+      watch.start()
+      await clock.advance(1000 * seconds - 1)
+      expect(cell.frozen).to.equal(undefined)
+      await clock.advance(1)
+      expect(cell.frozen).to.equal(`cell 1 (process 7) has not responded for at least ${seconds} s`)
+
+      await clock.advance(5_000)
+      answer.resolve(undefined)
+      await clock.advance(1_000)
+      await watch.stop()
+      expect(cell.frozen).to.equal(undefined)
+      expect(levels).to.deep.equal(['error', 'warn'])
     })
   }
 

@@ -5,7 +5,7 @@ import { withTimeout } from '../../base/deadline.js'
 import { CellKeeper } from './cell-keeper.js'
 import { joinMetrics } from './cell-metrics.js'
 import { CellProcess } from './cell-process.js'
-import { CellWatch, describeFrozen, isFrozen } from './cell-watch.js'
+import { CellWatch } from './cell-watch.js'
 import type { MetricsSource } from '../../observe/http.js'
 import type { NodeOptions } from '../start/options.js'
 import type { KeptCells } from './cell-keeper.js'
@@ -82,7 +82,7 @@ export class CellGroup implements CellRole, KeptCells {
 
   healthOfNode (own: CellHealth): CellHealth {
     return {
-      unlive: () => [...this.processes.values()].filter(isFrozen).map(describeFrozen),
+      unlive: () => [...this.processes.values()].flatMap(({ frozen }) => frozen ?? []),
       unready: async () => {
         const numbers = new Set([...this.#keeper!.expected(), ...this.processes.keys()])
         const further = [...numbers].map(async number => await this.#whyUnready(number))
@@ -125,7 +125,7 @@ export class CellGroup implements CellRole, KeptCells {
 
 /** Returns undefined unless a cell answers in time. A frozen cell isn't asked, so that no requests pile up. */
 async function answerOf<T> (cell: CellProcess, ask: () => Promise<T>): Promise<T | undefined> {
-  if (cell.state !== 'serving' || isFrozen(cell)) {
+  if (cell.state !== 'serving' || cell.frozen != null) {
     return undefined
   }
 

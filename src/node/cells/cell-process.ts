@@ -43,6 +43,8 @@ export class CellProcess {
   usage: ReservedBytes = { promised: 0, unwritten: 0 }
   /** the number of checks since the one that the cell hasn't answered yet, including that one */
   missedChecks = 0
+  /** describes the cell while it is frozen */
+  frozen: string | undefined
   readonly #child: ChildProcess
   readonly #waiting = new Map<number, (response: CellResponse) => void>()
   readonly #gone = new AbortController()

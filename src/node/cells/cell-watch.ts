@@ -14,6 +14,8 @@ const CHECK_EVERY_MS = 1_000
 const ANSWER_MS = 500
 /** A cell is frozen after so many checks. A stall of the whole machine counts as only one check. */
 const FROZEN_CHECKS = 15
+/** A cell can't answer while it loads its code, which is slow when many cells start on a busy machine. */
+const STARTING_CHECKS = 120
 
 export interface CellWatchOptions extends JobOptions {
   readonly processes: ReadonlyMap<number, CellProcess>
@@ -55,7 +57,7 @@ export class CellWatch extends Job {
 
     room.shared = this.roomOf(room.usage())
     for (const cell of processes.values()) {
-      if (!isFrozen(cell)) {
+      if (cell.frozen == null) {
         cell.call('share', this.roomOf(cell.usage)).catch(() => {/* its end is reported */})
       }
     }
@@ -64,27 +66,23 @@ export class CellWatch extends Job {
   async #check (cell: CellProcess): Promise<void> {
     const { log } = this.#options
     cell.missedChecks++
-    if (cell.missedChecks === FROZEN_CHECKS + 1) {
-      log.error('%s. Other nodes serve its streams. Restart this node unless the cell recovers', describeFrozen(cell))
+    const checksMax = cell.state === 'starting' ? STARTING_CHECKS : FROZEN_CHECKS
+    if (cell.frozen == null && cell.missedChecks > checksMax) {
+      const seconds = checksMax * CHECK_EVERY_MS / 1000
+      cell.frozen = `cell ${cell.number} (process ${cell.pid}) has not responded for at least ${seconds} s`
+      log.error('%s. Other nodes serve its streams. Restart this node unless the cell recovers', cell.frozen)
     }
-    if (isFrozen(cell) && cell.state === 'stopping') {
+    if (cell.frozen != null && cell.state === 'stopping') {
       cell.kill()
     }
     if (cell.missedChecks > 1) {
       return
     }
     cell.usage = await cell.call('usage') ?? cell.usage
-    if (isFrozen(cell)) {
+    if (cell.frozen != null) {
       log.warn('cell %d responds again', cell.number)
     }
+    cell.frozen = undefined
     cell.missedChecks = 0
   }
-}
-
-export function isFrozen ({ missedChecks }: CellProcess): boolean {
-  return missedChecks > FROZEN_CHECKS
-}
-
-export function describeFrozen ({ number, pid }: CellProcess): string {
-  return `cell ${number} (process ${pid}) has not responded for at least ${FROZEN_CHECKS * CHECK_EVERY_MS / 1000} s`
 }

@@ -119,13 +119,25 @@ describe('the check whether a node can be stopped now', () => {
     answers = { b: [reserved], a1: [reserved, behind] }
     expect(await settled(check('a').ownObstacles(true))).to.deep.equal([reserved, behind])
 
-    answers = { a1: new Error('frozen') }
-    down = ['a1']
+    answers = { a1: new Error('busy') }
     expect(await settled(check('a').ownObstacles(true))).to.deep.equal([{
       ...reserved,
       reason: 'no-answer',
       nodes: ['a1']
     }])
+  })
+
+  it('passes with a frozen cell, if the segments of that cell have a majority without it', async () => {
+    further = ['a1']
+    down = ['a1']
+    answers = { a1: new Error('frozen') }
+    running = { b: check('b') }
+    owners = [{ role: 'master', master: 'b', shards: ['a1', 'b', 'c'], lag: [30, 0, 30] }]
+    expect(await settled(check('a').ownObstacles(false)))
+      .to.deep.equal([{ reason: 'no-majority', stream: 'orders', number: 2, nodes: ['c'] }])
+
+    owners[0]!.lag = [30, 0, 0]
+    expect(await settled(check('a').ownObstacles(false))).to.deep.equal([])
   })
 
   it("doesn't count a copy in another cell of its own node", async () => {

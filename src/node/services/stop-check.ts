@@ -101,14 +101,20 @@ export class StopCheck {
       peerId
     )
     const away = others.map(({ peerId }) => peerId).filter(peer => !connected.includes(peer))
+    const own = cells.filter(({ host }) => host === self).map(({ peerId }) => peerId)
+    const silent = own.filter(cell => !peers.isUp(cell))
+    const askOthers = (asked: AskObstacles): Array<Promise<readonly StopObstacle[]>> =>
+      connected.map(async peer =>
+        await peers.askObstacles(peer, asked, clock.timeout(ASK_TIMEOUT_MS))
+          .catch(() => [obstacleOf('no-answer', peer)])
+      )
     const obstacles = await Promise.all([
       this.#withoutMajority(self, away),
-      ...connected.map(async peer =>
-        await peers.askObstacles(peer, { peer: self, reserve, away }, clock.timeout(ASK_TIMEOUT_MS))
-          .catch(() => [obstacleOf('no-answer', peer)])
-      ),
+      ...askOthers({ peer: self, reserve, away }),
       this.#lastCopies(connected),
-      ...cells.filter(({ host }) => host === self).map(async ({ peerId }) => await this.#askOwnCell(peerId, false))
+      ...own.filter(cell => !silent.includes(cell)).map(async cell => await this.#askOwnCell(cell, false)),
+      // A frozen cell must not prevent the restart that cures it, once its streams go on without it.
+      ...silent.flatMap(cell => askOthers({ peer: cell, reserve: false, away: [...away, ...silent] }))
     ])
 
     // Several cells may report the same obstacle.

@@ -12,7 +12,7 @@ import { backupFromData } from '../../src/features/backup/from-data.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { CLUSTER_FILE, readClusterFile } from '../../src/node/start/cluster-file.js'
 import { cellFolder, cellsIn } from '../../src/storage/cell-folders.js'
-import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
+import { KEY_FILE, OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
 import { CellMachine, hasEnded, MACHINE_PORTS } from '../cluster/cell-machine.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
@@ -192,15 +192,23 @@ describe('a node whose cells are processes', () => {
     expect(await filesWith(join(machine.data, 'cells/1/streams'), RECORD)).to.not.be.empty
   })
 
+  it('keeps a surplus cell whose data has no room to move', async () => {
+    await machine.start(1, '--log-format', 'json', '--room', '1MiB')
+
+    expect((await errors()).filter(message => message.startsWith('could not go down to --cells 1'))).to.have.length(1)
+    await machine.process.stop()
+  })
+
   it('deletes a surplus cell once its data has moved, and can add that cell again', async () => {
-    const before = (await machine.cells())[1]!
+    const keyOfCell = async (): Promise<string> => await readFile(join(cellFolder(machine.data, 1), KEY_FILE), 'hex')
+    const before = await keyOfCell()
     await start(1)
     await eventually('the directory is deleted', async () => (await cellsIn(machine.data)).length === 0)
     expect(await filesWith(join(machine.data, 'streams'), RECORD)).to.have.length(STREAMS.length)
 
     await start(2)
     await untilReady()
-    expect((await machine.cells())[1]!.peerId).to.not.equal(before.peerId)
+    expect(await keyOfCell()).to.not.equal(before)
     expect(await errors()).to.deep.equal([])
     await expectRecords()
   })

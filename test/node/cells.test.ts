@@ -76,7 +76,7 @@ describe("a node's cells", () => {
       const cell = { number: 1, pid: 7, state, missedChecks: 0, usage: room.usage(), call } as unknown as CellProcess
       const levels: string[] = []
       const log = partLogger('node', ({ level }) => levels.push(level))
-      const watch = new CellWatch({ processes: new Map([[1, cell]]), wanted: 2, room, clock, log })
+      const watch = new CellWatch({ processes: new Map([[1, cell]]), room, clock, log })
       watch.start()
       await clock.advance(1000 * seconds - 1)
       expect(cell.frozen).to.equal(undefined)

@@ -40,7 +40,7 @@ export class CellGroup implements CellRole, KeptCells {
   async attach (parts: CellParts): Promise<void> {
     const { room, runtime: { clock, log } } = parts
     this.#keeper = new CellKeeper(this, parts)
-    this.#watch = new CellWatch({ processes: this.processes, wanted: this.cells, room, clock, log })
+    this.#watch = new CellWatch({ processes: this.processes, room, clock, log })
     await this.#keeper.check()
   }
 
@@ -71,6 +71,7 @@ export class CellGroup implements CellRole, KeptCells {
     })
     try {
       await cell.call('start', { options, cells: this.cells, room: this.#watch!.roomOf(cell.usage) })
+      await this.#watch!.count(cell)
     } catch (err) {
       this.fail(err as Error)
       throw err

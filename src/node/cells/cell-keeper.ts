@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { Job } from '../../actors/runtime/job.js'
 import { unlessAborted } from '../../base/abort.js'
 import { WrongDirectoryError } from '../../base/errors.js'
-import { CELLS_LEVEL } from '../../base/members.js'
+import { CELLS_LEVEL, CELLS_MAX } from '../../base/members.js'
 import { partOf } from '../../cluster/state/catalog-state.js'
 import { ADDRESSES_MAX, members as family } from '../../cluster/state/members.js'
 import { cellsIn } from '../../storage/cell-folders.js'
@@ -66,7 +66,7 @@ export class CellKeeper extends Job {
 
   /** Starts the cells that have a directory. @throws {WrongDirectoryError} if a member's directory is missing */
   async startExisting (): Promise<void> {
-    const { catalogStream, cellRoster, clock, log } = this.#parts.runtime
+    const { catalogStream, clock } = this.#parts.runtime
     try {
       await this.#checkNoneIsLost()
     } catch {
@@ -81,16 +81,33 @@ export class CellKeeper extends Job {
       }
     }))
     this.signal.throwIfAborted()
+    this.#retireSurplus()
+    this.start()
+  }
+
+  /** A surplus cell frees its space only at the end. So none retires unless a second copy of all their data fits. */
+  #retireSurplus (): void {
+    const { room, runtime: { cellRoster, storage, log } } = this.#parts
     const { cells, processes } = this.#group
-    for (const number of [...processes.keys()].filter(number => number >= cells)) {
-      log.warn(
-        'cell %d is surplus with --cells %d. It runs until its data has moved, and is then deleted',
-        number,
-        cells
+    const surplus = [...processes.values()].filter(({ number }) => number >= cells)
+    const retiring = cellRoster.further().filter(({ isRetiring }) => isRetiring).map(({ peerId }) => peerId)
+    const neededBytes = surplus.filter(({ peerId }) => !retiring.includes(peerId))
+      .reduce((sum, { usage }) => sum + usage.promised, 0)
+    const leftBytes = storage.roomBytes * (room.shared?.cells ?? 1)
+    if (neededBytes > leftBytes) {
+      log.error(
+        'could not go down to --cells %d, and keeps all cells: moving their data needs %d bytes, and %d are left. Free some space, and restart this node',
+        cells,
+        neededBytes,
+        leftBytes
       )
+      cellRoster.keep(CELLS_MAX)
+      return
+    }
+    for (const { number } of surplus) {
+      log.warn('cell %d is surplus with --cells %d. It is deleted once its data has moved', number, cells)
     }
     cellRoster.keep(cells)
-    this.start()
   }
 
   protected async run (signal: AbortSignal): Promise<void> {
@@ -140,11 +157,12 @@ export class CellKeeper extends Job {
     }
     await running?.stop()
     const directory = this.#directoryOf(number)
-    const { peerId, isComplete } = await directory.inspect()
+    const { peerId, hasDatabase, isComplete } = await directory.inspect()
     if (this.#isRemoved(self)) {
       return // A removed node keeps all its files.
     }
-    const isNeeded = number < this.#group.cells || cellRoster.further().some(({ cell }) => cell === number)
+    const isMember = cellRoster.further().some(({ cell }) => cell === number)
+    const isNeeded = isMember || number < this.#group.cells
     if (this.#isRemoved(peerId) && !this.#hasRetired(peerId!)) {
       throw new WrongDirectoryError(
         directory.path,
@@ -156,6 +174,9 @@ export class CellKeeper extends Job {
       this.#onDisk.delete(number)
       log.warn('cell %d is no longer needed, and its directory was deleted', number)
     } else if (isNeeded) {
+      if (isMember && !hasDatabase) {
+        log.warn('cell %d has lost its directory, and starts empty. The other nodes restore its data', number)
+      }
       this.#onDisk.add(number)
       await this.#launch(number, await this.#complete(directory))
     }
@@ -216,7 +237,7 @@ export class CellKeeper extends Job {
     if (!this.#hasReportedLevel) {
       this.#hasReportedLevel = true
       log.warn(
-        'could not start %d cells: they need level %d, and the cluster has level %d. This node runs one cell until you upgrade all nodes, and run catenary cluster upgrade',
+        "could not start %d cells: they need level %d, and the cluster has level %d. This node runs one cell, with that cell's part of the limits, until you upgrade all nodes, and run catenary cluster upgrade",
         this.#group.cells,
         CELLS_LEVEL,
         catalog.level

@@ -19,8 +19,6 @@ const STARTING_CHECKS = 120
 
 export interface CellWatchOptions extends JobOptions {
   readonly processes: ReadonlyMap<number, CellProcess>
-  /** the number of cells that the node is to have. Surplus cells get no new segments, so they need no part */
-  readonly wanted: number
   /** of the first cell */
   readonly room: Pick<Room, 'shared' | 'usage'>
 }
@@ -35,14 +33,21 @@ export class CellWatch extends Job {
 
   /** Returns what a cell with this usage needs to know about the others. */
   roomOf (own: ReservedBytes): SharedRoom {
-    const { processes, room, wanted } = this.#options
+    const { processes, room } = this.#options
     const others = { promised: -own.promised, unwritten: -own.unwritten }
     for (const { usage } of [{ usage: room.usage() }, ...processes.values()]) {
       others.promised += usage.promised
       others.unwritten += usage.unwritten
     }
 
-    return { cells: Math.min(wanted, processes.size + 1), others, promised: own.promised }
+    return { cells: processes.size + 1, others, promised: own.promised }
+  }
+
+  /** Counts the usage of a cell that has just started, without waiting for the next check. */
+  async count (cell: CellProcess): Promise<void> {
+    const { room } = this.#options
+    cell.usage = await cell.call('usage') ?? cell.usage
+    room.shared = this.roomOf(room.usage())
   }
 
   protected async run (signal: AbortSignal): Promise<void> {

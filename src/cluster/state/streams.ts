@@ -54,6 +54,7 @@ import {
   firstGroupName,
   mayFind
 } from './stream-checks.js'
+import { checkCellLimit, limitCells, members } from './members.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { ArchivingRecord } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
@@ -278,6 +279,19 @@ export const streams: CatalogModule<Streams> = {
         replace(part, { ...named, assigned: { peers } })
       })
     },
+
+    /** Retires the surplus cells of the node that has signed. Streams that are assigned to them stay on that node. */
+    cellsLimited: (part, { count }, standing) =>
+      checkCellLimit(standing.part(members), standing.author, count) ?? (() => {
+        const successors = limitCells(standing.part(members), standing.author, count, standing.height)
+        const affected = [...part.byId.values()].filter(({ assigned }) =>
+          assigned?.peers.some(peer => successors.has(peer))
+        )
+        for (const named of affected) {
+          const peers = named.assigned!.peers.map(peer => successors.get(peer) ?? peer)
+          replace(part, { ...named, assigned: { peers } })
+        }
+      }),
 
     kafkaConfigsSet: (part, { streamId, entries }, standing) => {
       const named = byHash(part, streamId)

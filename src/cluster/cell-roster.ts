@@ -1,6 +1,7 @@
 /**
  * Keeps the catalog's list of this node's cells. It runs in the first cell, which admits the others. A surplus cell
- * drains like a node, and is then removed with the checks that an operator's removal has to pass.
+ * drains like a node, and is then removed once its own list of segments allows that, and an operator's removal
+ * would succeed too.
  */
 import { NodeNeededError } from '../base/errors.js'
 import { cellsOf } from '../base/members.js'
@@ -8,6 +9,7 @@ import { cellConsentBytes } from '../chain/catalog-command.js'
 import { fromHex } from '../chain/index.js'
 import { unlessAborted } from '../base/abort.js'
 import { KeyedJob } from '../actors/runtime/keyed-job.js'
+import { hasHandedOver } from './cell-handover.js'
 import { partOf } from './state/catalog-state.js'
 import { formerCellsOf, members as family } from './state/members.js'
 import { retry } from '../base/retry.js'
@@ -16,6 +18,7 @@ import type { SealHistory } from '../actors/sealed/seal-history.js'
 import type { Members } from '../base/members.js'
 import type { DescribedSegment, Signer, StreamId } from '../chain/index.js'
 import type { CatalogWriter } from './catalog-writer.js'
+import type { HandoverOptions } from './cell-handover.js'
 import type { ClusterFile } from './members.js'
 import type { MemberRecord, MembersState } from './state/members.js'
 import type { TakeoverOptions } from './takeover.js'
@@ -26,11 +29,11 @@ const RETRY = { firstMs: 1_000, maxMs: 10_000 }
 /** pauses between attempts to find the catalog's newest segment */
 const CHECKPOINT_RETRY = { firstMs: 100, maxMs: 1_000, forMs: 30_000 }
 
-export interface CellRosterOptions extends Pick<TakeoverOptions, 'self' | 'catalog' | 'client' | 'clock' | 'log'> {
-  readonly clusterFile: ClusterFile
-  readonly members: Pick<Members, 'cells'>
-  readonly catalogStream: Pick<CatalogWriter, 'submit'> & { catchUp(): Promise<void> }
-  readonly sealHistory: Pick<SealHistory, 'newestOf'>
+export type CellRosterOptions = HandoverOptions & Pick<TakeoverOptions, 'catalog' | 'client' | 'log'> & {
+  readonly clusterFile: ClusterFile,
+  readonly members: Pick<Members, 'cells'>,
+  readonly catalogStream: Pick<CatalogWriter, 'submit'> & { catchUp(): Promise<void> },
+  readonly sealHistory: Pick<SealHistory, 'newestOf'>,
   readonly shards: { tail(stream: StreamId): Pick<DescribedSegment, 'segment' | 'descriptor'> | undefined }
 }
 
@@ -88,7 +91,7 @@ export class CellRoster extends KeyedJob<string> {
 
   /**
    * Retires the cells from the number `count` on, and cancels the retirement of the others. That happens in the
-   * background, as soon as the catalog is available. A retiring cell should run until it is removed.
+   * background, as soon as the catalog is available. A retiring cell is only removed while it runs.
    */
   keep (count: number): void {
     const isStarted = this.#count != null
@@ -135,6 +138,9 @@ export class CellRoster extends KeyedJob<string> {
     }
     if (this.#part.members.get(peerId)?.isRetiring !== true) {
       return 'done'
+    }
+    if (!await hasHandedOver(peerId, this.#options, signal)) {
+      return 'unfinished'
     }
     try {
       await client.cluster.remove(peerId, { signal })

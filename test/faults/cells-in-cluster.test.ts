@@ -1,6 +1,7 @@
 /** Nodes with several cells, on virtual time: where streams go, and what counts as a node. */
 import { expect } from 'chai'
 import { hostAmong } from '../../src/base/members.js'
+import { NodeAdminService } from '../../src/node/services/admin-service.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { collect } from '../cluster/keyed-records.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
@@ -111,6 +112,51 @@ describe('nodes with cells', () => {
 
     expect((await nodesBySegment(stream)).filter(([node]) => node === 1)).to.deep.equal(before)
     expect(await collect(stream.stream())).to.have.length(100)
+  })
+
+  it('keep a retiring cell until its data has moved, although another node reports it as trimmed', async () => {
+    await start([2, 2, 2])
+    const stream = await client.createStream('orders', { ...SMALL, partitions: 6, replication: 1 })
+    await fill(stream, 300)
+    const partitions = await Promise.all(stream.partitions.map(async partition => await partition.info()))
+    const retiring = cluster.cellsOf(0)[1]!
+    const trimmed = { name: 'orders', isOpen: false, isHere: false, copies: 0, shards: 1, bytes: 0, lacks: false }
+    const lies = partitions.flatMap(({ segments }) => segments).map(({ segment, number }) => ({
+      ...trimmed,
+      segment,
+      number
+    }))
+    const honest = Object.getOwnPropertyDescriptor(NodeAdminService.prototype, 'askHeld')!
+    NodeAdminService.prototype.askHeld = async function (asked) {
+      const { peerId } = await this.status(retiring.peerId)
+      if (peerId !== cluster.file.nodes[2]!.peerId) {
+        return await (honest.value as NodeAdminService['askHeld']).call(this, asked)
+      }
+      return asked.after == null ? lies : []
+    }
+    try {
+      retiring.die(true)
+      cluster.cellsOf(0)[0]!.life!.core!.cellRoster.keep(1)
+      await cluster.sleep(60_000)
+      expect(await client.cluster.cells()).to.have.length(6)
+
+      retiring.start(cluster.file)
+      await cluster.setCells(0, 1)
+    } finally {
+      Object.defineProperty(NodeAdminService.prototype, 'askHeld', honest)
+    }
+    expect(await collect(stream.stream())).to.have.length(300)
+  })
+
+  it('move an assignment from a retiring cell to another cell of its node', async () => {
+    await start([2, 2, 2], { kafka: gatewayWithSockets })
+    const stream = await client.createStream('orders', { ...SMALL, replication: 2 })
+    await new KafkaClient(cluster, signerOf(cluster.operatorKey)).reassign('orders', 0, [0, 1001])
+    await cluster.setCells(1, 1)
+
+    const peers = cluster.file.nodes.slice(0, 2).map(({ peerId }) => peerId)
+    const owner = [...cluster.cellsOf(0)[0]!.life!.core!.owners].findLast(owner => owner.stream === stream.id)
+    expect(owner?.sealing.assigned).to.deep.equal(peers)
   })
 
   it('are drained, removed and forgotten as a whole', async () => {

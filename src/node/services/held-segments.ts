@@ -55,6 +55,7 @@ function listedSegments (
   // treat a draining node as if it stayed, to get the segments that it holds now
   const cells = members.cells()
   const node = hostAmong(cells, peer)
+  const isOwnCell = peer === self && node !== self
   const isNodeDraining = cells.some(({ peerId, isDraining }) => peerId === node && isDraining === true)
   const all = cells.map(member =>
     member.peerId === peer || (isNodeDraining && hostOf(member) === node) ? { ...member, isDraining: false } : member
@@ -83,7 +84,8 @@ function listedSegments (
       isHere: isOpen ? owner != null : sealedSegments.serves(segment),
       copies: segments.replicationOf(entry),
       copiesAsOf: segments.newest(stream)?.baseHeight,
-      shards: shards.length
+      shards: shards.length,
+      ...isOwnCell && { dueHolders: segments.holdersOf(entry, cells).map(({ peerId }) => peerId) }
     }]
   }
 

@@ -751,6 +751,7 @@ describe('the command line', () => {
         trimDelayMs: 3_600_000,
         dht: true,
         gossip: true,
+        cells: 1,
         log: 'text',
         logLevel: 'warn'
       },
@@ -768,6 +769,7 @@ describe('the command line', () => {
         trimDelayMs: 20_000,
         dht: true,
         gossip: true,
+        cells: 1,
         log: 'text',
         logLevel: 'warn'
       }

@@ -68,6 +68,8 @@ describe("a segment whose successor exceeds the stream's quota", () => {
         },
         release: async () => {},
         shardsOn: () => undefined,
+        inNextCells: (shards: readonly unknown[]) => [...shards],
+        isOnThisNode: () => false,
         mayHave: () => true
       },
       lost: () => new Set(),

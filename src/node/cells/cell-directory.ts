@@ -90,7 +90,7 @@ export class CellDirectory {
   /** Returns the first matching key of this cell number. A number has many, because a removed key can't return. */
   async #findKey (matches: (peerId: string) => boolean): Promise<Ed25519PrivateKey | undefined> {
     for (let generation = 0; generation <= FORMER_CELLS_MAX; generation++) {
-      const seed = createHmac('sha256', this.#nodeKey.raw).update(`catenary cell ${this.number} ${generation}`).digest()
+      const seed = createHmac('sha256', this.#nodeKey.raw).update(`catenary/cell/${this.number}/${generation}`).digest()
       const key = await generateKeyPairFromSeed('Ed25519', seed)
       if (matches(peerIdOf(key))) {
         return key

@@ -10,6 +10,8 @@ import { createLibp2p } from 'libp2p'
 import { InvalidArgumentError } from '../base/errors.js'
 import { ConnectionGuard } from './connection-guard.js'
 import { bothEncrypters } from './encrypters.js'
+import { systemClock } from '../base/clock.js'
+import { keepAlive } from './keep-alive.js'
 import { membersOnly } from './members-only.js'
 import { baseOptions, hostOf, pingService, stopHost } from './host.js'
 import { MemberDialer } from './member-dialer.js'
@@ -95,6 +97,7 @@ export async function createNodeHost<S extends ServiceMap> (
       },
       datastore,
       connectionGater: guard.gater,
+      connectionMonitor: { enabled: false },
       services: {
         identify: identify(),
         ping: pingService(),
@@ -111,6 +114,7 @@ export async function createNodeHost<S extends ServiceMap> (
     forgetClients(libp2p, members)
     const dialer = new MemberDialer(libp2p, log)
     await dialer.set(members?.cells() ?? [])
+    let stopPings = (): void => {}
     let following = Promise.resolve()
     const unsubscribe = members?.onChange(() => {
       following = following.then(async () => {
@@ -134,9 +138,11 @@ export async function createNodeHost<S extends ServiceMap> (
           throw asListenFailure(err)
         }
         dialer.start()
+        stopPings = keepAlive(libp2p, systemClock)
       },
       async stop (signal) {
         unsubscribe?.()
+        stopPings()
         dialer.stop()
         await following
         guard.refusals.close()

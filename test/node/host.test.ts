@@ -11,6 +11,9 @@ import { createHost } from '../../src/node/start/host.js'
 import { createClientHost } from '../../src/transport/client-host.js'
 import { peerIdOf, signerOf } from '../../src/transport/keys.js'
 import { readTailRecord, signTailRecord } from '../../src/directory/tail-record.js'
+import { REPLICATE_PROTOCOL } from '../../src/protocols/replicate/codec.js'
+import { keepAlive, PING_EVERY_MS } from '../../src/transport/keep-alive.js'
+import { ManualClock } from '../manual-clock.js'
 import { memberList } from '../protocols/world.js'
 import { firstTail, makeNode } from '../directory/world.js'
 import { eventually } from '../cluster/eventually.js'
@@ -160,6 +163,35 @@ describe("a node's host", () => {
     members.set([])
     await eventually('the end of the connection', () => !first.connected().includes(after.peerId))
     await eventually('it is forgotten', async () => !await first.libp2p.peerStore.has(after.libp2p.peerId))
+  })
+
+  it('pings every connection, except one that carries heartbeats', async () => {
+    const node = await make('a', { privateKey: await generateKeyPair('Ed25519') })
+    await node.start()
+    const pinged: string[] = []
+    for (const name of ['member', 'client']) {
+      const peer = await createClientHost()
+      const { libp2p } = peer
+      hosts.push(peer)
+      await libp2p.start()
+      await libp2p.handle(REPLICATE_PROTOCOL, () => {})
+      await libp2p.handle(PING_PROTOCOL, stream => {
+        stream.addEventListener('message', ({ data }) => stream.send(data))
+        stream.addEventListener('remoteCloseWrite', () => pinged.push(name))
+      }, { force: true })
+      await libp2p.dial(node.libp2p.getMultiaddrs())
+    }
+    await eventually('both are connected', () => node.connected().length === 2)
+    await node.libp2p.dialProtocol(hosts[1]!.libp2p.peerId, REPLICATE_PROTOCOL)
+
+    const clock = new ManualClock()
+    keepAlive(node.libp2p, clock)
+    for (const count of [1, 2]) {
+      await clock.advance(PING_EVERY_MS)
+      await eventually('a ping has ended', () => pinged.length >= count)
+    }
+
+    expect(new Set(pinged)).to.deep.equal(new Set(['client']))
   })
 
   it('answers pings while earlier ones are still in progress', async () => {

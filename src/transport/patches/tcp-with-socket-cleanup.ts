@@ -14,7 +14,7 @@ import type { MultiaddrConnection, Startable, Transport, Upgrader } from '@libp2
 /** how long a peer may be silent while it is dialled, and during a handshake that it has begun, in ms */
 export const DIAL_SILENCE_MS = 3_000
 const INBOUND_SILENCE_MS = 5_000
-/** how long a connected peer may be silent, in ms: it is pinged every ten seconds */
+/** how long a connected peer may be silent, in ms: it sends heartbeats, or is pinged every ten seconds */
 const CONNECTED_SILENCE_MS = 20_000
 
 export type MakeTransport = NonNullable<Libp2pOptions['transports']>[number]

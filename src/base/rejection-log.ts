@@ -40,9 +40,9 @@ export class RejectionLog {
   }
 
   /** @param why - one of a few reasons, in words; the report puts it after "turned away" */
-  count (why: string, who: string): void {
-    this.#counts.set(why, (this.#counts.get(why) ?? 0) + 1)
-    this.#fresh.set(why, { count: (this.#fresh.get(why)?.count ?? 0) + 1, who })
+  count (why: string, who: string, times = 1): void {
+    this.#counts.set(why, (this.#counts.get(why) ?? 0) + times)
+    this.#fresh.set(why, { count: (this.#fresh.get(why)?.count ?? 0) + times, who })
     const leftMs = this.#nextMs - this.#clock.nowMs()
     if (leftMs <= 0) {
       this.#reportCounts()

@@ -40,10 +40,8 @@ describe('a node whose cells are processes', () => {
   }
   const logged = async (): Promise<LogLine[]> =>
     (await readFile(machine.logFile, 'utf8')).split('\n').slice(0, -1).map(line => JSON.parse(line) as LogLine)
-  // A new cell may connect before the others have read of its admission, and is turned away until then.
   const errors = async (): Promise<string[]> =>
     (await logged()).filter(({ level }) => level === 'error').map(({ message }) => message)
-      .filter(message => !message.includes('turned away'))
   const untilReady = async (): Promise<void> => {
     await Promise.all(machines.map(async one => await one.until('/readyz')))
   }

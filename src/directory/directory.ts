@@ -281,6 +281,7 @@ export class Directory {
         clock: this.#options.clock,
         dialer,
         content,
+        isSmall: this.#isSmall,
         open: async record => this.#openFound(record),
         onAnswer: answer => {
           this.learnAnswer(answer)

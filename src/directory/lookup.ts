@@ -35,6 +35,8 @@ export interface LookupPorts {
   readonly clock: Clock
   readonly dialer: DirectoryDialer
   readonly content?: ContentDirectory
+  /** true if all members are asked before the DHT, however many cells they are @default false */
+  readonly isSmall?: boolean
   /** Decodes and judges a record from the DHT; returns undefined if it is useless. */
   readonly open: (record: Uint8Array) => Promise<Tail | undefined>
   /** Called with every answer, whose content may be cached as hints. */
@@ -93,7 +95,7 @@ export class Lookup {
       await this.#walk()
     }
 
-    await this.#askConnected(0, CONNECTED_MAX)
+    await this.#askConnected(0, this.#connectedMax)
     if (!this.#isDeniedByAll) {
       await this.#askDht()
       await this.#walkFromKey()
@@ -132,8 +134,12 @@ export class Lookup {
   /** Asks all remaining nodes, because none of the probable holders has the segment. */
   async #askOthers (): Promise<void> {
     if (this.#isOfUnknown) {
-      await this.#askConnected(CONNECTED_MAX)
+      await this.#askConnected(this.#connectedMax)
     }
+  }
+
+  get #connectedMax (): number {
+    return this.#ports.isSmall === true ? Infinity : CONNECTED_MAX
   }
 
   #connected (): string[] {
@@ -156,7 +162,7 @@ export class Lookup {
   get #content (): ContentDirectory | undefined {
     const { content, dialer } = this.#ports
 
-    return dialer.areAllUp() && this.#connected().length <= CONNECTED_MAX ? undefined : content
+    return dialer.areAllUp() && this.#connected().length <= this.#connectedMax ? undefined : content
   }
 
   async #askDht (): Promise<void> {

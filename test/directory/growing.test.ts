@@ -20,7 +20,7 @@ describe('a node of a growing cluster', () => {
     }
     const directory = createDirectory({
       signer: { peerId: 'self' },
-      members: { cells: () => members },
+      members: { nodes: () => members, cells: () => [...members, ...members] },
       host: { content },
       sealedSegments: { held: { served: ['whole'] } },
       events,

@@ -13,6 +13,9 @@ import type { CatalogActor } from '../../cluster/catalog.js'
 import type { HostPorts } from '../node-parts.js'
 import type { NodePeers } from './node-peers.js'
 
+/** An announcement in the DHT asks 20 members twice. Asking this many costs about the same, and is much rarer. */
+const SMALL_CELLS_MAX = 48
+
 export interface CreateDirectoryOptions {
   /** peer id of this node */
   readonly self: string
@@ -36,7 +39,8 @@ export interface CreateDirectoryOptions {
 /** Creates a node's directory, which learns of new segments of other nodes before anyone else here. */
 export function createDirectory (node: CreateDirectoryOptions): Directory {
   const { self, signer, verify, members, host, segments, finder, events, clock, log } = node
-  const isSmall = (): boolean => members.cells().length <= CONNECTED_MAX + 1
+  const isSmall = (): boolean =>
+    members.nodes().length <= CONNECTED_MAX + 1 && members.cells().length <= SMALL_CELLS_MAX
   const directory = new Directory({
     signer,
     verify,

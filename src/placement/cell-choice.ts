@@ -41,7 +41,7 @@ export function cellChoices<M extends PlacementMember> (
  *
  * @param number - of the cell, counted in a circle. By default, the result is the member itself unless it retires
  */
-export function cellBeside<M extends PlacementMember> (
+export function cellOfSameNode<M extends PlacementMember> (
   members: readonly M[],
   peer: string,
   number?: number

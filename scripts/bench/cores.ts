@@ -10,7 +10,7 @@
  * - `all`: all cells have load. The rate only shows the scaling on a computer with five cores for each cell.
  * - `slow`: all cells have load, and each busy thread is limited to `--share` of a core. So only more threads can raise
  *   the rate. Below a share of 0.2, runs differ by a factor of two.
- * - `idle`: the cores and the memory of one cell, 15 s after the load.
+ * - `idle`: the cores and the memory of one cell before any load, once the work of the start is done.
  *
  * `all` and `slow` are left out if the slow cores wouldn't fit into the real ones.
  */
@@ -33,7 +33,8 @@ import type { ThreadUse } from './cores/threads.js'
 const MACHINES = 3
 /** the part of the real cores that the slow ones may take. The load and the other threads need the rest */
 const SLOW_CORES_SHARE = 0.65
-const SETTLE_MS = 15_000
+/** how long a new cluster may need to announce and check its streams, for each cell of a machine */
+const SETTLE_MS_PER_CELL = 8_000
 
 type RowFigures = Readonly<Record<string, number>>
 
@@ -99,6 +100,11 @@ async function measureRows (scene: CoresScene): Promise<void> {
     results.push({ row, cells, figures })
     console.error(lineOf({ row, cells, ...figures }))
   }
+  await delay(SETTLE_MS_PER_CELL * cells)
+  if (rows.includes('idle')) {
+    const threads = await watchThreads(pids, options.seconds)
+    note('idle', { cellCores: coresOf(threads) / pids.length, cellMiB: await averageMiB(pids) })
+  }
   if (rows.includes('one')) {
     note('one', await measureFirstCells(scene))
   }
@@ -114,11 +120,6 @@ async function measureRows (scene: CoresScene): Promise<void> {
       const slow = await onSlowCores(busy, options.share, async () => await sampleLoad(scene, () => true, 3))
       note('slow', slow.figures)
     }
-  }
-  if (rows.includes('idle')) {
-    await delay(SETTLE_MS)
-    const threads = await watchThreads(pids, options.seconds)
-    note('idle', { cellCores: coresOf(threads) / pids.length, cellMiB: await averageMiB(pids) })
   }
 }
 

@@ -232,7 +232,7 @@ async function checkRole (data: string, { cell }: ClusterNode, role: CellRole | 
   if (role == null && (await cellsIn(data)).length > 0) {
     throw new WrongDirectoryError(
       data,
-      'has several cells, and createNode runs only one. To retire the others, run: catenary node --cells 1'
+      `has several cells, and createNode runs only one. To retire the others, run: catenary node --data ${data} --cells 1`
     )
   }
 }

@@ -1,13 +1,17 @@
 /** One cluster of three nodes with two cells each passes through all these tests, in their order. */
+import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtemp, readFile, rename, rm, truncate } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
 import { expect } from 'chai'
 import { connect } from '../../src/api/connect.js'
 import { createNode } from '../../src/api/node/create-node.js'
 import { addon } from '../../src/base/addon.js'
+import { exists } from '../../src/base/files/fresh-file.js'
 import { backupFromData } from '../../src/features/backup/from-data.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { CLUSTER_FILE, readClusterFile } from '../../src/node/start/cluster-file.js'
@@ -23,6 +27,7 @@ import { watchLogFile } from '../node-logs.js'
 import type { Client } from '../../src/api/surface.js'
 import type { LogLine } from '../../src/observe/log-lines.js'
 
+const CATENARY = fileURLToPath(new URL('../../src/bin/catenary.js', import.meta.url))
 const STREAMS = ['a', 'b', 'c', 'd']
 const RECORD = 'a record that must survive'
 const GIB = 1024 ** 3
@@ -166,6 +171,15 @@ describe('a node whose cells are processes', () => {
 
     await expectRefusal(`Cell 1 can't listen on port ${port} of ${machine.host} for --kafka: the port is taken`)
       .finally(() => server.close())
+  })
+
+  it("creates no cluster if a cell's port is unfit", async () => {
+    const data = join(dir, 'unfit')
+    const args = ['node', '--init', '--data', data, '--cells', '2', '--listen', '/ip4/127.0.0.1/tcp/65535']
+    const { message } = await failureOf(promisify(execFile)(process.execPath, [CATENARY, ...args]))
+
+    expect(message).to.contain('Cell 1 would need port 65536')
+    expect(await exists(data)).to.equal(false)
   })
 
   it("refuses to start with a cell's directory in the place of another", async () => {

@@ -13,7 +13,7 @@ import { cellsIn } from '../../storage/cell-folders.js'
 import { addressesForOthers } from '../../transport/node-host.js'
 import { CLUSTER_FILE, readClusterFile } from '../start/cluster-file.js'
 import { CellDirectory } from './cell-directory.js'
-import { addressesOfCell, checkCellPorts } from './cell-options.js'
+import { addressesOfCell, checkCellPorts, furtherCells } from './cell-options.js'
 import type { NewCell } from '../../cluster/cell-roster.js'
 import type { ClusterFile } from '../start/cluster-file.js'
 import type { NodeOptions } from '../start/options.js'
@@ -105,7 +105,11 @@ export class CellKeeper extends Job {
       return
     }
     for (const { number } of surplus) {
-      log.warn('cell %d is surplus with --cells %d. It is deleted once its data has moved', number, cells)
+      log.warn(
+        'cell %d is surplus, and is deleted once its data has moved. To keep it, restart this node with a higher --cells than %d',
+        number,
+        cells
+      )
     }
     cellRoster.keep(cells)
   }
@@ -175,7 +179,10 @@ export class CellKeeper extends Job {
       log.warn('cell %d is no longer needed, and its directory was deleted', number)
     } else if (isNeeded) {
       if (isMember && !hasDatabase) {
-        log.warn('cell %d has lost its directory, and starts empty. The other nodes restore its data', number)
+        log.warn(
+          'cell %d has lost its directory, and starts empty. It gets back the data of which other nodes have copies',
+          number
+        )
       }
       this.#onDisk.add(number)
       await this.#launch(number, await this.#complete(directory))
@@ -226,7 +233,7 @@ export class CellKeeper extends Job {
       if (!hasDatabase) {
         throw new WrongDirectoryError(
           directory.path,
-          `is missing or has no database, but this node has a cell ${cell}. Put the directory back. If it is lost, start the node with --new-directory, and the other nodes restore its data`
+          `is missing or has no database, but this node has a cell ${cell}. Put the directory back. If it is lost, start the node with --new-directory. The cell then gets back only the data of which other nodes have copies`
         )
       }
     }
@@ -258,7 +265,7 @@ export class CellKeeper extends Job {
   }
 
   #wanted (): number[] {
-    return Array.from({ length: this.#group.cells - 1 }, (_, index) => index + 1)
+    return furtherCells(this.#group.cells)
   }
 
   #directoryOf (number: number): CellDirectory {

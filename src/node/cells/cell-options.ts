@@ -31,6 +31,11 @@ export function autoCells (cores = usableCores(), memoryBytes = usableMemoryByte
   return Math.max(1, Math.floor(fitting))
 }
 
+/** Returns the numbers of a node's cells after the first one. */
+export function furtherCells (count: number): number[] {
+  return Array.from({ length: count - 1 }, (_, index) => index + 1)
+}
+
 /** Older versions of Node.js ignore a container's quota, so this reads it. */
 function usableCores (): number {
   for (const files of QUOTA_FILES) {

@@ -66,7 +66,7 @@ export class CellProcess {
       this.#child.on('error', err => end(`could not run (${err.message})`))
       this.#child.once(
         'exit',
-        (code, signal) => end(signal == null ? `has exited with code ${code}` : `was killed by ${signal}`)
+        (code, signal) => end(describeExit(code, signal))
       )
     })
   }
@@ -87,7 +87,9 @@ export class CellProcess {
       this.#child.send({ id, name, argument } satisfies CellRequest, () => {/* a closed channel means an exit */})
       const { result, failure } = await unlessAborted(answered, this.#gone.signal)
       if (failure != null) {
-        throw decodeError(failure)
+        const err = decodeError(failure)
+        err.message = `Cell ${this.number}: ${err.message}`
+        throw err
       }
 
       return result as Awaited<ReturnType<CellCalls[Name]>>
@@ -106,4 +108,13 @@ export class CellProcess {
   kill (): void {
     this.#child.kill('SIGKILL')
   }
+}
+
+function describeExit (code: number | null, signal: string | null): string {
+  if (signal != null) {
+    return `was killed by ${signal}`
+  }
+
+  // Unless its parent has asked for it, only a signal makes a cell stop cleanly.
+  return code === 0 ? 'was told to stop by a signal' : `has exited with code ${code}`
 }

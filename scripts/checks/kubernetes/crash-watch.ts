@@ -2,6 +2,8 @@ import { spawn } from 'node:child_process'
 import { createWriteStream } from 'node:fs'
 import { createInterface } from 'node:readline'
 
+/** how `take` describes a container that has ended by SIGKILL */
+export const KILLED = 'exited with 137'
 const STATUS = '.status.containerStatuses[0]'
 const FIELDS = [
   '.metadata.name',

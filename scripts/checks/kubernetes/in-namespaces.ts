@@ -5,7 +5,7 @@ import { writeFile } from 'node:fs/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { confine } from './confinement.js'
 import { startKubernetes } from './control-plane.js'
-import { CrashWatch } from './crash-watch.js'
+import { CrashWatch, KILLED } from './crash-watch.js'
 import { installChart, listMembers, prepareNamespace, settle } from './helm-release.js'
 import { runProgram } from './run-program.js'
 import { SCENARIOS, verifyBulk } from './scenarios.js'
@@ -60,6 +60,7 @@ async function passes (name: string, scenario: Scenario): Promise<boolean> {
   const { acknowledged, errors, pauseMs, lost, duplicated } = await workload.report()
   const members = await listMembers()
   const crashes = [...crashWatch.take()].filter(([pod]) => scenario.removes?.includes(pod) !== true)
+    .filter(([, how]) => scenario.mayKill !== true || how !== KILLED)
   const problems = [
     ...lost + duplicated > 0 ? ['Blocks were lost or duplicated'] : [],
     ...new Set(errors),

@@ -22,6 +22,8 @@ export interface Scenario {
   readonly pauseMsMax: number
   /** The pods whose nodes are removed. A removed node exits, and Kubernetes restarts it until its pod is dropped. */
   readonly removes?: readonly string[]
+  /** True if the pods get too little time to stop, so that Kubernetes may kill them. */
+  readonly mayKill?: boolean
   run(): Promise<void>
 }
 
@@ -166,6 +168,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
 
   'delete-all-pods': {
     pauseMsMax: WITHOUT_MAJORITY_MS,
+    mayKill: true,
     run: async () => {
       // The hook would let them stop one at a time.
       await runProgram(`kubectl delete pods ${NODES} --grace-period 1`)

@@ -35,6 +35,7 @@ const MACHINES = 3
 const SLOW_CORES_SHARE = 0.65
 /** how long a new cluster may need to announce and check its streams, for each cell of a machine */
 const SETTLE_MS_PER_CELL = 8_000
+const SETTLE_MS_MIN = 32_000
 
 type RowFigures = Readonly<Record<string, number>>
 
@@ -100,7 +101,7 @@ async function measureRows (scene: CoresScene): Promise<void> {
     results.push({ row, cells, figures })
     console.error(lineOf({ row, cells, ...figures }))
   }
-  await delay(SETTLE_MS_PER_CELL * cells)
+  await delay(Math.max(SETTLE_MS_MIN, SETTLE_MS_PER_CELL * cells))
   if (rows.includes('idle')) {
     const threads = await watchThreads(pids, options.seconds)
     note('idle', { cellCores: coresOf(threads) / pids.length, cellMiB: await averageMiB(pids) })

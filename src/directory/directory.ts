@@ -226,11 +226,11 @@ export class Directory {
 
   /**
    * Returns the last announced master of a stream's open segment; undefined if there is none, or if the announcement is
-   * too old.
+   * too old, or its master has left the cluster.
    */
   masterOf (stream: StreamId): PeerAddresses | undefined {
     const tail = this.cache.tailOf(stream)
-    if (tail == null || !this.#isFresh(tail.heardAtMs)) {
+    if (tail == null || !this.#isCurrent(tail)) {
       return undefined
     }
 
@@ -267,7 +267,7 @@ export class Directory {
   ): Promise<LookupAnswer> {
     const stream = this.#streamOf(request.key)
     const known = stream == null ? undefined : this.cache.tailOf(stream)
-    if (!fresh && known != null && this.#isFresh(known.heardAtMs)) {
+    if (!fresh && known != null && this.#isCurrent(known)) {
       const answer = this.local(request)
       if (answer != null && hasAll(answer, request) && !this.#isOutdated(answer)) {
         return answer
@@ -431,6 +431,11 @@ export class Directory {
 
   get #isSmall (): boolean {
     return this.#options.isSmall?.() === true
+  }
+
+  /** A cell is removed seconds after its streams have moved, so its last announcements are still fresh then. */
+  #isCurrent ({ heardAtMs, master }: { readonly heardAtMs: number, readonly master: string }): boolean {
+    return this.#isFresh(heardAtMs) && this.#options.catalog.isMember(master) !== false
   }
 
   #isFresh (heardAtMs: number): boolean {

@@ -105,5 +105,6 @@ export class CellMachine {
 export async function hasEnded (pid: number): Promise<boolean> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8').catch(() => undefined)
 
-  return status == null || /^State:\s+Z/m.test(status)
+  // The main thread becomes a zombie first, and the process keeps its ports until its other threads have ended too.
+  return status == null || (/^State:\s+Z/m.test(status) && /^Threads:\s+1$/m.test(status))
 }

@@ -45,11 +45,12 @@ describe('the native addon', () => {
     expect(addonProblem == null).to.equal(places.some(existsSync))
     const parts = [
       ...process.platform === 'win32' ? [] : ['maps'],
-      ...process.platform === 'linux' ? ['fileSystem', 'process'] : [],
+      ...process.platform === 'linux' ? ['fileSystem'] : [],
       ...['x64', 'arm64'].includes(process.arch) ? ['checksums'] : [],
       ...process.arch === 'x64' ? ['kafka'] : [],
       'codecs',
       ...['x64', 'arm64'].includes(process.arch) ? ['packs'] : [],
+      ...process.platform === 'linux' ? ['process'] : [],
       'chain',
       'index'
     ]

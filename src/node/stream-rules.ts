@@ -2,7 +2,7 @@ import type { JudgedAppend, SegmentOwner, ShardAppendResult } from '../actors/sh
 import type { Allowance } from '../actors/lifecycle/change-rules.js'
 import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { RetentionBoundary } from '../actors/maintenance/trimmer.js'
-import type { ChangeKind, Height, StreamId } from '../chain/index.js'
+import type { ChangeKind, Height, Settings, StreamId } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 
@@ -11,6 +11,11 @@ export type StreamChange =
   | { readonly type: 'lock' }
   | { readonly type: 'trim', readonly before: Height }
   | { readonly type: 'settings', readonly change: SettingsChange, readonly isDryRun: boolean }
+
+/** Returns true if the change lets a power failure remove acknowledged blocks, which it couldn't before. */
+export function weakensDurability (settings: Settings, asked: StreamChange): boolean {
+  return asked.type === 'settings' && asked.change.durability === 'interval' && settings.durability === 'sync'
+}
 
 /** Passes a frame to the owner of its segment, with the check of its conditions. */
 export type WriteFrame = (owner: SegmentOwner, request: JudgedAppend) => Promise<ShardAppendResult>

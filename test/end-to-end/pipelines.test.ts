@@ -321,6 +321,18 @@ describe('a pipeline', () => {
     }
   })
 
+  it('keeps its source from getting the durability interval, until it is deleted', async () => {
+    const source = await client.createStream('durable', { partitions: 2 })
+    const target = await client.createStream('durable-copy')
+    await write(source, 0, 3)
+    await pipeUntil(source, target, 3, { name: 'copy' })
+    expect(await source.alter({ durability: 'interval' }).catch((err: unknown) => err))
+      .to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes('catenary pipeline delete')
+    await target.pipeline('copy').delete()
+
+    expect(await source.alter({ durability: 'interval' })).to.include({ durability: 'interval' })
+  })
+
   it('rejects invalid requests', async () => {
     const source = await client.createStream('h')
     const careless = await client.createStream('i', { durability: 'interval' })

@@ -1,4 +1,5 @@
 import { served, servedStream } from '../../node/served.js'
+import { weakensDurability } from '../../node/stream-rules.js'
 import { checkMayLoseBlocks } from './node/check-durability.js'
 import { GroupMonitor } from './node/group-monitor.js'
 import { NodeGroupService } from './node/group-service.js'
@@ -35,7 +36,7 @@ export const groups: Feature<GroupsFeature> = {
       protocols: [served(GROUP, group), servedStream(SUBSCRIBE, (...asked) => group.subscribe(...asked))],
       rules: {
         async change ({ descriptor: { settings } }, asked, apply) {
-          if (asked.type === 'settings' && asked.change.durability === 'interval' && settings.durability === 'sync') {
+          if (weakensDurability(settings, asked)) {
             await checkMayLoseBlocks(core, settings)
           }
           return await apply()

@@ -16,6 +16,7 @@ const READ_TIMEOUT_MS = 4_000
 
 export interface CopyFinderOptions {
   readonly catalog: Pick<CatalogActor, 'streams' | 'byName' | 'partitionsOf'>
+  readonly catalogStream: { catchUp(): Promise<void> }
   /** the node's own client */
   readonly client: CoreClient
   readonly clock: Clock
@@ -32,7 +33,8 @@ export class CopyFinder {
 
   /** Returns the pipelines that read the stream, those that read their targets, and so on. */
   async copiesOf (stream: StreamId): Promise<StreamCopies> {
-    const { catalog, clock } = this.#options
+    const { catalog, catalogStream, clock } = this.#options
+    await catalogStream.catchUp()
     const signal = clock.timeout(READ_TIMEOUT_MS)
     const results = await Promise.allSettled(
       Array.from(catalog.streams, async own => await this.#pipelineOf(own, signal))

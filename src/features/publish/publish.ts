@@ -193,6 +193,10 @@ export async function publish (handle: StreamHandle, options: PublishOptions): P
       // The lock is checked before the end is read. If the stream was locked by then, no block can follow that end.
       const isLast = once || (await stream.info({ last: 1, signal })).locked
       const { end } = await stream.tail({ signal })
+      if (end > reached) {
+        await stream.info({ last: 1, signal }) // The new blocks may have been written with other settings.
+        checkPublishable(stream)
+      }
       const round = end === 0
         ? undefined
         : await extend(publication, end, policy != null && systemClock.nowMs() >= renewAtMs)

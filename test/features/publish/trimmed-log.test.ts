@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'chai'
-import { TrimmedError } from '../../../src/base/errors.js'
+import { InvalidArgumentError, TrimmedError } from '../../../src/base/errors.js'
 import { folder, proveInLog, publish, verifyLog } from '../../../src/features/publish/index.js'
 import { rejection } from '../../client/support.js'
 import { eventually } from '../../cluster/eventually.js'
@@ -10,7 +10,7 @@ import { VirtualCluster } from '../../cluster/virtual-cluster.js'
 import { dyingFiles } from './published-files.js'
 import type { Checkpoint } from '../../../src/features/publish/index.js'
 
-describe('the log of a trimmed stream', () => {
+describe('the log of a stream that is trimmed or altered', () => {
   let cluster: VirtualCluster
   let directory: string
 
@@ -47,5 +47,25 @@ describe('the log of a trimmed stream', () => {
     expect(await verifyLog(stream, { log })).to.include({ size: height + 1, from: kept })
     expect(Buffer.from((await proveInLog(stream, token, { log })).data).toString()).to.equal('new')
     expect(await rejection(publishTo(join(directory, 'late')))).to.be.instanceOf(TrimmedError)
+  })
+
+  it('gets no further block once the stream has the durability interval', async () => {
+    const stream = await (await cluster.connect()).createStream('altered')
+    const elsewhere = await (await cluster.operator()).openStream('altered')
+    await stream.append('synced')
+    const sizes: number[] = []
+    const failure = rejection(publish(stream, {
+      to: folder(join(directory, 'altered')),
+      origin: 'example.com/altered',
+      keyFile: join(directory, 'key'),
+      onCheckpoint: ({ size }) => sizes.push(size)
+    }))
+    await eventually('the first checkpoint', () => sizes.length === 1)
+    await elsewhere.alter({ durability: 'interval' })
+    await elsewhere.append('not synced')
+    await elsewhere.lock()
+
+    expect(await failure).to.be.instanceOf(InvalidArgumentError).with.property('message').that.includes('interval')
+    expect(sizes).to.deep.equal([1])
   })
 })

@@ -271,7 +271,8 @@ function withGivenTypes (result: unknown, given: unknown, refused: readonly Part
   const isNamed = refused.some(path => path.length === 0)
   const isRefused = isNamed || isInRefused
   const hasOtherType = builtInTypeOf(result) !== builtInTypeOf(given)
-  const needsGiven = given === undefined ? isNamed : isRefused || refused.length > 0
+  // A field that the schema has blanked may be a secret, so a vague refusal doesn't bring it back.
+  const needsGiven = given === undefined || result === null ? isNamed : isRefused || refused.length > 0
   if (hasOtherType && needsGiven) {
     return given
   }

@@ -247,7 +247,9 @@ describe('the library, for a program in TypeScript', () => {
   it("doesn't store a field that the schema blanks because it converts another field", async () => {
     const blanking = v.object({ ...schema.entries, card: v.pipe(v.unknown(), v.transform(() => null)) })
 
-    expect(await storedBy(blanking, { price: '1', card: 'secret' })).to.equal('{"price":"1","card":null}')
+    for (const validator of [blanking, (value: unknown) => v.parse(blanking, value)]) {
+      expect(await storedBy(validator, { price: '1', card: 'secret' })).to.equal('{"price":"1","card":null}')
+    }
   })
 
   it('leaves the default of a converted field to the readers', async () => {

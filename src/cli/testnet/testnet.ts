@@ -93,17 +93,25 @@ export interface Testnet {
 export async function startTestnet (options: TestnetOptions): Promise<Testnet> {
   const data = resolve(options.data)
   const claim = await TestnetClaim.make(data)
+  const started = new AbortController()
 
   try {
-    return await startClaimed(data, claim, options)
+    return await startClaimed(data, claim, options, started.signal)
   } catch (err) {
     await claim.release()
     throw err
+  } finally {
+    started.abort()
   }
 }
 
 /** Starts the nodes of a claimed directory. The testnet releases the claim when it is stopped. */
-async function startClaimed (data: string, claim: TestnetClaim, options: TestnetOptions): Promise<Testnet> {
+async function startClaimed (
+  data: string,
+  claim: TestnetClaim,
+  options: TestnetOptions,
+  started: AbortSignal
+): Promise<Testnet> {
   const clusterFile = join(data, CLUSTER_FILE)
   if (!await exists(clusterFile)) {
     await initCluster(data, { nodes: options.nodes ?? NODES_DEFAULT, listen: options.listen, open: true })
@@ -119,7 +127,7 @@ async function startClaimed (data: string, claim: TestnetClaim, options: Testnet
   }
   await checkFree(data, members.length)
 
-  const kafkaPorts = options.kafka === true ? await portsFrom(KAFKA_PORT, members.length) : []
+  const kafkaPorts = options.kafka === true ? await portsFrom(KAFKA_PORT, members.length, started) : []
   const secret = join(data, 'kafka.secret')
   if (options.hasUsers === true && !await exists(secret)) {
     await writeFile(secret, randomBytes(32).toString('hex'), { mode: 0o600 })

@@ -29,7 +29,7 @@ export async function freePorts (count: number): Promise<number[]> {
       throw new InternalError(`no port from ${FIRST} to ${LAST} of 127.0.0.1 was free in ${TRIES_MAX} tries`)
     }
     const port = randomInt(FIRST, LAST + 1)
-    if (await isFree(port) && await reserve(port)) {
+    if (await isFree(port) && await reserve(port, AbortSignal.timeout(RESERVED_MS))) {
       ports.add(port)
     }
   }
@@ -40,10 +40,15 @@ export async function freePorts (count: number): Promise<number[]> {
 /**
  * Returns `count` ports of 127.0.0.1 starting with `first`, or others that are free if one of these is taken.
  *
+ * @param signal - must abort once the caller listens. Until then, no other call on this machine returns these ports
  * @throws {InternalError} if none is free
  */
-export async function portsFrom (first: number, count: number): Promise<number[]> {
+export async function portsFrom (first: number, count: number, signal: AbortSignal): Promise<number[]> {
   const wanted = Array.from({ length: count }, (_, index) => first + index)
+  // The lock comes first, because a test of a port takes that port for a moment.
+  if (!await reserve(first, signal)) {
+    return await freePorts(count)
+  }
   const free = await Promise.all(wanted.map(async port => await isFree(port)))
 
   return free.every(Boolean) ? wanted : await freePorts(count)
@@ -79,8 +84,11 @@ export async function isTaken ({ host, port }: Endpoint): Promise<boolean> {
   return !await isFree(port, host).catch(() => true)
 }
 
-/** Holds the UDP port with the same number as a lock, which leaves the TCP port free. Returns false if it is held. */
-async function reserve (port: number): Promise<boolean> {
+/**
+ * Holds the UDP port with the same number as a lock until the signal aborts, which leaves the TCP port free. Returns
+ * false if the lock is taken.
+ */
+async function reserve (port: number, signal: AbortSignal): Promise<boolean> {
   const socket = createSocket('udp4').unref()
   try {
     await once(socket.bind({ port, address: '127.0.0.1', exclusive: true }), 'listening')
@@ -89,7 +97,7 @@ async function reserve (port: number): Promise<boolean> {
     // where UDP is forbidden, the ports are only random
     return (err as NodeJS.ErrnoException).code !== 'EADDRINUSE'
   }
-  setTimeout(() => socket.close(), RESERVED_MS).unref()
+  signal.addEventListener('abort', () => socket.close())
 
   return true
 }

@@ -29,6 +29,19 @@ describe('a locked topic with a single copy', () => {
     return recordsOf(responses![0]!.partitions![0]!.records).records.map(({ value }) => value)
   }
 
+  /** Returns the sizes that these nodes report for their replicas. */
+  async function sizesOn (nodes: readonly number[]): Promise<number[]> {
+    const sizes: number[] = []
+    for (const node of nodes) {
+      const kafka = await connectKafka(cluster, node)
+      const { results } = await kafka.ask('DescribeLogDirs', 4, { topics: [{ topic: 'orders', partitions: [0] }] })
+      kafka.close()
+      sizes.push(...results![0]!.topics!.map(({ partitions }) => partitions![0]!.partitionSize!))
+    }
+
+    return sizes
+  }
+
   before(async () => {
     cluster = await VirtualCluster.start(NODES.length, { kafka: gatewayWithSockets })
     const operator = await cluster.operator()
@@ -48,6 +61,13 @@ describe('a locked topic with a single copy', () => {
     }
   })
 
+  it('has its size in the log directory of its node', async () => {
+    const operator = await cluster.operator()
+    const { bytes } = await (await operator.openStream('orders')).size()
+
+    expect(await sizesOn(NODES)).to.deep.equal([bytes])
+  })
+
   it('is read through every node after its copy has moved', async () => {
     const operator = await cluster.operator()
     const { peerId } = cluster.file.nodes[holder]!
@@ -59,8 +79,10 @@ describe('a locked topic with a single copy', () => {
     cluster.killNode(holder)
     await cluster.sleep(10_000)
 
-    for (const node of NODES.filter(node => node !== holder)) {
+    const others = NODES.filter(node => node !== holder)
+    for (const node of others) {
       expect(await valuesThrough(node)).to.deep.equal(['last'])
     }
+    expect(await sizesOn(others)).to.have.length(1)
   })
 })

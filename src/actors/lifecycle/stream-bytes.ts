@@ -13,6 +13,9 @@ import type { SegmentOwner } from '../shard/segment-owner.js'
 /** fraction of a segment that a stream may use without charge for earlier segments when its settings change */
 const FREE_SHARE = 0.1
 
+/** A stream's newest segment, which is sealed if the stream is locked. */
+type NewestShard = Pick<SegmentOwner, 'stream' | 'descriptor' | 'store'>
+
 export interface StreamBytesOptions {
   readonly segments: Pick<SegmentList, 'firstKept'>
   readonly sealHistory: Pick<SealHistory, 'find'>
@@ -27,11 +30,11 @@ export class StreamBytes {
   }
 
   /** Returns the size of one copy of the frames that are kept, in bytes. */
-  async of (owner: SegmentOwner): Promise<number> {
-    const from = this.#firstKept(owner)
+  async of (newest: NewestShard): Promise<number> {
+    const from = this.#firstKept(newest)
+    const newestBytes = from > newest.descriptor.number ? 0 : newest.store.usedBytes
 
-    return await this.#sealed(owner, from) + (from > owner.descriptor.number ? 0 : owner.store.usedBytes) +
-      generationOf(owner, from)
+    return await this.#sealed(newest, from) + newestBytes + generationOf(newest, from)
   }
 
   /** Returns the disk space of all copies together, by default with the newest segment at its full capacity. */
@@ -77,7 +80,7 @@ export class StreamBytes {
 
   /** Returns the size of the frames from a segment up to the newest one. Unknown segments count as full. */
   async #sealed (
-    { stream, descriptor: { number, baseBytes = 0, settings } }: SegmentOwner,
+    { stream, descriptor: { number, baseBytes = 0, settings } }: NewestShard,
     from: number
   ): Promise<number> {
     if (from === 0 || from >= number) {
@@ -90,12 +93,12 @@ export class StreamBytes {
       : Math.min(baseBytes, (number - from) * settings.segmentBytes)
   }
 
-  #firstKept ({ stream }: SegmentOwner): number {
+  #firstKept ({ stream }: NewestShard): number {
     return this.#options.segments.firstKept(stream)?.number ?? 0
   }
 }
 
 /** Returns the size of the stream's generation, unless keeping it from this segment on trims that. */
-function generationOf ({ descriptor: { firstKept, compacted } }: SegmentOwner, from: number): number {
+function generationOf ({ descriptor: { firstKept, compacted } }: NewestShard, from: number): number {
   return from <= (firstKept?.number ?? 0) ? compacted?.bytes ?? 0 : 0
 }

@@ -70,18 +70,16 @@ export class ClusterAdmin {
       topic: name,
       partitions: catalog.partitionsOf(stream).map((_, index) => index)
     }))
-    const held = await Promise.all(asked.map(async ({ topic, partitions }) => ({
-      name: topic,
-      partitions: await Promise.all(
-        unseen(topic, partitions).flatMap(partition => {
+    const held = await Promise.all(asked.map(async ({ topic, partitions }) => {
+      const sizes = await Promise.all(
+        unseen(topic, partitions).map(async partition => {
           const named = allowedPartition(this.#runtime, session, 'locate', { topic, partition })
-          const owner = typeof named === 'number' ? undefined : shards.tail(named.stream)
-          return owner == null
-            ? []
-            : shards.bytesOf(owner).then(partitionSize => ({ partitionIndex: partition, partitionSize }))
+          const partitionSize = typeof named === 'number' ? undefined : await shards.bytesOf(named.stream)
+          return { partitionIndex: partition, partitionSize }
         })
       )
-    })))
+      return { name: topic, partitions: sizes.filter(({ partitionSize }) => partitionSize != null) }
+    }))
 
     return {
       results: [{

@@ -5,7 +5,7 @@ import { describeCopies, tryToCount } from '../output/copy-counts.js'
 import { covers } from '../../features/redundancy/count-copies.js'
 import { openPartitionById } from '../options/open-stream.js'
 import { describeRecovery, recoveryJson } from '../options/recoveries.js'
-import { ASKED_AT_ONCE, cellsOf, COLUMNS, listPartitions } from '../output/stream-list.js'
+import { ASKED_AT_ONCE, rowOfStream, COLUMNS, listPartitions } from '../output/stream-list.js'
 import { formatRetention } from '../options/retention.js'
 import { formatCount, formatSize, formatTime } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
@@ -48,7 +48,7 @@ async function showPartitions (
   facts.push(...storedBytes == null ? [] : [{ stored: formatSize(storedBytes) }], ...settingsRows(settings, output))
   const table = makeTable(['partition', 'master', ...COLUMNS])
   partitions.forEach((listed, partition) => {
-    table.push([partition, listed.master == null ? '' : nodeInTable(listed.master, output), ...cellsOf(listed)])
+    table.push([partition, listed.master == null ? '' : nodeInTable(listed.master, output), ...rowOfStream(listed)])
   })
   const differing = partitions.flatMap(({ differs }, partition) =>
     Object.entries(differs ?? {}).map(([setting, value]) => `partition ${partition} differs: ${setting} ${value}\n`)

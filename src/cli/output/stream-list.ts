@@ -30,7 +30,7 @@ export interface Listed extends StreamSummary, Partial<StreamSize> {
 /** maximum concurrent requests for single streams */
 export const ASKED_AT_ONCE = 16
 
-/** the columns of `cellsOf` */
+/** the columns of `rowOfStream` */
 export const COLUMNS = ['state', 'blocks', 'bytes', 'last block', 'segment', 'copies']
 
 export async function listStreams (client: Client, all: boolean, terminal: Terminal, output: Output): Promise<void> {
@@ -52,7 +52,7 @@ export async function listStreams (client: Client, all: boolean, terminal: Termi
   const hasPartitions = streams.some(({ partitions }) => partitions != null)
   const table = makeTable(['name', ...hasPartitions ? ['partitions'] : [], ...COLUMNS])
   for (const stream of streams) {
-    table.push([stream.name, ...hasPartitions ? [stream.partitions ?? 1] : [], ...cellsOf(stream)])
+    table.push([stream.name, ...hasPartitions ? [stream.partitions ?? 1] : [], ...rowOfStream(stream)])
   }
   await output.write(`${table.toString()}\n`)
   if (streams.some(({ state }) => state === 'not restored')) {
@@ -72,7 +72,7 @@ export async function listPartitions (
   return listed.sort((a, b) => numbers.get(a.stream)! - numbers.get(b.stream)!)
 }
 
-export function cellsOf (
+export function rowOfStream (
   { state, end, blocks, bytes, lastTimestamp, segment, copies }: Listed
 ): Array<string | number> {
   return [

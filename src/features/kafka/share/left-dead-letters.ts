@@ -3,12 +3,9 @@
  * measures the group's lag notices them, so there is no timer and no search for them.
  */
 import PQueue from 'p-queue'
-import { AnySignal } from '../../../base/abort.js'
-import { withDeadline } from '../../../base/deadline.js'
-import { DeadlineError } from '../../../base/errors.js'
 import { SHARE_PREFIX } from '../../../chain/share-prefix.js'
 import { messageOf } from '../wire/errors.js'
-import { ShareDeadLetters } from './share-dead-letters.js'
+import { flushDeadLetters } from './flush-dead-letters.js'
 import { shareSettingsOf } from './share-settings.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { UnattendedGroup } from '../../groups/node/group-monitor.js'
@@ -65,19 +62,15 @@ export class LeftDeadLetters {
   }
 
   async #flush (group: string, { stream, source: id }: UnattendedGroup): Promise<void> {
-    const { catalogStream, client, clock } = this.#runtime
-    const ended = new AnySignal(this.#stopped.signal)
-    const { signal } = ended
-    const late = (): Error => new DeadlineError(`Copying takes over ${MOVE_TIMEOUT_MS} ms`)
-    try {
-      await withDeadline(clock, MOVE_TIMEOUT_MS, { late, signal }, async () => {
+    const { catalogStream, client } = this.#runtime
+    await flushDeadLetters(
+      this.#runtime,
+      { timeoutMs: MOVE_TIMEOUT_MS, signal: this.#stopped.signal },
+      async signal => {
         await catalogStream.catchUp() // A node that has just started may have outdated configs and permissions.
         const source = await client.openPartition(id, { signal })
-        await new ShareDeadLetters(this.#runtime, { group, source, stream }, signal).flush()
-      })
-    } finally {
-      ended.abort(new Error('The attempt to move the dead letters has ended'))
-      ended.release()
-    }
+        return { group, source, stream }
+      }
+    )
   }
 }

@@ -1,6 +1,4 @@
 /** Answers the requests of `kafka-share-groups` on a group's coordinator: list, describe, reset and delete. */
-import { withDeadline } from '../../../base/deadline.js'
-import { DeadlineError } from '../../../base/errors.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { lagOf } from '../../groups/node/group-lag.js'
 import { streamNameOfGroup } from '../group-streams.js'
@@ -10,7 +8,7 @@ import { distinct, distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError, messageOf } from '../wire/errors.js'
 import { PARTITIONS_AT_ONCE } from './native-groups.js'
 import { checkShareGroup, shareStreamName, storedShareGroups, topicsOfShareGroup } from './share-catalog.js'
-import { ShareDeadLetters } from './share-dead-letters.js'
+import { flushDeadLetters } from './flush-dead-letters.js'
 import { partitionsInShare } from './share-members.js'
 import { DEAD_LETTER_TOPIC, shareSettingsOf } from './share-settings.js'
 import type { NamedStream } from '../../../cluster/state/named-stream.js'
@@ -273,18 +271,16 @@ export class ShareAdmin implements ShareGroupAdmin {
 
   /** @throws {KafkaError} unless the group's topic for dead letters has all of those from this partition */
   async #flushDeadLetters (group: string, partition: NamedStream, session: Session): Promise<void> {
-    const { catalog, client, clock } = this.#runtime
+    const { catalog, client } = this.#runtime
     if (catalog.byName(shareStreamName(partition.name, group)) == null) {
       return
     }
     this.#options.budget.charge(session, PARTITION_COST_BYTES)
-    const ended = new AbortController()
-    const late = (): Error => new DeadlineError(`Copying takes over ${FLUSH_TIMEOUT_MS} ms`)
     try {
-      await withDeadline(clock, FLUSH_TIMEOUT_MS, { late }, async () => {
+      await flushDeadLetters(this.#runtime, { timeoutMs: FLUSH_TIMEOUT_MS }, async signal => {
         const stream = await this.#options.natives.open(group, partition)
-        const source = await client.openPartition(partition.stream)
-        await new ShareDeadLetters(this.#runtime, { group, source, stream }, ended.signal).flush()
+        const source = await client.openPartition(partition.stream, { signal })
+        return { group, source, stream }
       })
     } catch (err) {
       // Only the log gets the cause, which can name topics and logins that this client may not know of.
@@ -293,8 +289,6 @@ export class ShareAdmin implements ShareGroupAdmin {
         KAFKA.policyViolation,
         `The dead letters of group ${group} could not be moved to their topic, and would be lost. The node's log has the cause. Repair that and try again, or delete the group's config ${DEAD_LETTER_TOPIC} to drop them`
       )
-    } finally {
-      ended.abort()
     }
   }
 

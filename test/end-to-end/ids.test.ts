@@ -426,6 +426,37 @@ describe('ids in a sequence of operations', () => {
     }
   })
 
+  it("don't stop a restore from repeating an erasure that only the archive has", async () => {
+    const location = '/virtual/backup'
+    const archive = '/virtual/archive'
+    let cluster = await VirtualCluster.start(1, { hasArchive: true })
+    const store = cluster.world.bucket.newMemory()
+    const unmounts = [mountStore(location, store), mountStore(archive, cluster.world.bucket.memory)]
+    try {
+      const old = await cluster.operator()
+      await old.cluster.archive.enable()
+      const original = await old.createStream('orders', { content: 'records' })
+      await deliver(original, ['1'])
+      await backup(old, location)
+      const kept = await deliver(original, ['1', '2'])
+      const [erased] = await deliver(original, ['3'])
+      await original.erase([erased!.token], { delayMs: 0 })
+      await original.erasures.gone()
+      await old.cluster.archive.flush()
+      cluster = await cluster.replace(store, { hasArchive: true })
+      const client = await cluster.operator()
+
+      const { skipped } = await restore(client, location, { archive, acceptErased: true })
+      expect(skipped).to.deep.equal([])
+      const orders = await client.openStream('orders')
+      expect(await deliver(orders, ['1', '2'])).to.deep.equal(asRepeats(kept))
+      expect(await valuesOf(orders)).to.deep.equal(['1', '2'])
+    } finally {
+      unmounts.forEach(unmount => unmount())
+      await cluster.stop()
+    }
+  })
+
   it('need level 2, and are unknown again if a restore has lost their records', async () => {
     const backedUp: Operation[] = [delivery, { op: 'upgrade' }, delivery, { op: 'erase', share: 1 }, { op: 'backup' }]
     const later: Operation[] = [delivery, { op: 'restore', archive: false }, delivery, { op: 'lock' }]

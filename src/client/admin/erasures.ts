@@ -22,6 +22,7 @@ import {
 } from '../../chain/index.js'
 import { runsOf } from '../../chain/heights.js'
 import { encodeRuns } from '../../chain/run-codec.js'
+import { RESTORE_REFERENCE } from '../../protocols/admin/restore-reference.js'
 import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
 import { blockToErase } from '../validators.js'
@@ -232,7 +233,7 @@ export class PartitionErasures {
         streamId,
         runs: encodeRuns(ranges),
         delayMs: 0,
-        reference: 'restore',
+        reference: RESTORE_REFERENCE,
         lastHash: new Uint8Array(0)
       }
     }, signal)

@@ -2,6 +2,7 @@
 import { digestOfErasures, hashToId } from '../../chain/index.js'
 import { decodeRuns, encodeRuns } from '../../chain/run-codec.js'
 import { ERASURES_PAGE } from '../../chain/pb/options.pb.js'
+import { RESTORE_REFERENCE } from '../../protocols/admin/restore-reference.js'
 import { checkErasable } from './erasable.js'
 import type { ErasureState } from '../../actors/maintenance/eraser.js'
 import type { Clock } from '../../base/clock.js'
@@ -84,13 +85,15 @@ interface ErasureRequestOptions {
  * @throws {NotErasableError} naming the first block that can't be erased
  */
 export async function checkErasureRequest (
-  { streamId, runs, lastHash }: Pick<ErasureRequested, 'streamId' | 'runs' | 'lastHash'>,
+  { streamId, runs, lastHash, delayMs, reference }: ErasureRequested,
   { client, clock, catalogStream, features }: ErasureRequestOptions
 ): Promise<void> {
   const signal = clock.timeout(STREAM_TIMEOUT_MS)
   const stream = await client.openPartition(hashToId(streamId), { signal })
   await checkErasable({ ranges: decodeRuns(runs), lastHash }, stream, signal)
-  if (stream.settings.content === 'records') {
+  // Features can't save anything of data that is already gone, and can't read its segment until the erasure is due.
+  const isRepeatedByRestore = reference === RESTORE_REFERENCE && delayMs === 0 && lastHash.length === 0
+  if (stream.settings.content === 'records' && !isRepeatedByRestore) {
     await catalogStream.catchUp() // A feature may only just have begun to keep state for this stream.
     await features.beforeRemoval(stream.id, signal)
   }

@@ -262,11 +262,7 @@ function comparableOf (result: unknown): string | undefined {
  */
 function withGivenTypes (result: unknown, given: unknown, refused: readonly PartPath[], isInRefused = false): unknown {
   if (result === OPAQUE) {
-    // The given object may have fields that the schema removes.
-    if (builtInTypeOf(given) === 'Object' && Object.keys(given as object).length > 0) {
-      throw unusableSchema("it turns an object into one that JSON can't hold. Convert the value after you have read it")
-    }
-    return given
+    return unconverted(given)
   }
   const isNamed = refused.some(path => path.length === 0)
   const isRefused = isNamed || isInRefused
@@ -274,13 +270,13 @@ function withGivenTypes (result: unknown, given: unknown, refused: readonly Part
   // A field that the schema has blanked may be a secret, so a vague refusal doesn't bring it back.
   const needsGiven = given === undefined || result === null ? isNamed : isRefused || refused.length > 0
   if (hasOtherType && needsGiven) {
-    return given
+    return unconverted(given)
   }
   if (typeof result !== 'object' || result === null) {
     return result
   }
   if (hasOtherType && JSON.stringify(result).includes(OPAQUE)) {
-    return given
+    return unconverted(given)
   }
 
   const fields = new Map<string, unknown>(hasOtherType ? [] : Object.entries(given as object))
@@ -291,4 +287,14 @@ function withGivenTypes (result: unknown, given: unknown, refused: readonly Part
   })
 
   return Array.isArray(result) ? entries.map(([, item]) => item) : Object.fromEntries(entries)
+}
+
+/** Returns a given part to store instead of its result. It refuses objects, whose fields the schema may remove. */
+function unconverted (given: unknown): unknown {
+  const parts = [given].flat(Infinity)
+  if (parts.some(part => builtInTypeOf(part) === 'Object' && Object.keys(part as object).length > 0)) {
+    throw unusableSchema('it converts an object to another type. Convert the value after you have read it')
+  }
+
+  return given
 }

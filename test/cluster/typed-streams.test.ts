@@ -252,6 +252,16 @@ describe('the library, for a program in TypeScript', () => {
     }
   })
 
+  it("doesn't store the removed fields of an object that the schema converts to another type", async () => {
+    const user = v.object({ login: v.string() })
+    const login = v.pipe(user, v.transform(({ login }) => login))
+    const count = v.pipe(v.array(user), v.transform(({ length }) => length))
+    const ada = { login: 'ada', password: 'secret' }
+
+    expect(await failureOf(storedBy(v.object({ user: login }), { user: ada }))).to.include({ category: 'failed' })
+    expect(await failureOf(storedBy(count, [ada]))).to.include({ category: 'failed' })
+  })
+
   it('leaves the default of a converted field to the readers', async () => {
     const defaults = v.object({ price: v.optional(schema.entries.price, '3'), count: v.optional(v.number(), 1) })
 

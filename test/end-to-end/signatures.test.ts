@@ -91,6 +91,35 @@ describe('signed records', () => {
     expect(accepted.map(({ height }) => height)).to.deep.equal([0, 2])
   })
 
+  it('are not read past a rejected record if an asynchronous onRejected fails', async () => {
+    const stream = await create()
+    await stream.append({ value: 'unsigned' })
+    const failure = new Error('the quarantine is unavailable')
+    const options = {
+      authors: [client.peerId],
+      onRejected: async () => {
+        await cluster.sleep(100)
+        throw failure
+      }
+    }
+    const group = stream.group('audit', { ...options, from: 'start' })
+
+    expect(await failureOf(collect(stream.stream(options)))).to.equal(failure)
+    expect(await failureOf(stream.poll(options))).to.equal(failure)
+    expect(await failureOf(group.consume(() => {}))).to.equal(failure)
+    expect((await group.info()).floor).to.equal(0)
+    await group.close()
+  })
+
+  it('can replace a rejected record from within the onRejected of a listing of keys', async () => {
+    const table = (await create({ keyIndex: true })).table()
+    const authors = [client.peerId]
+    await table.put('a', 'unsigned')
+    await table.keys({ authors, onRejected: async () => await table.put('a', 'repaired', { sign: true }) })
+
+    expect((await table.get('a', { authors }))?.text()).to.equal('repaired')
+  })
+
   it('are written once while partitions are added and a master is killed', async () => {
     const stream = await create({ requireSignatures: true })
     const writer = stream.writer()

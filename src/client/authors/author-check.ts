@@ -1,3 +1,4 @@
+import { unlessAborted } from '../../base/abort.js'
 import { addWithin } from '../../base/add-within.js'
 import { nextTurn } from '../../base/clock.js'
 import { RejectedRecordError } from '../../base/errors.js'
@@ -96,7 +97,7 @@ export class AuthorCheck {
     const accepted = new Set(blocks)
     for (const rejected of await this.rejectedAmong(blocks, { from, to: blocks.at(-1)!.height + 1 }, signal)) {
       accepted.delete(rejected.block)
-      this.report(rejected, options)
+      await this.report(rejected, options, signal)
     }
 
     return [...accepted]
@@ -118,7 +119,7 @@ export class AuthorCheck {
           if (from < rejected.block.height) {
             yield batch.between(from, rejected.block.height)
           }
-          this.report(rejected, options)
+          await this.report(rejected, options, signal)
           from = rejected.block.height + 1
         }
         // Even an empty part is yielded, because it moves the reader's position past the rejected blocks.
@@ -133,10 +134,11 @@ export class AuthorCheck {
   }
 
   /** Tells the reader's caller of a skipped block. */
-  report (rejected: RejectedBlock, { onRejected }: Reporting): void {
+  async report (rejected: RejectedBlock, { onRejected }: Reporting, signal: AbortSignal): Promise<void> {
     const { id } = this.#past
     if (onRejected != null) {
-      onRejected(this.#errorOf(rejected), rejected.block)
+      const handling = onRejected(this.#errorOf(rejected), rejected.block)
+      await unlessAborted(Promise.resolve(handling), signal)
     } else if (!warned.has(id)) {
       addWithin(warned, id, WARNED_MAX)
       warn(

@@ -17,10 +17,11 @@ export interface AuthorsOption {
 
 export interface AuthorOptions extends AuthorsOption {
   /**
-   * Called for each record that is skipped because of `authors`. If it throws, the read ends with that error.
+   * Called for each record that is skipped because of `authors`. If it throws, the read ends with that error. If it
+   * returns a promise, the read waits for that promise.
    * @default one process warning for each partition
    */
-  readonly onRejected?: ((error: RejectedRecordError, block: StreamBlock) => void) | undefined
+  readonly onRejected?: ((error: RejectedRecordError, block: StreamBlock) => unknown) | undefined
 }
 
 export const authors = custom<readonly string[]>('a list of one or more peer ids', value => {

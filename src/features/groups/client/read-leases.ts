@@ -7,7 +7,7 @@ import { VerifiedBatch } from '../../../client/read/block.js'
 import type { Height } from '../../../chain/index.js'
 import type { ReadBatch } from '../../../client/read/survivor-batch.js'
 import type { Clock } from '../../../base/clock.js'
-import type { LeasedBlocks } from './leased-blocks.js'
+import type { LeasedBlocks, RejectedPart } from './leased-blocks.js'
 import type { Settlements } from './settlements.js'
 import type { AuthorCheck, RejectedBlock } from '../../../client/authors/author-check.js'
 import type { AuthorOptions } from '../../../client/authors/author-options.js'
@@ -53,7 +53,11 @@ export async function readLeases (options: LeaseReadingOptions, signal: AbortSig
   let reader: SourceReader | undefined
   let last: ReadBatch | undefined
   while (true) {
-    settleRejected(options)
+    const rejectedParts = leased.takeRejected()
+    if (rejectedParts.length > 0) {
+      await settleRejected(rejectedParts, options, signal)
+      continue
+    }
     const isWanted = leased.hasToRead
     const hasRoom = isWanted
       ? leased.readyBytes < READY_BYTES_MAX && leased.waitingBytes < WAITING_BYTES_MAX
@@ -121,17 +125,15 @@ async function rejectedIn (batch: ReadBatch, check: AuthorCheck, signal: AbortSi
 }
 
 /** Reports and acknowledges the leased blocks that the member has rejected. */
-function settleRejected ({ leased, settlements, authors }: LeaseReadingOptions): void {
-  if (authors == null) {
-    return
-  }
-  const parts = leased.takeRejected()
+async function settleRejected (
+  parts: RejectedPart[],
+  { settlements, authors }: LeaseReadingOptions,
+  signal: AbortSignal
+): Promise<void> {
   for (const { rejected } of parts) {
     if (!rejected.block.isErased) {
-      authors.check.report(rejected, authors)
+      await authors?.check.report(rejected, authors, signal)
     }
   }
-  if (parts.length > 0) {
-    settlements.settle(parts, 'done').catch(() => {/* the next member with these blocks will report them */})
-  }
+  settlements.settle(parts, 'done').catch(() => {/* the next member with these blocks will report them */})
 }

@@ -142,9 +142,16 @@ export class Table<T = unknown, In = InputOf<T>> {
   async keys (options?: KeysOptions): Promise<TableKey[]> {
     checkAuthors('keys', options)
     const { signal, ...wanted } = TABLE_OPTIONS.keys.of(options)
+    // The caller's function may write to this table, and such a write waits for this read. So it is awaited afterwards.
+    const handlings: Array<Promise<unknown>> = []
+    const onRejected: KeysOptions['onRejected'] = wanted.onRejected && ((error, block) => {
+      const handling = Promise.resolve(wanted.onRejected!(error, block))
+      handling.catch(() => {/* the error is thrown after the read */})
+      handlings.push(handling)
+    })
     const found = await this.#afterWrites(signal, async (stream, signal) => {
       const keys = new Map<string, TableKey>()
-      for await (const change of new TableWatch([stream], wanted).changes([], false, signal)) {
+      for await (const change of new TableWatch([stream], { ...wanted, onRejected }).changes([], false, signal)) {
         if (change.type === 'ready') {
           break
         } else if (change.type === 'reset') {
@@ -157,6 +164,7 @@ export class Table<T = unknown, In = InputOf<T>> {
       }
       return [...keys]
     })
+    await unlessAborted(Promise.all(handlings), signal)
     const keys = new Map(found.flat())
 
     return [...keys].sort(([a], [b]) => a < b ? -1 : 1).map(([, key]) => key)

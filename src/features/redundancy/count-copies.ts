@@ -109,9 +109,10 @@ function surveyOf ({ newest: announced, archivedBelow, answers }: CountedStream)
   const newest = inventories.map(inventory => inventory.newest)
     .reduce((best, next) => next.baseHeight >= best.baseHeight ? next : best, announced)
   const firstKept = Math.min(newest.number, Math.max(0, ...inventories.map(inventory => inventory.firstKept)))
-  const needed = { from: Math.max(firstKept, archivedBelow), to: newest.number + 1 }
+  // The end of a stream is never archived. So a segment follows the archived ones, even if no answer names it.
+  const needed = { from: Math.max(firstKept, archivedBelow), to: Math.max(newest.number, archivedBelow) + 1 }
   const settledEnd = Math.max(0, ...inventories.map(inventory => inventory.settledEnd))
-  const last = { from: newest.number, to: needed.to }
+  const last = { from: newest.number, to: newest.number + 1 }
   // Shards need a moment to open a new segment. So all shards of the newest segment count as having that segment, until
   // the segment has a committed block that is older than `LAG_MICROS_MAX`.
   const isNew = settledEnd <= newest.baseHeight && !inventories.some(({ sealed }) => covers(sealed, last))

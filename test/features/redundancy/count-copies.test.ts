@@ -83,6 +83,13 @@ describe('the count of copies', () => {
       .to.include({ copies: 3, segments: 4, shortSegments: 0, archivedSegments: 5 })
   })
 
+  it('is zero if the nodes that answer only know archived segments', () => {
+    const outdated = { sealed: [], open: [], settledEnd: 0 }
+
+    expect(count({ a1: outdated, b1: outdated, c1: outdated }, { archivedBelow: 12 }))
+      .to.include({ copies: 0, segments: 1, shortSegments: 1, archivedSegments: 12 })
+  })
+
   it('includes the survivors, which need as many copies as their stream', () => {
     const single = { ...NEWEST, shards: [node('a1')], replication: 1 }
     const companion = counted({ a1: { newest: single }, b1: undefined, c1: undefined }, { newest: single })

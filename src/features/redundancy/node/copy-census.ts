@@ -57,7 +57,7 @@ export class CopyCensus {
     // Usually the shards of the newest segment have everything, so the other nodes aren't asked.
     await this.#ask(subjects, subject => this.#likelyHoldersOf(subject), silent)
     const first = new Map(subjects.map(subject => [subject, countOf(subject)]))
-    const doubtful = new Set([...first].filter(([, count]) => isDoubtful(count)).map(([subject]) => subject))
+    const doubtful = new Set([...first].filter(([, count]) => isAtRisk(count)).map(([subject]) => subject))
     const all = members.cells().map(({ peerId }) => peerId)
     await this.#ask([...doubtful], () => all, silent)
 
@@ -187,11 +187,6 @@ export class CopyCensus {
       async signal => await this.#calls.inventory(peer, streams, signal)
     )
   }
-}
-
-/** If all known segments are archived, the stream may have a newer segment on a node that wasn't asked. */
-function isDoubtful (count: CopyCount): boolean {
-  return isAtRisk(count) || count.segments === 0
 }
 
 /** Returns true if a stream lacks copies, or if one zone has too many of them although a better placement exists. */

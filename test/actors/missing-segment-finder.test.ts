@@ -449,7 +449,7 @@ describe('a search for missing segments', () => {
         learnNewest: async () => false
       },
       certificateVerifier: { verify: async () => true, checkForFork: async () => {} },
-      shards: { takesPart: () => false, isQueued: () => isQueued, masterless: () => waiting },
+      shards: { takesPart: () => false, isLocked: () => false, isQueued: () => isQueued, masterless: () => waiting },
       repairer: { wake: () => {} },
       catalog: { predatesRestore: () => predatesRestore },
       catalogStream: { isRead: false },

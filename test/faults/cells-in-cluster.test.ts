@@ -255,6 +255,22 @@ describe('nodes with cells', () => {
     expect(errors).to.not.include('ProtocolError')
   })
 
+  for (const cells of [[1, 1, 1], [2, 1]]) {
+    it(`are ready soon after a restart with locked single copies, with ${cells.join(' + ')} cells`, async () => {
+      await start(cells)
+      const stream = await client.createStream('orders', { ...SMALL, partitions: 3, replication: 1 })
+      await stream.lock()
+      for (const index of cells.keys()) {
+        await cluster.stopNode(index)
+        await cluster.startNode(index)
+      }
+      await cluster.sleep(15_000)
+      const all = cells.flatMap((_, index) => cluster.cellsOf(index))
+
+      expect(await Promise.all(all.map(async ({ life }) => await life!.core!.whyUnready()))).to.deep.equal([[], [], []])
+    })
+  }
+
   it('are drained, removed and forgotten as a whole', async () => {
     await start([2, 2, 2, 3])
     const stream = await client.createStream('orders', { ...SMALL, partitions: 6 })

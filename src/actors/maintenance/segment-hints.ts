@@ -60,6 +60,8 @@ interface CombinedList {
   readonly everyHolder: Set<string>
   /** the peers that have a shard of the newest segment, and have listed all earlier segments */
   readonly complete: Set<string>
+  /** true if a node has reported that the stream is locked */
+  isLocked: boolean
 }
 
 export interface SegmentHintsOptions {
@@ -89,7 +91,8 @@ export class SegmentHints {
       keptFrom: 0,
       holders: [],
       everyHolder: new Set(),
-      complete: new Set()
+      complete: new Set(),
+      isLocked: false
     }
     if (hasCells(peers.cells())) {
       return await this.#collectByNode(stream, from, listed)
@@ -100,6 +103,7 @@ export class SegmentHints {
     const first = isMany ? Math.floor(clock.random() * others.length) : 0
     const left = new Set([...others.slice(first), ...others.slice(0, first)].filter(peer => peers.isUp(peer)))
     const ends: number[] = []
+    let unaware = 0
     let failure: unknown = new StreamUnavailableError(stream)
 
     for (let asked = 0; asked < ASKED_MAX && left.size > 0; asked++) {
@@ -113,10 +117,17 @@ export class SegmentHints {
         }
       } catch (err) {
         failure = err
+        if (err instanceof StreamUnavailableError) {
+          unaware++
+        }
       }
     }
     if (ends.length === 0 && others.length > 0) {
       throw failure
+    }
+    if (listed.isLocked) {
+      // No master announces a locked stream, so the nodes that don't know it never will. Their lists count as empty.
+      ends.push(...Array.from({ length: unaware }, () => from))
     }
 
     const isWhole = ends.length === Math.min(others.length, ASKED_MAX)
@@ -218,6 +229,7 @@ export class SegmentHints {
       }
 
       isOlder ||= (answer.membersAsOf ?? asOf) < asOf
+      listed.isLocked ||= answer.locked
       const descriptor = answer.descriptorBytes && decodeDescriptor(answer.descriptorBytes)
       listed.keptFrom = Math.max(listed.keptFrom, descriptor?.firstKept?.number ?? 0)
       if (descriptor != null && descriptor.number >= (listed.newest?.number ?? 0)) {

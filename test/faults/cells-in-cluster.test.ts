@@ -362,6 +362,28 @@ describe('nodes with cells', () => {
     expect(failure).to.have.property('name', 'NodeLossError')
   })
 
+  it('are not removed while they are down with the only copy from a retired cell', async () => {
+    await start([2, 2, 2])
+    const stream = await client.createStream('single', { ...SMALL, replication: 1 })
+    const node = (await nodesBySegment(stream))[0]![0]!
+    const name = `node-${node + 1}`
+    await fill(stream, 20)
+    await stream.lock()
+    await cluster.setCells(node, 1)
+    await cluster.stopNode(node)
+    await client.cluster.drain(name)
+    await cluster.sleep(5_000)
+    expect(await failureOf(client.cluster.remove(name))).to.have.property('name', 'NodeNeededError')
+
+    await cluster.startNode(node)
+    await cluster.untilConnected()
+    await eventually('it has drained', async () => (await client.cluster.needed(name)).length === 0, SETTLE_MS)
+    await cluster.stopNode(node)
+    await cluster.sleep(5_000)
+    await client.cluster.remove(name)
+    expect(await collect(stream.stream())).to.have.length(20)
+  })
+
   it("refuse Kafka's assignment of two replicas to one node", async () => {
     await start([2, 2], { kafka: gatewayWithSockets })
     await client.createStream('orders', { ...SMALL, replication: 2 })

@@ -27,6 +27,9 @@ export interface HeldOptions {
 
 type Found = Omit<HeldSegment, 'name' | 'bytes' | 'lacks'> & { readonly stream: StreamId }
 
+/** Returns true if a segment with these shards was written to the peer that a request is about. */
+type WrittenThere = (shards: readonly Shard[]) => boolean
+
 /** The segment that a seal names, if any. */
 interface Successor {
   readonly stream: StreamId
@@ -38,12 +41,17 @@ export async function heldBy (
   { peer, after = '' }: AskHeld,
   options: HeldOptions
 ): Promise<HeldSegment[]> {
-  const { catalog, storage, peers, self } = options
-  const listed = listedSegments(peer, after, options)
-  const planned = await plannedSegments(peer, options)
-  const unlisted = unlistedSegments(peer, options)
+  const { catalog, storage, members, peers, self } = options
   const isDown = peer !== self && !peers.isUp(peer)
-  const moved = isDown ? [...await movedSegments(peer, options), ...announcedSegments(peer, options)] : []
+  // A node inherits the single copies of its retired cells. While it is down, it can't report them itself.
+  const { formerCells = [] } = members.cells().find(({ peerId }) => peerId === peer) ?? {}
+  const inherited = new Set(isDown ? formerCells : [])
+  const isThere: WrittenThere = shards =>
+    shards.some(({ peerId }) => peerId === peer || (shards.length === 1 && inherited.has(peerId)))
+  const listed = listedSegments(peer, isThere, after, options)
+  const planned = await plannedSegments(isThere, options)
+  const unlisted = unlistedSegments(isThere, options)
+  const moved = isDown ? [...await movedSegments(isThere, options), ...announcedSegments(peer, options)] : []
   const page = firstPageOf([...listed, ...planned, ...unlisted, ...moved].filter(({ segment }) => segment > after))
 
   return await Promise.all(page.map(async ({ stream, ...held }) => ({
@@ -61,6 +69,7 @@ function firstPageOf (found: readonly Found[]): Found[] {
 /** Returns at least the first page of the peer's segments after an id, among those in this node's lists. */
 function listedSegments (
   peer: string,
+  isThere: WrittenThere,
   after: string,
   { shards: manager, segments, sealedSegments, members, self }: HeldOptions
 ): Found[] {
@@ -84,7 +93,7 @@ function listedSegments (
     const isHolder = !isOpen && segments.holdersOf(entry, all).some(({ peerId }) => peerId === peer)
     // a copy that is on its way to other nodes may still be the only one
     const isKeptHere = peer === self && sealedSegments.serves(segment)
-    if (!hasShard(peer, shards) && !isHolder && !isKeptHere) {
+    if (!isThere(shards) && !isHolder && !isKeptHere) {
       return []
     }
 
@@ -118,7 +127,7 @@ function listedSegments (
 }
 
 /** Returns the peer's segments that are about to open. They will need a majority of their shards. */
-async function plannedSegments (peer: string, { shards: manager, segments }: HeldOptions): Promise<Found[]> {
+async function plannedSegments (isThere: WrittenThere, { shards: manager, segments }: HeldOptions): Promise<Found[]> {
   const sealing = await Promise.all(
     [...manager.owners].filter(({ status: { sealAppended } }) => sealAppended).map(async ({ stream, store }) => ({
       stream,
@@ -126,12 +135,12 @@ async function plannedSegments (peer: string, { shards: manager, segments }: Hel
     }))
   )
 
-  return unlistedSuccessors(peer, sealing, segments)
+  return unlistedSuccessors(isThere, sealing, segments)
 }
 
-function unlistedSuccessors (peer: string, successors: readonly Successor[], segments: SegmentList): Found[] {
+function unlistedSuccessors (isThere: WrittenThere, successors: readonly Successor[], segments: SegmentList): Found[] {
   return successors.flatMap(({ stream, next }) =>
-    next == null || segments.get(next.segment) != null || !hasShard(peer, next.descriptor.shards) ? [] : [{
+    next == null || segments.get(next.segment) != null || !isThere(next.descriptor.shards) ? [] : [{
       segment: next.segment,
       stream,
       number: next.descriptor.number,
@@ -148,9 +157,9 @@ function unlistedSuccessors (peer: string, successors: readonly Successor[], seg
  * Returns the first segments that the catalog places on the peer, and that this node's lists lack. Otherwise no node
  * might report their streams. Such a stream may have grown or been trimmed since its genesis.
  */
-function unlistedSegments (peer: string, { segments, catalog }: HeldOptions): Found[] {
+function unlistedSegments (isThere: WrittenThere, { segments, catalog }: HeldOptions): Found[] {
   return [...catalog.streams].filter(({ stream, genesis: { descriptor } }) =>
-    segments.get(stream) == null && !segments.isArchived(stream, 0) && hasShard(peer, descriptor.shards)
+    segments.get(stream) == null && !segments.isArchived(stream, 0) && isThere(descriptor.shards)
   )
     .map(({ stream, genesis: { descriptor: { settings, shards } } }) => ({
       segment: stream,
@@ -167,7 +176,7 @@ function unlistedSegments (peer: string, { segments, catalog }: HeldOptions): Fo
  * Returns the segments with which streams of a single copy have moved to a peer that is down. Only that peer lists
  * them, but the seals before them name them.
  */
-async function movedSegments (peer: string, { segments, sealedSegments }: HeldOptions): Promise<Found[]> {
+async function movedSegments (isThere: WrittenThere, { segments, sealedSegments }: HeldOptions): Promise<Found[]> {
   const newest = [...segments.streams].flatMap(stream => segments.of(stream).at(-1) ?? [])
   const successors: Successor[] = []
   for (const { stream, segment, number, shards } of newest) {
@@ -176,7 +185,7 @@ async function movedSegments (peer: string, { segments, sealedSegments }: HeldOp
     }
   }
 
-  return unlistedSuccessors(peer, successors, segments)
+  return unlistedSuccessors(isThere, successors, segments)
 }
 
 /**
@@ -196,8 +205,4 @@ function announcedSegments (peer: string, { segments, catalog, directory: { cach
       ? []
       : [{ segment, stream, number, isOpen: true, isHere: false, copies: 1, shards: 1 }]
   })
-}
-
-function hasShard (peer: string, shards: readonly Shard[]): boolean {
-  return shards.some(({ peerId }) => peerId === peer)
 }

@@ -414,6 +414,7 @@ describe('a search for missing segments', () => {
   let isUp: boolean
   let isQueued: boolean
   let predatesRestore: boolean
+  let removal: Error | undefined
   let lookup: ShardPeers['lookup']
 
   let members: string[]
@@ -427,6 +428,7 @@ describe('a search for missing segments', () => {
     isUp = true
     isQueued = false
     predatesRestore = false
+    removal = undefined
     members = [self, other]
     waiting = []
     finder = new MissingSegmentFinder({
@@ -451,7 +453,7 @@ describe('a search for missing segments', () => {
       certificateVerifier: { verify: async () => true, checkForFork: async () => {} },
       shards: { takesPart: () => false, isLocked: () => false, isQueued: () => isQueued, masterless: () => waiting },
       repairer: { wake: () => {} },
-      catalog: { predatesRestore: () => predatesRestore },
+      catalog: { predatesRestore: () => predatesRestore, whyGone: () => removal },
       catalogStream: { isRead: false },
       events: new Events(),
       clock,
@@ -491,6 +493,13 @@ describe('a search for missing segments', () => {
       expect(finder.countUnrestored()).to.equal(100)
 
       await pass(46_000)
+      expect(finder.unsure).to.equal(0)
+    })
+
+    it('does not wait for removed streams, which a restore skips', async () => {
+      removal = new Error('removed')
+      await pass(1_000)
+
       expect(finder.unsure).to.equal(0)
     })
 

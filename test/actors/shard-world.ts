@@ -97,7 +97,7 @@ export class WorldNode {
       repairer,
       events,
       log,
-      catalog: { predatesRestore: () => false },
+      catalog: { predatesRestore: () => false, whyGone: () => undefined },
       catalogStream: { isRead: false },
       clock: world.options.finderClock ?? patientClock
     })

@@ -184,6 +184,39 @@ describe('a reader that names its zone', () => {
       }
     })
 
+    /** Deletes the first record, and returns the partition's result. */
+    async function deleteFirst (disturb: () => void): Promise<unknown> {
+      for (const subject of [ANONYMOUS, '@nodes']) {
+        await operator.access.grant({ subject, rights: ['admin'], streams: 'orders' })
+      }
+      await cluster.sleep(1_000)
+      const kafka = await connectKafka(cluster, master)
+      const topics = [{ name: 'orders', partitions: [{ partitionIndex: 0, offset: 1 }] }]
+      disturb()
+      const response = await kafka.ask('DeleteRecords', 1, { topics, timeoutMs: 10_000 })
+
+      return response.topics![0]!.partitions![0]
+    }
+
+    it('gets no record from a slow follower once DeleteRecords has answered', async () => {
+      const kafka = await connectKafka(cluster, near)
+      const result = await deleteFirst(() => {
+        for (const other of [master, third]) {
+          cluster.world.network.slow(peerOf(other), peerOf(near), 50)
+        }
+      })
+
+      expect(result).to.include({ errorCode: KAFKA.none, lowWatermark: 1 })
+      expect(await fetch(kafka, 0)).to.deep.equal({ referredTo: master })
+    })
+
+    it("can delete records while its zone's node is frozen", async () => {
+      const result = await deleteFirst(() => FAULTS.frozen!.begin())
+      FAULTS.frozen!.end()
+
+      expect(result).to.include({ errorCode: KAFKA.none, lowWatermark: 1 })
+    })
+
     it('stays with the follower through new segments and a new master', async () => {
       let offset = 1
       for (let count = 0; count < 40; count++) {

@@ -10,7 +10,7 @@ import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Members } from '../../base/members.js'
 import type { Meter } from '../../base/meter.js'
-import type { StreamId, VerifySignature } from '../../chain/index.js'
+import type { CatalogChange, StreamId, VerifySignature } from '../../chain/index.js'
 import type { RejectionLog } from '../../base/rejection-log.js'
 import type { KafkaConfigs } from '../../chain/pb/catalog.pb.js'
 import type { CoreClient } from '../../client/core-client.js'
@@ -67,7 +67,9 @@ export interface GatewayRuntime {
     /** Works like `catchUp`, but is rate-limited. It is used for clients that lack a permission. */
     recheck(): Promise<void>,
     /** Signs a command with this node's key, and resolves once this node has applied it. */
-    submit: CatalogWriter['submit']
+    submit: CatalogWriter['submit'],
+    /** Works like `submit`, and also waits until these nodes have applied the change, unless they are down or late. */
+    submitAndSpread(change: CatalogChange, nodes: ReadonlySet<string>): Promise<void>
   }
   readonly changeQuota: {
     /** Counts a change of the catalog against a peer's quota. @throws {QuotaError} */

@@ -1,4 +1,6 @@
 import PQueue from 'p-queue'
+import { withDeadline } from '../../base/deadline.js'
+import { DeadlineError } from '../../base/errors.js'
 import { SingleFlight } from '../../base/single-flight.js'
 import { NONCE_BYTES, signCommand, stampCommand } from '../../chain/index.js'
 import { installCatalogSnapshot } from '../../cluster/catalog-snapshot.js'
@@ -12,9 +14,12 @@ import type { CatalogActor } from '../../cluster/catalog.js'
 import type { CatalogWriter } from '../../cluster/catalog-writer.js'
 import type { SnapshotOptions } from '../../cluster/catalog-snapshot.js'
 import type { AdminService } from '../../protocols/admin/calls.js'
+import type { ConfirmCommandRequest } from '../../protocols/admin/service.js'
 
 const LOOKUP_TIMEOUT_MS = 5_000
 const RECHECK_PAUSE_MS = 100
+/** how long `submitAndSpread` waits for another node, in ms */
+const SPREAD_TIMEOUT_MS = 2_000
 
 export interface CatalogStreamOptions extends SnapshotOptions {
   readonly signer: Signer
@@ -65,6 +70,23 @@ export class CatalogStream implements CatalogWriter {
   }
 
   async submit (change: CatalogChange): Promise<Height> {
+    return (await this.#submitInOrder(change)).height
+  }
+
+  /** Works like `submit`, and also waits until these nodes have applied the change, unless they are down or late. */
+  async submitAndSpread (change: CatalogChange, nodes: ReadonlySet<string>): Promise<void> {
+    const { client: { context: { connector, metadata } }, clock, peers, self } = this.#options
+    const submitted = await this.#submitInOrder(change)
+    const others = [...nodes].filter(node => node !== self && peers.isUp(node))
+    await Promise.all(others.map(async node => {
+      const late = (): Error => new DeadlineError(`${node} did not confirm the command`)
+      await withDeadline(clock, SPREAD_TIMEOUT_MS, { late }, async signal => {
+        await connector.confirmCommand(metadata.peer(node), submitted, signal)
+      }).catch(() => {/* the command is committed, so the node applies it when it catches up */})
+    }))
+  }
+
+  async #submitInOrder (change: CatalogChange): Promise<ConfirmCommandRequest> {
     const { catalog, clock, signer } = this.#options
     if (!isDelegated(change)) {
       return await this.#submit(change, clock.nowMicros())
@@ -75,11 +97,12 @@ export class CatalogStream implements CatalogWriter {
     )
   }
 
-  async #submit (change: CatalogChange, issuedAt: Timestamp): Promise<Height> {
+  async #submit (change: CatalogChange, issuedAt: Timestamp): Promise<ConfirmCommandRequest> {
     const { clock, cluster, services, signer } = this.#options
     const command = await signCommand(change, { cluster, signer, nonce: clock.randomHex(NONCE_BYTES), issuedAt })
+    const height = await services.admin.command(command, signer.peerId)
 
-    return await services.admin.command(command, signer.peerId)
+    return { command, height }
   }
 
   async snapshot (signal: AbortSignal): Promise<Uint8Array | undefined> {

@@ -125,16 +125,19 @@ export class DeleteRecords {
   }
 
   async #store (): Promise<void> {
-    const { catalogStream, clock } = this.#runtime
+    const { catalogStream, clock, segments } = this.#runtime
     if (this.#pending.size === 0) {
       return
     }
     await clock.delay(Math.max(0, Math.ceil(this.#storedAtMs + COMMAND_INTERVAL_MS - clock.nowMs())))
     const starts = [...this.#pending].map(([stream, height]) => ({ streamId: idToHash(stream), height }))
+    // Followers serve consumers too, so they must know the new start before the client gets its answer.
+    const shards = [...this.#pending.keys()].flatMap(stream => segments.newest(stream)?.shards ?? [])
+    const replicas = new Set(shards.map(({ peerId }) => peerId))
     this.#pending.clear()
     this.#storedAtMs = clock.nowMs()
     while (starts.length > 0) {
-      await catalogStream.submit({ kafkaStartsMoved: { starts: starts.splice(0, PARTITIONS_MAX) } })
+      await catalogStream.submitAndSpread({ kafkaStartsMoved: { starts: starts.splice(0, PARTITIONS_MAX) } }, replicas)
     }
   }
 

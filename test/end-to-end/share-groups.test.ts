@@ -257,6 +257,18 @@ describe('a share group', () => {
       expect(site.cluster.filesWith('secret-3')).to.deep.equal([])
     })
 
+    it('copies no content of a record that DeleteRecords has hidden', async () => {
+      const dead = await site.deadLetterTopic('jobs.hidden')
+      const { name } = await site.queue(2)
+      await rejectAll(name)
+      const topics = [{ name, partitions: [{ partitionIndex: 0, offset: 1 }] }]
+      throwIfFailed(await site.admin.askAny('DeleteRecords', 1, { topics, timeoutMs: 10_000 }))
+      await site.configure(name, { [DEAD_LETTER_TOPIC]: dead.name, [COPIES_RECORDS]: 'true' })
+      const letters = await lettersIn(dead, 2)
+
+      expect(letters.map(({ key, value }) => [key, value])).to.deep.equal([[undefined, undefined], ['key-1', 'job-1']])
+    })
+
     it('refuses a topic that is unfit, or that the client may not write', async () => {
       await site.deadLetterTopic('jobs.unwilling', { 'errors.deadletterqueue.group.enable': 'false' })
       await site.deadLetterTopic('jobs.compacted', { 'cleanup.policy': 'compact' })

@@ -81,6 +81,8 @@ export interface DeadLettersOptions {
   readonly headersOf?: (letter: DeadLetter) => Record<string, string | number>
   /** if true, copies in a stream of records have only headers, and neither a key nor a value @default false */
   readonly omitsContent?: boolean
+  /** returns true if the block at this height counts as deleted, although it can still be read @default never */
+  readonly isHidden?: (height: Height) => boolean
   /** resolves once these copies may be written @default immediately */
   readonly admit?: (copies: readonly Uint8Array[], signal: AbortSignal) => Promise<void>
 }
@@ -459,7 +461,8 @@ export class DeadLetters {
       for (const block of batch.blocks()) {
         for (let letter = left[0]; letter != null && letter.height <= block.height; letter = left[0]) {
           left.shift()
-          yield letter.height === block.height && !block.isErased ? { letter, block } : { letter }
+          const isGone = block.isErased || this.#options.isHidden?.(block.height) === true
+          yield letter.height === block.height && !isGone ? { letter, block } : { letter }
         }
       }
     }

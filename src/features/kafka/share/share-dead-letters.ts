@@ -172,6 +172,7 @@ export class ShareDeadLetters {
         context: source.context,
         headersOf: letter => this.#headersOf(letter),
         omitsContent: !copiesRecords,
+        isHidden: height => height < (catalog.byStream(source.id)?.kafkaStart ?? 0),
         admit: async (copies, signal) => await this.#chargeAuthor(target, copies, signal)
       }, this.#signal)
       this.#copying = { key, letters, end: new AnySignal(this.#signal) }

@@ -153,6 +153,14 @@ describe('partitions in the catalog', () => {
     expect(count()).to.equal(2)
   })
 
+  it("are refused for a share group's dead letters, without the advice to delete their pipeline", () => {
+    apply(state, entry(2, [0, 1]), streamNamed(ALICE, 'a/pipelines/share.0123'))
+
+    expect(results(entry(3, [2]))).to.deep.equal([
+      "a can't get more partitions, because it has dead letters of a share group, which all go to partition 0. Use another topic for other records"
+    ])
+  })
+
   it('may be added by the creator of a stream without admins, as long as it may create the stream', () => {
     apply(state, entry(1, [0]))
     const admins = (...peers: string[]): CatalogCommand =>

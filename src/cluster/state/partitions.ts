@@ -4,10 +4,12 @@ import {
   areSameSettings,
   partitionCountOf,
   partitionName,
+  pipelineStreamName,
   splitPartitionName,
   targetOfPipelineStream,
   wholeNameOf
 } from '../../chain/index.js'
+import { SHARE_PREFIX } from '../../chain/share-prefix.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Settings, StreamId } from '../../chain/index.js'
 import type { NamedStream, Streams } from './named-stream.js'
@@ -181,6 +183,12 @@ function hasSettings ({ genesis }: NamedStream, settings: Settings): boolean {
 function checkMayGrow (part: Streams, whole: NamedStream): CatenaryError | undefined {
   const partitions = new Set(namedPartitionsOf(part, whole).map(id => part.byId.get(id)!.name))
   const pipeline = [...part.byName.keys()].filter(name => partitions.has(targetOfPipelineStream(name) ?? '')).sort()[0]
+  if (pipeline?.startsWith(pipelineStreamName(whole.name, SHARE_PREFIX)) === true) {
+    // Erasures find the dead letters through this pipeline, so the error must not advise deleting it.
+    return new InvalidArgumentError(
+      `${whole.name} can't get more partitions, because it has dead letters of a share group, which all go to partition 0. Use another topic for other records`
+    )
+  }
 
   return pipeline == null ? undefined : new InvalidArgumentError(
     `${whole.name} can't get more partitions, because it is the target of the pipeline ${pipeline}. Delete the pipeline, or pipe into a new stream with more partitions`

@@ -354,7 +354,7 @@ describe('a share group', () => {
       expect(batches).to.deep.equal([10])
     })
 
-    for (const api of ['DeleteGroups', 'DeleteShareGroupOffsets'] as const) {
+    for (const api of ['DeleteGroups', 'DeleteShareGroupOffsets', 'AlterShareGroupOffsets'] as const) {
       it(`moves them to their topic before ${api}, which is refused while that fails`, async () => {
         const topic = `jobs.${api}`
         await site.deadLetterTopic(topic)
@@ -363,9 +363,12 @@ describe('a share group', () => {
         await rejectAll(name)
         await site.cluster.sleep(61_000) // The leader leaves the idle group, and no longer copies anything.
         const kafka = await site.coordinator(name)
-        const request = api === 'DeleteGroups'
-          ? { groupsNames: [name] }
-          : { groupId: name, topics: [{ topicName: name }] }
+        const partitions = [{ partitionIndex: 0, startOffset: 2 }]
+        const request = {
+          DeleteGroups: { groupsNames: [name] },
+          DeleteShareGroupOffsets: { groupId: name, topics: [{ topicName: name }] },
+          AlterShareGroupOffsets: { groupId: name, topics: [{ topicName: name, partitions }] }
+        }[api]
         const version = api === 'DeleteGroups' ? 3 : 0
         const refusal = await kafka.ask(api, version, request)
         expect(errorsIn(refusal)).to.deep.equal([KAFKA.policyViolation])

@@ -27,7 +27,7 @@ import type { NativeGroups } from './native-groups.js'
 const REJOIN_MS = 5_000
 /** what asking or moving the native group of one partition costs a client's `RequestBudget` */
 const PARTITION_COST_BYTES = 64 * 1024
-/** how long a deletion waits for the dead letters of one partition to reach their topic, in ms */
+/** how long a deletion or a reset waits for the dead letters of one partition to reach their topic, in ms */
 const FLUSH_TIMEOUT_MS = 10_000
 const NO_OFFSET = { startOffset: -1, lag: -1 }
 
@@ -222,7 +222,15 @@ export class ShareAdmin implements ShareGroupAdmin {
     await natives.create(group, this.#demandPartition({ ...asked, partition: 0 }, 'read', session), session)
     await natives.open(group, partition)
     const native = await natives.on(group, partition)
-    await native.reset(Math.max(offset, partition.kafkaStart ?? 0), { signal: session.signal })
+    const start = Math.max(offset, partition.kafkaStart ?? 0)
+    if (shareSettingsOf(this.#runtime.catalog, group).deadLetterTopic !== '') {
+      // A reset drops the dead letters from the new start on.
+      const letters = await native.deadLetters({ signal: session.signal })
+      if (letters.some(({ height }) => height >= start)) {
+        await this.#flushDeadLetters(group, partition, session)
+      }
+    }
+    await native.reset(start, { signal: session.signal })
   }
 
   async #deleteOffsets (
@@ -284,7 +292,10 @@ export class ShareAdmin implements ShareGroupAdmin {
       })
     } catch (err) {
       // Only the log gets the cause, which can name topics and logins that this client may not know of.
-      this.#runtime.refusals.count('deletions of share groups with dead letters', JSON.stringify(messageOf(err)))
+      this.#runtime.refusals.count(
+        'deletions or resets of share groups with dead letters',
+        JSON.stringify(messageOf(err))
+      )
       throw new KafkaError(
         KAFKA.policyViolation,
         `The dead letters of group ${group} could not be moved to their topic, and would be lost. The node's log has the cause. Repair that and try again, or delete the group's config ${DEAD_LETTER_TOPIC} to drop them`

@@ -137,7 +137,7 @@ async function test (installed, home, env) {
 
   const tests = join(home, 'tests')
   await prepareTests(tests, installed)
-  const args = mochaArguments('--ignore', 'dist/test/faults/level-key-values.test.js', isQuick ? SMOKE : FAST)
+  const args = mochaArguments(isQuick ? SMOKE : FAST)
 
   return testCountsIn((await run('node', args, tests, env)).stdout).passes
 }

@@ -29,7 +29,7 @@ export async function fetched (folder, name, version) {
 
 /** Creates a folder in which the compiled tests run with the addons of an installed package. */
 export async function prepareTests (folder, installed) {
-  for (const path of ['package.json', 'dist/src', 'dist/test', 'test/fixtures', 'test/replication']) {
+  for (const path of ['package.json', 'dist', 'docs', 'scripts', 'src', 'test']) {
     await cp(join(root, path), join(folder, path), { recursive: true })
   }
   await cp(join(installed, 'prebuilds'), join(folder, 'prebuilds'), { recursive: true })

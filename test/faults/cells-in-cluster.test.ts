@@ -288,6 +288,22 @@ describe('nodes with cells', () => {
     expect(await copiesOf(stream)).to.deep.equal([3, 3, 3, 3, 3, 3])
   })
 
+  it('retire a cell that had a trimmed first segment, although another cell has never seen that stream', async () => {
+    await start([3])
+    const stream = await client.createStream('orders', { ...SMALL, partitions: 3 })
+    for (const partition of stream.partitions) {
+      await partition.append({ value: 'trimmed' })
+    }
+    await stream.alter({ segmentBytes: 2 ** 20 }) // This ends the first segments.
+    for (const partition of stream.partitions) {
+      const { height } = await partition.append({ value: 'kept' })
+      await partition.trim({ before: height })
+    }
+    await cluster.setCells(0, 1)
+
+    expect((await collect(stream.stream())).map(block => block.text())).to.deep.equal(['kept', 'kept', 'kept'])
+  })
+
   it('are not removed while the only copy of a stream has moved to a cell that is down', async () => {
     await start([1, 1])
     const stream = await client.createStream('orders', { ...SMALL, partitions: 8, replication: 1 })

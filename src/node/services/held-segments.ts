@@ -159,7 +159,7 @@ function unlistedSuccessors (isThere: WrittenThere, successors: readonly Success
  */
 function unlistedSegments (isThere: WrittenThere, { segments, catalog }: HeldOptions): Found[] {
   return [...catalog.streams].filter(({ stream, genesis: { descriptor } }) =>
-    segments.get(stream) == null && !segments.isArchived(stream, 0) && isThere(descriptor.shards)
+    segments.getKept(stream) == null && !segments.isArchived(stream, 0) && isThere(descriptor.shards)
   )
     .map(({ stream, genesis: { descriptor: { settings, shards } } }) => ({
       segment: stream,

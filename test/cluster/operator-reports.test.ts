@@ -32,6 +32,13 @@ describe('what an operator is told', () => {
     expect(degraded.match(/^orders /gm)).to.have.length(2)
   })
 
+  it('warns of a drain that leaves fewer than three nodes', async () => {
+    cluster = await VirtualCluster.start(4)
+
+    expect((await runCommand(cluster, ['node', 'drain', 'node-4'])).stderr).to.equal('')
+    expect((await runCommand(cluster, ['node', 'drain', 'node-3'])).stderr).to.contain('at most 2 copies')
+  })
+
   it('does not blame the disk if a single node keeps one copy', async () => {
     cluster = await VirtualCluster.start(1)
 

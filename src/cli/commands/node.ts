@@ -17,6 +17,9 @@ import type { ClusterContext } from '../command.js'
 import type { Output } from '../output/terminal.js'
 import type { Syntax } from '../syntax/syntax.js'
 
+/** With fewer nodes, no majority is left when one of them fails. */
+const FAILOVER_NODES_MIN = 3
+
 const withNode = (cli: Syntax): Syntax<{ node: string }> =>
   cli.positional('node', {
     type: 'string',
@@ -69,6 +72,14 @@ export const command = defineCommand('node', 'run a node until Ctrl-C, or manage
           { node: peerId, draining: true },
           `draining ${output.named(peerId)}. To see the progress: catenary node info ${id}`
         )
+        const nodes = await client.cluster.nodes({ signal: terminal.interrupt })
+        const left = nodes.filter(({ draining, lost }) => draining == null && lost == null).length
+        if (left < FAILOVER_NODES_MIN) {
+          const copies = formatCount(left, 'copy', 'copies')
+          output.note(
+            `Streams will have at most ${copies}, and will stop if a node fails. Add a node, or cancel the drain with: catenary node resume ${id}`
+          )
+        }
       })
     }),
     defineCommand('resume <node>', 'cancel a drain', {

@@ -2,7 +2,7 @@ import { CoreCluster } from '../client/admin/cluster.js'
 import { ClusterUsers } from '../client/admin/users.js'
 import { CoreClient } from '../client/core-client.js'
 import { ClusterArchive } from '../features/archive/client/cluster-archive.js'
-import { requestCounts } from '../features/redundancy/client/request-counts.js'
+import { findLostSingleCopies, requestCounts } from '../features/redundancy/client/request-counts.js'
 import { Transactions } from '../features/transactions/client/transactions.js'
 import { Stream } from './stream.js'
 import { inSpan } from '../base/tracer.js'
@@ -23,16 +23,20 @@ export class Cluster extends CoreCluster {
   readonly archive: ClusterArchive
 
   /** @internal */
-  constructor (...admin: CoreClient['admin']) {
-    super(...admin)
-    this.archive = new ClusterArchive(...admin)
+  constructor (...parts: ConstructorParameters<typeof CoreCluster>) {
+    super(...parts)
+    const [context, reports, catalog] = parts
+    this.archive = new ClusterArchive(context, reports, catalog)
   }
 }
 
 /** A client of a cluster. It reaches the network only through its connector. */
 export class Client extends CoreClient<Stream> {
   /** the cluster's nodes, for operators */
-  override readonly cluster: Cluster = new Cluster(...this.admin)
+  override readonly cluster: Cluster = new Cluster(
+    ...this.admin,
+    async signal => await findLostSingleCopies(this, signal)
+  )
   /** the named users of Kafka clients */
   readonly users: ClusterUsers = new ClusterUsers(this.context, this.admin[2])
   #transactions: Transactions | undefined

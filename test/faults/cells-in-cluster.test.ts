@@ -340,6 +340,15 @@ describe('nodes with cells', () => {
     await cluster.sleep(20_000)
 
     expect(await failureOf(client.cluster.remove('node-2'))).to.have.property('name', 'NodeNeededError')
+
+    // After a restart, no node remembers where those partitions end.
+    cluster.killNode(1)
+    await cluster.stopNode(0)
+    await cluster.startNode(0)
+    await cluster.sleep(20_000)
+    expect(await failureOf(client.cluster.remove('node-2'))).to.have.property('name', 'NodeNeededError')
+    expect(await failureOf(client.cluster.remove('node-2', { force: true }))).to.have.property('name', 'NodeLossError')
+    await client.cluster.remove('node-2', { force: true, acceptLoss: true })
   })
 
   it('warn once of each reason why a surplus cell stays', async () => {

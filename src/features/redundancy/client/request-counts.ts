@@ -55,6 +55,16 @@ export async function requestCounts (
   return counts
 }
 
+/** Returns the names of the streams that should have a single copy, and have none on the nodes that are up. */
+export async function findLostSingleCopies (
+  client: Pick<CoreClient, 'context' | 'listStreams'>,
+  signal: AbortSignal | undefined
+): Promise<string[]> {
+  const counts = await requestCounts(client, { signal })
+
+  return counts.filter(({ wanted, copies }) => wanted === 1 && copies === 0).map(({ name }) => name)
+}
+
 /**
  * Lists all streams except companions, the internal streams with the records that compactions have kept. A companion's
  * copies are counted together with those of its compacted stream.

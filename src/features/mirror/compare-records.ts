@@ -1,5 +1,6 @@
 /** Pairs the records of a partition with those of its copy, whose offsets differ. */
 import { formatCount } from '../../base/format-count.js'
+import type { GroupPosition } from './group-position.js'
 import type { Difference, RecordDigest, Side } from './types.js'
 
 /** how many records after a difference are searched, to find out whether one is missing, extra or changed */
@@ -10,8 +11,9 @@ type Pages = AsyncIterable<readonly RecordDigest[]>
 export type RecordDifference = Pick<Difference, 'kind' | 'message'>
 
 export interface Pairing {
-  readonly source: Pages
-  readonly copy: Pages
+  /** Reads one side from its start. */
+  readonly read: (side: Side) => Pages
+  readonly positions: readonly GroupPosition[]
   /** this side may have deleted up to `deletedMax` records with which the other side still begins */
   readonly shorter: Side
   readonly deletedMax: number
@@ -19,6 +21,13 @@ export interface Pairing {
   /** Is called with both offsets of each record. An offset is undefined if its side has deleted the record. */
   readonly onPair: (sourceOffset: number | undefined, copyOffset: number | undefined) => void
 }
+
+/** A key's latest record, and the number of its earlier records. */
+interface Latest extends RecordDigest {
+  readonly replaced: number
+}
+
+type Keys = ReadonlyMap<string, Latest>
 
 class Cursor {
   readonly #pages: AsyncIterator<readonly RecordDigest[]>
@@ -62,8 +71,8 @@ class Cursor {
 
 /** Compares all records in their order, and returns the first difference. */
 export async function compareInOrder (pairing: Pairing): Promise<RecordDifference | undefined> {
-  const source = new Cursor(pairing.source)
-  const copy = new Cursor(pairing.copy)
+  const source = new Cursor(pairing.read('source'))
+  const copy = new Cursor(pairing.read('copy'))
   await skipDeleted(source, copy, pairing)
   for (;;) {
     const original = await source.peek()
@@ -120,8 +129,17 @@ function noteDeleted ({ offset }: RecordDigest, { shorter, onPair }: Pairing): v
  * earlier records and tombstones may exist on one side only.
  */
 export async function compareByKey (pairing: Pairing): Promise<RecordDifference | undefined> {
-  const originals = await latestByKey(pairing.source)
-  const copies = await latestByKey(pairing.copy)
+  const originals = await latestByKey(pairing.read('source'))
+  const copies = await latestByKey(pairing.read('copy'))
+  const difference = compareLatest(originals, copies, pairing) ?? unreadTombstone(originals, copies, pairing)
+  if (difference == null && pairing.positions.length > 0) {
+    await pairReplaced(originals, copies, pairing)
+  }
+
+  return difference
+}
+
+function compareLatest (originals: Keys, copies: Keys, pairing: Pairing): RecordDifference | undefined {
   const firstPaired = { source: Infinity, copy: Infinity }
   for (const [key, original] of originals) {
     const copied = copies.get(key)
@@ -134,12 +152,11 @@ export async function compareByKey (pairing: Pairing): Promise<RecordDifference 
     pairing.onPair(original.offset, copied.offset)
     firstPaired.source = Math.min(firstPaired.source, original.offset)
     firstPaired.copy = Math.min(firstPaired.copy, copied.offset)
-    originals.delete(key)
-    copies.delete(key)
   }
   let deletedLeft = pairing.deletedMax
-  for (const [side, unpaired] of [['source', originals], ['copy', copies]] as const) {
-    for (const record of [...unpaired.values()].filter(({ isTombstone }) => !isTombstone)) {
+  const unpaired = { source: onlyIn(originals, copies), copy: onlyIn(copies, originals) }
+  for (const side of ['source', 'copy'] as const) {
+    for (const record of unpaired[side].filter(({ isTombstone }) => !isTombstone)) {
       if (side === pairing.shorter || deletedLeft === 0 || record.offset > firstPaired[side]) {
         const message = `The copy lacks the key of the record at offset ${record.offset}`
         return side === 'copy' ? extra(record) : { kind: 'missing', message }
@@ -152,11 +169,63 @@ export async function compareByKey (pairing: Pairing): Promise<RecordDifference 
   return undefined
 }
 
-async function latestByKey (pages: Pages): Promise<Map<string, RecordDigest>> {
-  const latest = new Map<string, RecordDigest>()
+/** Reports a tombstone that the copy lacks, if a group would therefore never see that its key was deleted. */
+function unreadTombstone (originals: Keys, copies: Keys, { positions }: Pairing): RecordDifference | undefined {
+  for (const { offset } of onlyIn(originals, copies).filter(({ isTombstone }) => isTombstone)) {
+    const behind = positions.find(position => position.isUnread(offset))
+    if (behind != null) {
+      const message = `The copy lacks the tombstone at offset ${offset}, which group ${behind.group} hasn't read`
+      return { kind: 'missing', message }
+    }
+  }
+
+  return undefined
+}
+
+/** Passes the replaced records that both sides still have to the groups, because consumers receive these too. */
+async function pairReplaced (originals: Keys, copies: Keys, pairing: Pairing): Promise<void> {
+  const source = new Cursor(replacedInBoth(pairing.read('source'), originals, copies))
+  const copy = new Cursor(replacedInBoth(pairing.read('copy'), copies, originals))
+  for (;;) {
+    const original = await source.peek()
+    const copied = await copy.peek()
+    // The records can differ if a side has compacted since they were counted. The latest records then decide.
+    if (original == null || copied == null || !isCopyOf(original, copied, pairing)) {
+      return
+    }
+    pairing.positions.forEach(position => position.add(original.offset, copied.offset))
+    source.advance()
+    copy.advance()
+  }
+}
+
+/** Yields as many of each key's last replaced records as the other side has. Compaction removes the oldest first. */
+async function* replacedInBoth (pages: Pages, own: Keys, other: Keys): Pages {
+  const left = new Map<string, number>()
+  for await (const page of pages) {
+    const shared: RecordDigest[] = []
+    for (const record of page) {
+      const { key } = record
+      const later = left.get(key) ?? own.get(key)?.replaced ?? 0
+      left.set(key, later - 1)
+      if (later > 0 && later <= (other.get(key)?.replaced ?? 0)) {
+        shared.push(record)
+      }
+    }
+    yield shared
+  }
+}
+
+function onlyIn (own: Keys, other: Keys): Latest[] {
+  return [...own.values()].filter(({ key }) => !other.has(key))
+}
+
+async function latestByKey (pages: Pages): Promise<Keys> {
+  const latest = new Map<string, Latest>()
   for await (const page of pages) {
     for (const record of page) {
-      latest.set(record.key, record)
+      const earlier = latest.get(record.key)
+      latest.set(record.key, { ...record, replaced: earlier == null ? 0 : earlier.replaced + 1 })
     }
   }
 

@@ -160,7 +160,6 @@ class Comparison {
 
   /** @param shorter - the side that may have deleted more of its oldest records than the other */
   async #read (where: TopicPartition, topics: Record<Side, TopicState>, shorter: Side): Promise<Pass> {
-    const inSource = topics.source.partitions[where.partition]!
     const inCopy = topics.copy.partitions[where.partition]!
     const copiedOffsets = offsetsByGroup(this.#copy, where)
     const positions = Array.from(
@@ -171,8 +170,8 @@ class Comparison {
     const unpaired = shorter === 'source' ? 'olderRecords' : 'deletedRecords'
     const compare = isCompacted(topics.source) ? compareByKey : compareInOrder
     const difference = await compare({
-      source: this.#clusters.read('source', { ...where, ...inSource }),
-      copy: this.#clusters.read('copy', { ...where, ...inCopy }),
+      read: side => this.#clusters.read(side, { ...where, ...topics[side].partitions[where.partition]! }),
+      positions,
       shorter,
       deletedMax: deletedMaxOf(topics[shorter], where),
       comparesTimes: !topics.copy.hasAppendTime,

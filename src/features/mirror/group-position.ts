@@ -21,9 +21,14 @@ export class GroupPosition {
     this.#copy = copy
   }
 
+  /** Returns true if the group has yet to read the source's record at this offset. */
+  isUnread (sourceOffset: number): boolean {
+    return sourceOffset >= this.#inSource
+  }
+
   /** Notes both offsets of a record. An offset is undefined if its side has deleted the record. */
   add (sourceOffset: number | undefined, copyOffset: number | undefined): void {
-    const isUnread = sourceOffset != null && sourceOffset >= this.#inSource
+    const isUnread = sourceOffset != null && this.isUnread(sourceOffset)
     if (copyOffset == null) {
       this.lost += Number(isUnread)
       return

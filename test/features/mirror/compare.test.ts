@@ -139,6 +139,34 @@ describe("the comparison of MirrorMaker's copy", () => {
     })
   }
 
+  const COMPACTED_GROUPS = [
+    { records: 'a1 b1 a2 a2 b2 a3', committed: 3, set: [] },
+    { records: 'a1 b1 a2 a2 b2 a3', committed: 0, set: [3] },
+    { records: 'a1 b1 a2 a2 b2 a3', committed: 4, set: [3] },
+    { records: 'b0 a0 a1 b1 a2 a2 b2 a3', committed: 0, set: [5] },
+    { records: 'b1 a2 b2 a3', committed: 0, set: [1] },
+    { records: 'b2 a3', committed: 2, set: [0] }
+  ]
+  for (const { set, ...copy } of COMPACTED_GROUPS) {
+    it(`counts replaced records for a group at ${copy.committed} in the compacted copy "${copy.records}"`, async () => {
+      const cleanup = 'compact'
+      const source = { records: 'a1 b1 a2 a2 b2 a3', committed: 3, cleanup }
+
+      expect(await compare(source, { ...copy, cleanup }, { setOffsets: true }))
+        .to.deep.include({ messages: [], records: 2, set })
+    })
+  }
+
+  it('accepts that the copy lacks a tombstone only if every group has read it', async () => {
+    const source = { records: 'a1 b1 b-', cleanup: 'compact' }
+    const copy = { ...source, records: 'a1' }
+    const options = { setOffsets: true }
+
+    expect(await compare({ ...source, committed: 2 }, copy, options))
+      .to.deep.include({ messages: ["The copy lacks the tombstone at offset 2, which group g hasn't read"], set: [] })
+    expect(await compare({ ...source, committed: 3 }, copy, options)).to.deep.include({ messages: [], set: [1] })
+  })
+
   it('sets no offset while clients use the source', async () => {
     const source = { records: 'a', committed: 1, hasMembers: true, open: 2 }
 

@@ -118,7 +118,7 @@ describe('a bucket', () => {
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [CATENARY, ...init], {
       env: { ...process.env, HOME: home, XDG_CONFIG_HOME: home }
     })
-    expect(stdout + stderr).to.contain(`catenary restore ${BACKUP} `)
+    expect(stdout + stderr).to.contain(`catenary restore ${BACKUP} --peer ${join(home, 'drill', 'cluster.json')} `)
     await cluster.stop()
     cluster = await LocalCluster.restore(BACKUP, 1)
     await succeeds('restore', BACKUP, '--yes')

@@ -261,6 +261,7 @@ async function restored (
     signal
   })
   const trust = (cluster.trustKeys ?? []).map(peerId => ` --trust-key ${peerId}`).join('')
+  const access = `--peer ${resolve(folder, CLUSTER_FILE)} --key ${key?.file ?? keyFile}${trust}`
 
   return {
     cluster,
@@ -276,7 +277,7 @@ async function restored (
           'Passwords and commands that are sent to these nodes are also valid in the original cluster.'
         ]
         : [],
-      `When the nodes run, restore the streams: catenary restore ${backup} --key ${key?.file ?? keyFile}${trust}`,
+      `When the nodes run, restore the streams: catenary restore ${backup} ${access}`,
       ...hadArchive
         ? [
           `The cluster had an archive. ${

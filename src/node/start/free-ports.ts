@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { tryGetNetConfig } from '@libp2p/utils'
 import { multiaddr } from '@multiformats/multiaddr'
+import { onAbort } from '../../base/abort.js'
 import { InternalError, InvalidArgumentError } from '../../base/errors.js'
 
 /**
@@ -97,7 +98,7 @@ async function reserve (port: number, signal: AbortSignal): Promise<boolean> {
     // where UDP is forbidden, the ports are only random
     return (err as NodeJS.ErrnoException).code !== 'EADDRINUSE'
   }
-  signal.addEventListener('abort', () => socket.close())
+  onAbort(signal, () => socket.close())
 
   return true
 }

@@ -1,6 +1,6 @@
 import { expect } from 'chai'
 import { eventually } from '../cluster/eventually.js'
-import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { LocalCluster } from '../cluster/local-cluster.js'
 import { Postgres } from './postgres.js'
 import { lacks } from '../needs.js'
 import type { Delivery } from '../../src/api/surface.js'
@@ -17,11 +17,11 @@ COMMIT;`
 
 describe('the effects of a group in PostgreSQL', function () {
   let postgres: Postgres | undefined
-  let cluster: VirtualCluster
+  let cluster: LocalCluster
 
   before(async () => {
     postgres = await Postgres.start()
-    cluster = await VirtualCluster.start(1)
+    cluster = await LocalCluster.start(1)
   })
   after(async () => {
     await cluster.stop()

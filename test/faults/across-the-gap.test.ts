@@ -102,7 +102,7 @@ describe('across the gap of a recovery', () => {
   it("the lag of a Kafka group doesn't count the gap", async () => {
     const first = await RawClient.connect(Number(brokers.split(/[:,]/)[1]))
     const groupId = 'billing'
-    const committed = await eventually('a coordinator stores the offset', async () => {
+    const committed = await eventually('a coordinator moves the offset', async () => {
       const { errorCode, port } = await first.ask('FindCoordinator', 2, { key: groupId })
       if (errorCode !== KAFKA.none) {
         return undefined
@@ -114,7 +114,9 @@ describe('across the gap of a recovery', () => {
       })
       const { topics } = await kafka.ask('OffsetFetch', 5, { groupId, topics: null })
       kafka.close()
-      return topics![0]?.partitions![0]
+      const partition = topics![0]?.partitions![0]
+      // The coordinator returns the offset unchanged if it can't find the recovered stream within two seconds.
+      return partition?.committedOffset === 3 ? undefined : partition
     })
     first.close()
 

@@ -261,7 +261,8 @@ async function restored (
     signal
   })
   const trust = (cluster.trustKeys ?? []).map(peerId => ` --trust-key ${peerId}`).join('')
-  const access = `--peer ${resolve(folder, CLUSTER_FILE)} --key ${key?.file ?? keyFile}${trust}`
+  const clusterFile = resolve(folder, CLUSTER_FILE)
+  const restore = `catenary restore ${backup} --peer ${clusterFile} --key ${key?.file ?? keyFile}${trust}`
 
   return {
     cluster,
@@ -277,7 +278,7 @@ async function restored (
           'Passwords and commands that are sent to these nodes are also valid in the original cluster.'
         ]
         : [],
-      `When the nodes run, restore the streams: catenary restore ${backup} ${access}`,
+      `When the nodes run, restore the streams: ${restore}`,
       ...hadArchive
         ? [
           `The cluster had an archive. ${

@@ -1,4 +1,5 @@
 import { expect } from 'chai'
+import { systemClock } from '../../src/base/clock.js'
 import { Events } from '../../src/base/events.js'
 import { fromHex, PRODUCERS_MAX, SEGMENT_BYTES_DEFAULT } from '../../src/chain/index.js'
 import { EvictedProducers, RECALLED_MAX } from '../../src/node/services/evicted-producers.js'
@@ -26,7 +27,7 @@ describe('the search for an evicted producer', () => {
         [1, 1 + RECALLED_MAX].map(at => ({ baseHeight: at, baseTimestamp: at })).find(segment => !holds(segment))
       ]
     }
-    evicted = new EvictedProducers({ events, segments } as unknown as EvictedProducersOptions)
+    evicted = new EvictedProducers({ events, segments, clock: systemClock } as unknown as EvictedProducersOptions)
     events.emit('segment:sealed', {
       stream,
       handedOver: entries(1, PRODUCERS_MAX),

@@ -27,6 +27,7 @@ import { localFrames } from './local-frames.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
+import type { Clock } from '../../base/clock.js'
 import type { Events } from '../../base/events.js'
 import type { Logger } from '../../base/log.js'
 import type { Frame, Height, ProducerEntry, StreamId, Timestamp } from '../../chain/index.js'
@@ -51,6 +52,7 @@ export interface EvictedProducersOptions extends LocalReaders {
   readonly segments: Pick<SegmentList, 'firstKept' | 'around' | 'capacityMin'>
   readonly sealHistory: Pick<SealHistory, 'find' | 'list' | 'trimmedSealOf'>
   readonly events: Pick<Events<{ 'segment:sealed': SegmentOwner }>, 'on'>
+  readonly clock: Clock
   readonly log: Logger
 }
 
@@ -84,6 +86,11 @@ interface ProducerRange {
   readonly unknownUntil?: Timestamp
 }
 
+interface CachedRange extends ProducerRange {
+  /** a time on the monotonic clock by which all blocks up to the range's end had been written */
+  readonly writtenByMs: number
+}
+
 /** Tells a producer to repeat its append, because the node first has to read earlier parts of the stream. */
 export class SearchingError extends BusyError {
   /** @param ended - resolves when the search has ended, so that the append can be repeated */
@@ -95,7 +102,7 @@ export class SearchingError extends BusyError {
 export class EvictedProducers {
   readonly #options: EvictedProducersOptions
   /** the cached ranges, by their stream and the height at which they end */
-  readonly #ranges = new LRUCache<string, ProducerRange>({
+  readonly #ranges = new LRUCache<string, CachedRange>({
     maxSize: CACHE_BYTES_MAX,
     sizeCalculation: ({ ids, numbers }) => RANGE_BYTES + ids.length + numbers.byteLength
   })
@@ -132,7 +139,7 @@ export class EvictedProducers {
     if (typeof found !== 'number') {
       return found
     }
-    const search = this.#searches.get(stream) ?? this.#search(stream, start, producer, reach).finally(() => {
+    const search = this.#searches.get(stream) ?? this.#search(owner, start, producer, reach).finally(() => {
       this.#searches.delete(stream)
     })
     this.#searches.set(stream, search)
@@ -147,16 +154,18 @@ export class EvictedProducers {
   #walk (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Recalled | Height {
     let count = 0
     let to = start
+    let writtenByMs = Infinity
     while (this.#isWithin(reach, stream, to)) {
       if (count >= RECALLED_MAX) {
-        return { unknownUntil: this.#timeBelow(stream, to) }
+        return { unknownUntil: this.#earlierOf(this.#timeBelow(stream, to), writtenByMs) }
       }
       const range = this.#ranges.get(`${stream} ${to}`)
       if (range == null) {
         return to
       }
+      writtenByMs = Math.min(writtenByMs, range.writtenByMs)
       if (range.unknownUntil != null) {
-        return { unknownUntil: range.unknownUntil }
+        return { unknownUntil: this.#earlierOf(range.unknownUntil, writtenByMs) }
       }
       const last = lastBlockIn(range, producer)
       if (last != null) {
@@ -167,6 +176,17 @@ export class EvictedProducers {
     }
 
     return {}
+  }
+
+  /**
+   * Returns the earlier of a block's time and a moment on the monotonic clock. The times of blocks never decrease, so
+   * they stay in the future after clocks that were ahead have been corrected. No new batch would then seem newer.
+   */
+  #earlierOf (blockTime: Timestamp, monotonicMs: number): Timestamp {
+    const { clock } = this.#options
+    const agoMs = clock.nowMs() - monotonicMs
+
+    return Math.min(blockTime, clock.nowMicros() - 1000 * agoMs)
   }
 
   /** Returns true if any block below the height `to` is in the part of the stream that has to be searched. */
@@ -195,7 +215,8 @@ export class EvictedProducers {
     const from = this.#completeFrom(owner.stream, owner.handedOver)
     const to = this.#completeFrom(owner.stream, owner.producers())
     if (to > from) {
-      this.#ranges.set(`${owner.stream} ${to}`, rangeOf(from, owner.producersBelow(to)))
+      const range = rangeOf(from, owner.producersBelow(to))
+      this.#ranges.set(`${owner.stream} ${to}`, { ...range, writtenByMs: this.#options.clock.nowMs() })
     }
   }
 
@@ -203,7 +224,8 @@ export class EvictedProducers {
    * Reads the ranges that `#walk` finds missing. It ends early if the cache drops one of these ranges again, because
    * the search would otherwise never finish.
    */
-  async #search (stream: StreamId, start: Height, producer: Uint8Array, reach: Reach): Promise<void> {
+  async #search (owner: SegmentOwner, start: Height, producer: Uint8Array, reach: Reach): Promise<void> {
+    const { stream, openedAtMs } = owner
     const { log } = this.#options
     try {
       let lowest = Infinity
@@ -211,7 +233,7 @@ export class EvictedProducers {
       while (typeof missing === 'number' && missing < lowest) {
         const to = missing
         const range = await this.#reads.add(async () => await this.#read(stream, to))
-        this.#ranges.set(`${stream} ${to}`, range)
+        this.#ranges.set(`${stream} ${to}`, { ...range, writtenByMs: openedAtMs })
         lowest = to
         missing = this.#walk(stream, start, producer, reach)
       }

@@ -215,6 +215,23 @@ describe('a producer that the master has evicted', () => {
       })
     }
 
+    itRuns("doesn't lock new producers out if all clocks were once ahead", async () => {
+      await advanceWallClocks(3 * HOUR_MS)
+      await send(batch('early', 4, 0))
+      await cluster.sleep(NOTICED_MS)
+      const { timestamp } = await topic.append({ value: 'ahead' })
+      await advanceWallClocks(-3 * HOUR_MS)
+      expect(timestamp / 1000 - cluster.wallMs()).to.be.closeTo(3 * HOUR_MS, 60_000)
+      const first = batch('first', 1, 0)
+      await forget(first)
+
+      await expectRefused(first)
+      const beforeSeal = batch('before the seal', 5, 0)
+      await seal()
+      await send(beforeSeal)
+      expect(await values()).to.deep.equal(['new', 'before the seal'])
+    })
+
     itRuns('is refused with a repeat whose record is dated in the future', async () => {
       const first = batch('first', 1, 0, cluster.wallMs() + HOUR_MS / 2)
       await forget(first)

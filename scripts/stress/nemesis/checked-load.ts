@@ -46,14 +46,14 @@ export class CheckedLoad implements Workload {
   }
 
   /** Adds work whose failure is an anomaly. */
-  add (work: Promise<void>): void {
+  add (work: Promise<unknown>): void {
     work.catch((err: unknown) => {
       this.fail((err as Error).message)
     })
   }
 
   /** Adds work that `finish` waits for. */
-  addWriter (work: Promise<void>): void {
+  addWriter (work: Promise<unknown>): void {
     this.#writers++
     this.add(work.finally(() => {
       this.#writers--

@@ -34,10 +34,18 @@ export async function startKafkaLoad (client: Client, { kafkaServers, seed }: Wo
   const positions = new Map(topics.map(topic => [topic, 0]))
 
   const startProducers = async (topic: Topic): Promise<void> => {
-    for (let number = 1; !ending.aborted; number++, await delay(PRODUCER_EVERY_MS)) {
+    let number = 0
+    const produce = async (): Promise<boolean> =>
+      await produceBatches(`producer-${++number}`, { topic, leaders, dice, signal })
+    while (!ending.aborted) {
       if (load.writers < PRODUCERS_MAX) {
-        load.addWriter(produceBatches(`producer-${number}`, { topic, leaders, dice, signal }))
+        load.addWriter(produce())
       }
+      await delay(PRODUCER_EVERY_MS)
+    }
+    // Producers may have given up during the faults, but a new one must get through afterwards.
+    while (!await produce()) {
+      await delay(PRODUCER_EVERY_MS, undefined, { signal })
     }
   }
 
@@ -80,7 +88,7 @@ export async function startKafkaLoad (client: Client, { kafkaServers, seed }: Wo
     }
     load.add(clean())
     load.add(consume(topic))
-    load.add(startProducers(topic))
+    load.addWriter(startProducers(topic))
   }
   load.add(leaders.follow(TOPICS, signal, reason => {
     load.fail(reason)

@@ -30,6 +30,9 @@ const RETRIED: readonly number[] = [
   KAFKA.kafkaStorageError
 ]
 
+/** the message of a leader that has no evidence that a batch is new, and therefore keeps refusing it */
+const MAY_BE_REPEAT = /may repeat one in a part of the partition that was trimmed/
+
 export interface Topic {
   readonly name: string
   readonly checker: RecordChecker
@@ -49,23 +52,29 @@ export interface ProducerOptions {
  * Writes a few batches as a new idempotent producer, like Java's: a new batch goes to the current leader even if
  * earlier ones are still in flight to another node, and failed batches are repeated in order.
  *
+ * @returns false if the producer got no id, or gave up because the leader can't tell whether its oldest batch is a
+ *   repeat. Java's producer would give up on that batch after its `delivery.timeout.ms`
  * @throws for an error code that no fault explains
  */
-export async function produceBatches (name: string, { topic, leaders, dice, signal }: ProducerOptions): Promise<void> {
+export async function produceBatches (
+  name: string,
+  { topic, leaders, dice, signal }: ProducerOptions
+): Promise<boolean> {
   const connections = new BrokerConnections()
   const leader = (): BrokerConnection => connections.to(leaders.of(topic.name))
   const batches: Array<Promise<void>> = []
+  const givingUp = new AbortController()
   let settled = 0
   let lastRepeated: Promise<void> | undefined
 
   const deliver = async (index: number, values: readonly string[], batch: Buffer): Promise<void> => {
     const topicData = [{ name: topic.name, partitionData: [{ index: 0, records: [batch] }] }]
-    while (!signal.aborted) {
+    while (!signal.aborted && !givingUp.signal.aborted) {
       const isOldest = settled === index
-      const { errorCode = KAFKA.none, baseOffset = -1 } = await leader()
-        .ask('Produce', 7, { transactionalId: null, acks: -1, timeoutMs: REQUEST_MS, topicData })
+      const { errorCode = KAFKA.none, errorMessage, baseOffset = -1 } = await leader()
+        .ask('Produce', 8, { transactionalId: null, acks: -1, timeoutMs: REQUEST_MS, topicData })
         .then(({ responses }) => responses![0]!.partitionResponses![0]!)
-        .catch(() => ({ errorCode: NETWORK_EXCEPTION, baseOffset: -1 }))
+        .catch(() => ({ errorCode: NETWORK_EXCEPTION, errorMessage: null, baseOffset: -1 }))
       const isOutOfOrder = errorCode === KAFKA.outOfOrderSequence || errorCode === UNKNOWN_PRODUCER
       if (errorCode === KAFKA.none || errorCode === DUPLICATE_SEQUENCE) {
         values.forEach((value, delta) => {
@@ -79,6 +88,9 @@ export async function produceBatches (name: string, { topic, leaders, dice, sign
           topic.checker.aborted(value)
         })
         return
+      }
+      if (isOldest && MAY_BE_REPEAT.test(errorMessage ?? '')) {
+        givingUp.abort()
       }
       if (!isOutOfOrder && !RETRIED.includes(errorCode)) {
         throw new Error(`a batch of ${name} for ${topic.name} has failed with error code ${errorCode}`)
@@ -109,6 +121,8 @@ export async function produceBatches (name: string, { topic, leaders, dice, sign
       sequence += values.length
     }
     await batches.at(-1)
+
+    return id >= 0 && !givingUp.signal.aborted
   } finally {
     connections.close()
   }

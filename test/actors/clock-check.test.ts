@@ -13,10 +13,12 @@ describe("a node's time", () => {
   let clock: ManualClock
   let check: ClockCheck
   let asked: number
+  let log: ReturnType<typeof memoryLog>
 
   beforeEach(() => {
     wrongMs = 0
     asked = 0
+    log = memoryLog()
     others = [0, 0]
     clock = new ManualClock()
     const right = clock.nowMicros.bind(clock)
@@ -33,7 +35,7 @@ describe("a node's time", () => {
         return { clockMs: clock.nowMs() + otherMs }
       }
     } as unknown as ShardPeers
-    check = new ClockCheck({ self: 'self', peers, machineClock: clock, log: memoryLog() })
+    check = new ClockCheck({ self: 'self', peers, machineClock: clock, log })
   })
 
   /** by how much the node's time is wrong now, ms */
@@ -84,10 +86,28 @@ describe("a node's time", () => {
     wrongMs = DAY_MS
     await clock.advance(1_000)
     expect([await compared(), await compared()], 'jumped').to.deep.equal([4, 4])
+    wrongMs = 0
+    await check.compare()
     await clock.advance(60_000)
-    expect(await compared(), 'known to be wrong').to.equal(4)
+    expect(await compared(), 'known to be right').to.equal(6)
     await clock.advance(60_000)
-    expect(await compared()).to.equal(6)
+    expect(await compared()).to.equal(8)
+  })
+
+  it('is right five seconds after the other clocks, if its own was the first to be corrected', async () => {
+    const offLater = async (): Promise<number> => {
+      await clock.advance(5_000)
+      off()
+      await new Promise(setImmediate)
+      return off()
+    }
+    others = [DAY_MS, DAY_MS]
+    await check.compare()
+    expect(await offLater()).to.equal(DAY_MS)
+
+    others = [0, 0]
+    expect(await offLater()).to.equal(0)
+    expect(log.errors).to.have.length(1)
   })
 
   it('is that of its clock again if most nodes agree, as after all were suspended', async () => {

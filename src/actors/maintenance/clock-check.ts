@@ -20,6 +20,8 @@ const GOOD_MS = 5 * 60_000
 const PAUSE_MS = 2 * 60_000
 /** interval between comparisons before most nodes agree, or after the clock has jumped, in ms */
 const RETRY_MS = 1_000
+/** interval between comparisons while most nodes have another time, in ms: their clocks may be corrected next */
+const OUTVOTED_PAUSE_MS = 5_000
 
 export interface ClockCheckOptions {
   /** peer id of this node */
@@ -41,6 +43,7 @@ export class ClockCheck {
   /** lead of the time that most nodes agree on over the monotonic clock; undefined before the first comparison */
   #agreedAheadMs: number | undefined
   #comparedAtMs = -Infinity
+  #reportedAtMs = -Infinity
   /** what the last caller of `compareIfUnknown` still waits for */
   #awaited: Promise<void> | undefined
   readonly #comparing = new SingleFlight(async () => {
@@ -138,7 +141,8 @@ export class ClockCheck {
     const isGood = known.length - away.length >= majority(members.length)
     const isWrong = away.length >= majority(members.length)
     const othersAheadMs = isWrong ? away[away.length >> 1]! : 0
-    if (isWrong) {
+    if (isWrong && (!this.isWrong || clock.nowMs() - this.#reportedAtMs >= PAUSE_MS)) {
+      this.#reportedAtMs = clock.nowMs()
       log.error(
         "this node's clock is %d s from the clocks of the other nodes: correct it. " +
           'Until then their time is used, and nothing is deleted here for its age',
@@ -168,13 +172,25 @@ export class ClockCheck {
     const ownMicros = clock.nowMicros()
     const agreedMs = this.#agreedAheadMs == null ? undefined : nowMs + this.#agreedAheadMs
     const isPlausible = agreedMs == null || Math.abs(ownMicros / 1000 - agreedMs) <= this.#apartMaxMs
-    if (nowMs - this.#comparedAtMs >= (agreedMs != null && (isPlausible || this.isWrong) ? PAUSE_MS : RETRY_MS)) {
+    if (nowMs - this.#comparedAtMs >= this.#pauseMs(isPlausible)) {
       this.compare().catch((err: unknown) => {
         log.error("could not compare this node's clock with the others: %e", err)
       })
     }
 
     return isPlausible ? ownMicros : Math.floor(agreedMs * 1000)
+  }
+
+  /** Returns the time from one comparison to the next, in ms. */
+  #pauseMs (isPlausible: boolean): number {
+    if (this.#agreedAheadMs == null) {
+      return RETRY_MS
+    }
+    if (this.isWrong) {
+      return OUTVOTED_PAUSE_MS
+    }
+
+    return isPlausible ? PAUSE_MS : RETRY_MS
   }
 
   get #aheadMs (): number {

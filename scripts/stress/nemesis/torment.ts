@@ -57,7 +57,8 @@ export async function torment (options: TormentOptions, past: PastFault[]): Prom
       await fault.begin()
       await delay(scene.dice.between(HOLD_MS_MIN, HOLD_MS_MAX), undefined, { signal })
     }
-    for (const fault of faults) {
+    // Damage is undone last, because its repair must reach the node, which a wrong clock or a partition prevents.
+    for (const fault of [...faults].sort((a, b) => Number(a.isDestructive) - Number(b.isDestructive))) {
       await fault.end()
     }
     const overMs = Date.now()

@@ -12,7 +12,8 @@ import type { KafkaTools, Topic, Writes } from '../kafka/tools.js'
 const QUICK_SHARE = 0.05
 /** until the servers have been idle for a while */
 const IDLE_SETTLE_MS = 15_000
-const IDLE_MS = 5_000
+/** In a shorter time, one full garbage collection could decide the figure. */
+const IDLE_MS = 30_000
 /** A shorter read would mostly measure the compilers. */
 const READ_MS = 30_000
 /** until the producer has started, and its first quarter of records has passed */
@@ -189,12 +190,13 @@ async function withCpu (
   return { value, cpu: new Map([...await meter.stop()].map(([name, seconds]) => [name, seconds / records * 1e6])) }
 }
 
-async function idleCores ({ tools: { servers } }: Run): Promise<Measured> {
+async function idleCores ({ tools: { servers }, share }: Run): Promise<Measured> {
+  const idleMs = IDLE_MS * share
   await delay(IDLE_SETTLE_MS)
   const meter = await CpuMeter.start(servers.processes)
-  await delay(IDLE_MS)
+  await delay(idleMs)
 
-  return { value: [...(await meter.stop()).values()].reduce((sum, seconds) => sum + seconds) / IDLE_MS * 1000 }
+  return { value: [...(await meter.stop()).values()].reduce((sum, seconds) => sum + seconds) / idleMs * 1000 }
 }
 
 /** Mapped files are left out, because they are page cache. */

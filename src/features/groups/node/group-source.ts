@@ -15,6 +15,7 @@ import {
 } from '../../../chain/index.js'
 import { InvalidArgumentError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
 import { isIn, runsOf } from '../../../chain/heights.js'
+import { fenceOf } from '../../../client/partitions/partitions.js'
 import { SourceCutError } from './source-feed.js'
 import { heightAfter, localFrames } from '../../../node/services/local-frames.js'
 import type { FoundBlocks, GroupSource, SourcePart } from './source-feed.js'
@@ -127,6 +128,8 @@ async function* followSource (
    * reported already.
    */
   let accountedTo: Height | undefined
+  /** the height after the last frame of this read */
+  let readEnd: Height | undefined
   try {
     for await (const part of localFrames(node, id, { from: at.height, signal })) {
       const { frames, commitEnd, survivors } = part
@@ -153,7 +156,10 @@ async function* followSource (
           await checkNotCut(stream, at.height, signal)
           throw new InvalidArgumentError(`the source has changed: another block is below height ${at.height}`)
         }
-        const fence = order === 'any' ? undefined : fenceAt(frame, part)
+        let fence = order === 'any' ? undefined : fenceAt(frame, part)
+        if (order !== 'any' && frame.height !== readEnd) {
+          fence ??= await skippedFence(stream, frame, part, signal)
+        }
         if (fence != null && at.height === frame.height) {
           // The fence marks where the stream got more partitions, and the group has to wait there. The blocks before it
           // are yielded separately. The group's position then stays before the fence, so that the next coordinator
@@ -164,6 +170,7 @@ async function* followSource (
         blocks.push(blocksOf(frame, at.height, order))
         bytes += frame.length
         at = { height: blocks.at(-1)!.to, hash: blocks.at(-1)!.hash }
+        readEnd = at.height
       }
       if (at.height < commitEnd && bytes < GATHERED_BYTES) {
         continue
@@ -229,6 +236,32 @@ function fenceAt (frame: Frame, part: FramesPart): number | undefined {
   const after = successor == null ? partitions : partitionCountOf(successor.settings)
 
   return after > (frame.height === 0 ? 1 : partitions) ? after : undefined
+}
+
+/**
+ * A trim or a recovery moves a group to the start of a segment, so the group may never read a fence before it. Returns
+ * the number of partitions if such a move to this frame may have skipped a fence, and otherwise undefined.
+ */
+async function skippedFence (
+  stream: Partition,
+  { height }: Frame,
+  part: FramesPart,
+  signal: AbortSignal
+): Promise<number | undefined> {
+  const partitions = partitionsIn(part)
+  if (partitions === 1 || height !== decodeDescriptor(part.descriptorBytes!).baseHeight) {
+    return undefined
+  }
+  const recoveries = await stream.recoveries({ signal })
+  const movedFrom = recoveries.reduceRight((at, { cut, resumeAt }) => at === resumeAt ? cut : at, height)
+  const { firstKept } = await stream.provenDescriptor(signal)
+  if (movedFrom <= (firstKept?.height ?? 0)) {
+    return partitions
+  }
+  // The seal of a recovery is a fence if the stream has got more partitions since the cut.
+  const fence = movedFrom < height ? await fenceOf(stream, partitions, signal) : undefined
+
+  return fence != null && fence > movedFrom ? partitions : undefined
 }
 
 /** Returns the counter of groups that have missed tombstones. */

@@ -746,8 +746,12 @@ export class CoreClient<S extends CoreStream = CoreStream> {
     const genesisBytes = offered.length > 0 && streamIdOf(offered) === stream
       ? offered
       : await metadata.genesis(stream, signal)
+    // A node that knows no master may only have an older segment, whose settings are outdated.
+    const mayBeOutdated = answer.master == null && !answer.locked
+    const current = mayBeOutdated ? await metadata.newest(stream, signal) : await metadata.described(answer, signal)
     // The genesis has only the settings that the stream began with, so the current ones are preferred.
-    const settings = currentSettingsOf(await metadata.described(answer, signal)) ??
+    const settings = currentSettingsOf(current) ?? this.#partitions.get(stream)?.settings ??
+      currentSettingsOf(answer) ??
       (genesisBytes == null ? await this.#settingsOf(stream, signal) : decodeGenesis(genesisBytes).descriptor.settings)
 
     return { partition: this.#open(stream, settings, genesisBytes), others }

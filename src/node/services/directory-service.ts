@@ -197,7 +197,7 @@ export class NodeDirectoryService implements DirectoryService {
 
   /** Describes a partition that was just created from its genesis, because its shards may not be open yet. */
   #newPartition (stream: StreamId): LookupAnswer | undefined {
-    const { catalog, addressesOf, clock } = this.#options
+    const { catalog, addressesOf, clock, self } = this.#options
     const named = catalog.byStream(stream)
     if (named?.genesis.descriptor.settings.partitions == null || catalog.predatesRestore(stream)) {
       return undefined
@@ -218,7 +218,8 @@ export class NodeDirectoryService implements DirectoryService {
       genesisBytes,
       segments: [tail],
       tail,
-      descriptorBytes,
+      // Only a shard would know if the settings have changed since. Without a descriptor, the client asks a shard.
+      descriptorBytes: shards.some(({ peerId }) => peerId === self) ? descriptorBytes : undefined,
       lists: catalog.listsOf(stream),
       master: peers[master],
       epoch,

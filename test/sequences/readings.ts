@@ -53,6 +53,8 @@ function inPartition (model: StreamModel, index: number): Seen[] {
 
 export interface KeptProof {
   readonly file: Uint8Array
+  /** the id that the auditor was given */
+  readonly id: string
   /** the number of recoveries that the auditor knew when it last verified the file */
   verifiedWith?: number
 }
@@ -145,9 +147,11 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
   },
 
   /** The auditor knows the stream's id, and one value for its recoveries. */
-  async 'its proofs' ({ model: { live, records }, client, stream, proofs }) {
-    for (const { token } of [...live.slice(0, 1), ...live.slice(-1)]) {
-      proofs.set(token, { file: encodeProof(await stream.prove(token)) })
+  async 'its proofs' ({ model: { live, records, wasRestoredLocked }, client, stream, proofs }) {
+    for (const { token, partition } of [...live.slice(0, 1), ...live.slice(-1)]) {
+      // Without its shards, a locked partition 0 can't confirm the others: see docs/reference/proofs.md.
+      const { id } = stream.partitions[wasRestoredLocked ? partition : 0]!
+      proofs.set(token, { file: encodeProof(await stream.prove(token)), id })
     }
     const recoveries = (await client.recoveriesOf(stream.name)).map(({ id }) => id)
     const unverified = [...proofs].filter(([, { verifiedWith }]) => verifiedWith !== recoveries.length)
@@ -155,7 +159,7 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
       proof.verifiedWith = recoveries.length
       const { height, key } = records.find(({ seen }) => seen?.token === token)!.seen!
       const { blocks, isStreamConfirmed } = await verifyProofFile(proof.file, verifySignature, {
-        stream: stream.id,
+        stream: proof.id,
         recoveries
       })
       expect([isStreamConfirmed, blocks.map(block => block.height)], key).to.deep.equal([true, [height]])

@@ -654,6 +654,7 @@ export class World {
         model.shape.partitions = partitions.length
         model.shape.isLocked ||= shape.isLocked && locked
       }
+      model.wasRestoredLocked = model.shape.isLocked
       model.observe(await readAll(stream))
       for (const kind of model.resultKinds) {
         await this.#checkResults(model, kind)

@@ -19,6 +19,24 @@ describe('a client whose first node has missed announcements', () => {
     await cluster.stop()
   })
 
+  /** Prepares a stream, and restores it on new nodes. That spreads its sealed segments over all of them. */
+  async function restoredAfter (nodes: number, prepare: (stream: Stream) => Promise<void>): Promise<Stream> {
+    cluster = await VirtualCluster.start(nodes)
+    const store = cluster.world.bucket.newMemory()
+    const unmount = mountStore(BACKUP, store)
+    try {
+      const old = await cluster.operator()
+      await prepare(await old.createStream('orders', SETTINGS))
+      await backup(old, BACKUP)
+      cluster = await cluster.replace(store, WITHOUT_GOSSIP)
+      const client = await cluster.operator()
+      await restore(client, BACKUP)
+      return await client.openStream('orders')
+    } finally {
+      unmount()
+    }
+  }
+
   async function expectAltered (stream: Stream): Promise<void> {
     await stream.alter({ keyIndex: true })
     for (const nodes of [[0, 1], [1, 0]]) {
@@ -50,22 +68,28 @@ describe('a client whose first node has missed announcements', () => {
   })
 
   it('gets the current settings although that node only has an older segment', async () => {
-    cluster = await VirtualCluster.start(NODES)
-    const store = cluster.world.bucket.newMemory()
-    const unmount = mountStore(BACKUP, store)
-    try {
-      const old = await cluster.operator()
-      const original = await old.createStream('orders', SETTINGS)
-      // This seals a segment in each partition. The restore spreads these segments over both nodes.
-      await original.alter({ segmentBytes: 16 * 1024 * 1024 })
-      await backup(old, BACKUP)
-      cluster = await cluster.replace(store, WITHOUT_GOSSIP)
-      const client = await cluster.operator()
-      await restore(client, BACKUP)
+    const restored = await restoredAfter(NODES, async stream => await sealSegments(stream, 1))
 
-      await expectAltered(await client.openStream('orders'))
-    } finally {
-      unmount()
-    }
+    await expectAltered(restored)
+  })
+
+  it('reads a locked table by key although most nodes only have its older segments', async () => {
+    const keys = Array.from({ length: 4 * PARTITIONS }, (_, index) => `key-${index}`)
+    const restored = await restoredAfter(3, async stream => {
+      await stream.alter({ keyIndex: true })
+      await sealSegments(stream, 4)
+      await Promise.all(keys.map(async key => await stream.append({ key, value: key })))
+      await stream.lock()
+    })
+
+    const blocks = await restored.table().getMany(keys)
+    expect(blocks.map(block => block?.text())).to.deep.equal(keys)
   })
 })
+
+/** Seals segments in each partition, by changing a setting. */
+async function sealSegments (stream: Stream, count: number): Promise<void> {
+  for (let index = 0; index < count; index++) {
+    await stream.alter({ segmentBytes: (16 + index) * 1024 * 1024 })
+  }
+}

@@ -166,7 +166,8 @@ export class NodeDirectoryService implements DirectoryService {
   async #lookup (stream: StreamId | undefined, request: LookupRequest, peer: string): Promise<LookupAnswer> {
     const { segments, catalog, members, directory, existence } = this.#options
     if (stream != null && segments.has(stream)) {
-      return await this.#answer(stream, request)
+      const own = await this.#answer(stream, request)
+      return members.has(peer) ? own : await this.#lockedElsewhere(own, request, peer) ?? own
     }
     const isUnknown = stream != null && directory.local({ key: { stream }, limit: 1 }) == null
     const first = isUnknown && request.fromNumber == null ? this.#newPartition(stream) : undefined
@@ -193,6 +194,23 @@ export class NodeDirectoryService implements DirectoryService {
       }
       return await this.#elsewhere(stream, request)
     })
+  }
+
+  /**
+   * Returns another node's answer if the requested segment has ended its stream, and this node doesn't know that.
+   * A lock is never announced, so a node with only older segments would name the segment's original shards forever.
+   */
+  async #lockedElsewhere (own: LookupAnswer, request: LookupRequest, peer: string): Promise<LookupAnswer | undefined> {
+    const { shards, existence } = this.#options
+    const { stream, tail: { segment } } = own
+    const isAsked = 'segment' in request.key && request.key.segment === segment
+    if (!isAsked || own.locked || shards.owner(segment) != null) {
+      return undefined
+    }
+    const look = async (): Promise<LookupAnswer> => await this.#elsewhere(stream, { ...request, key: { stream } })
+    const found = await existence.lookFor(peer, look).catch(() => undefined)
+
+    return found?.locked === true && found.tail.segment === segment ? found : undefined
   }
 
   /** Describes a partition that was just created from its genesis, because its shards may not be open yet. */

@@ -182,6 +182,8 @@ export class KafkaClient {
     } else if (sending.isInterrupted === true) {
       await this.#cluster.stopNode(leader % CELL_NUMBER_STEP)
       await this.#cluster.startNode(leader % CELL_NUMBER_STEP)
+      // The node may be named as the next partition's leader before it is elected again, and would drop its requests.
+      await systemClock.delay(ARRIVAL_MS)
     }
   }
 

@@ -246,8 +246,7 @@ export class World {
       case 'compact':
         return await this.#compact(model, stream, loaded)
       case 'trim':
-        await loaded(async () => await this.#trim(model, stream, operation.share))
-        return await this.#untilTrimIsKnown()
+        return await this.#untilTrimIsKnown(loaded, async () => await this.#trim(model, stream, operation.share))
       case 'archive':
         return await this.#archive(model, stream, loaded)
       case 'erase':
@@ -365,20 +364,29 @@ export class World {
 
   async #compact (model: StreamModel, stream: Stream, loaded: Loaded): Promise<void> {
     const count = model.records.length
-    await loaded(async () => {
+    await this.#untilTrimIsKnown(loaded, async () => {
       await stream.alter({ compact: true })
       model.shape = { ...model.shape, isIndexed: true, isCompacted: true }
       await stream.compact()
     })
     model.compact(count)
-    await this.#untilTrimIsKnown()
   }
 
-  /** Only the present shards know of a trim when it returns. Other nodes serve old segments a moment longer. */
-  async #untilTrimIsKnown (): Promise<void> {
+  /**
+   * Runs a trim or a compaction. Only the present shards know of it when it returns. Other nodes serve old segments
+   * until gossip has told them, so no gossip is lost meanwhile.
+   */
+  async #untilTrimIsKnown (loaded: Loaded, trim: () => Promise<void>): Promise<void> {
     const { cluster } = this.#site
-    if (cluster.world.machines.length > 1) {
-      await cluster.sleep(TRIM_NEWS_MS)
+    const { gossipLoss } = cluster.world
+    cluster.world.gossipLoss = 0
+    try {
+      await loaded(trim)
+      if (cluster.world.machines.length > 1) {
+        await cluster.sleep(TRIM_NEWS_MS)
+      }
+    } finally {
+      cluster.world.gossipLoss = gossipLoss
     }
   }
 

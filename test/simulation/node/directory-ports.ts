@@ -18,14 +18,19 @@ async function asTold (record: Uint8Array, { network, peerId }: SimHost): Promis
 export class SimNews implements News {
   #handler: RecordHandler | undefined
 
-  constructor (readonly host: SimHost, readonly others: () => Iterable<SimNews>, readonly loss = GOSSIP_LOSS) {}
+  constructor (
+    readonly host: SimHost,
+    readonly others: () => Iterable<SimNews>,
+    readonly world: { readonly gossipLoss?: number }
+  ) {}
 
   async publish (told: Uint8Array): Promise<void> {
     const { network, peerId } = this.host
+    const { gossipLoss = GOSSIP_LOSS } = this.world
     const record = await asTold(told, this.host)
     for (const other of this.others()) {
       const to = other.host
-      if (other !== this && random(network.random) >= this.loss && !network.isCut(peerId, to.peerId)) {
+      if (other !== this && random(network.random) >= gossipLoss && !network.isCut(peerId, to.peerId)) {
         const copy = Uint8Array.from(record)
         to.process.plan(network.lag(peerId, to.peerId), () => {
           Promise.resolve(other.#handler?.(copy, peerId)).catch((err: unknown) => {

@@ -96,7 +96,7 @@ export class Machine implements SimMachine {
       host,
       disk: new DiskOfProcess(this.disk, process),
       content: new SimContent(host, () => this.#world.lives.map(({ content }) => content)),
-      news: new SimNews(host, () => this.#world.lives.map(({ news }) => news), this.#world.gossipLoss),
+      news: new SimNews(host, () => this.#world.lives.map(({ news }) => news), this.#world),
       members: new (this.#world.broken.has('wanted-drainer')
         ? UndrainedMembers
         : this.#world.broken.has('counted-leaver')

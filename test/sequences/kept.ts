@@ -64,6 +64,12 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
     partitions: [1],
     operations: [{ op: 'put', key: 0 }, { op: 'lock' }, { op: 'restore', archive: false }]
   },
+  'prove records of locked partitions after the cell of their former master is gone': {
+    nodes: 1,
+    cells: 2,
+    partitions: [2, 2],
+    operations: [{ op: 'lock' }, { op: 'lock', stream: 1 }, { op: 'cells', counts: [1] }]
+  },
   'hide compacted records that have stayed in a cell which the stream has left': {
     nodes: 3,
     partitions: [2, 2],

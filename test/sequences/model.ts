@@ -83,8 +83,8 @@ export class StreamModel {
   readonly assigned = new Map<number, readonly number[]>()
   /** true once a partition was reassigned, so that its copies may ignore the zones */
   wasAssigned = false
-  /** true if the stream was locked when it was restored, so that its last shards are gone */
-  wasRestoredLocked = false
+  /** true if nodes or cells were replaced after the stream was locked */
+  mayLackLastShards = false
   /** the state when the last backup began */
   #backup:
     | Pick<StreamModel, 'shape' | 'results' | 'accepted'> & { readonly gone: ReadonlyArray<Written['gone']> }

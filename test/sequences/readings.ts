@@ -147,10 +147,10 @@ export const READINGS: Readonly<Record<string, (reading: Reading) => Promise<voi
   },
 
   /** The auditor knows the stream's id, and one value for its recoveries. */
-  async 'its proofs' ({ model: { live, records, wasRestoredLocked }, client, stream, proofs }) {
+  async 'its proofs' ({ model: { live, records, mayLackLastShards }, client, stream, proofs }) {
     for (const { token, partition } of [...live.slice(0, 1), ...live.slice(-1)]) {
       // Without its shards, a locked partition 0 can't confirm the others: see docs/reference/proofs.md.
-      const { id } = stream.partitions[wasRestoredLocked ? partition : 0]!
+      const { id } = stream.partitions[mayLackLastShards ? partition : 0]!
       proofs.set(token, { file: encodeProof(await stream.prove(token)), id })
     }
     const recoveries = (await client.recoveriesOf(stream.name)).map(({ id }) => id)

@@ -153,6 +153,11 @@ export class World {
         throw err
       }
     }
+    if (op === 'restore' || op === 'cells' || op === 'lose') {
+      for (const other of this.models) {
+        other.mayLackLastShards = other.shape.isLocked
+      }
+    }
     const concerned = OF_CLUSTER.includes(op) ? this.models : targets
     for (const other of concerned) {
       await this.check(other, depth)
@@ -662,7 +667,6 @@ export class World {
         model.shape.partitions = partitions.length
         model.shape.isLocked ||= shape.isLocked && locked
       }
-      model.wasRestoredLocked = model.shape.isLocked
       model.observe(await readAll(stream))
       for (const kind of model.resultKinds) {
         await this.#checkResults(model, kind)

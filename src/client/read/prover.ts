@@ -169,6 +169,7 @@ export class Prover {
     if (signatures != null) {
       return { link: { genesisBytes, signatures, seals: await whole.#sealsBefore(newest, signal) } }
     }
+    metadata.forget(partitionOf) // A cached master would hide that partition 0 has been locked since.
     if (await whole.#masterIfOpen(signal) != null) {
       throw metadata.unavailable(partitionOf, failures)
     }

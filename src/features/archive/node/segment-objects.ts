@@ -13,7 +13,7 @@ import { bytesEqual } from '../../../chain/index.js'
 import { ArchiveEvidence } from './archive-evidence.js'
 import type { SegmentObject } from '../store/layout.js'
 import type { ObjectStore } from '../store/object-store.js'
-import type { Certificate, DescribedSegment, HeightRange, StreamId } from '../../../chain/index.js'
+import type { Certificate, CertifiedSeal, DescribedSegment, HeightRange, StreamId } from '../../../chain/index.js'
 import type { ArchiveClaim } from './archive-claim.js'
 import type { ArchiveRuntime } from './archive-runtime.js'
 
@@ -256,18 +256,30 @@ export class SegmentObjects {
    * `before`.
    */
   async writeSeals (stream: StreamId, before: number): Promise<void> {
-    const { sealHistory, clock } = this.#runtime
+    const { clock } = this.#runtime
     if (before > 0) {
       await this.#claim.confirmWritable(this.#signal)
       await this.certified(stream, before - 1)
       await writeSealPages(this.#store, {
         stream,
         before,
-        seals: async (from, limit) => await sealHistory.list(stream, from, limit),
+        seals: async (from, limit) => await this.#seals(stream, from, limit),
         clock,
         signal: this.#signal
       })
     }
+  }
+
+  /**
+   * Returns this node's seals from a number on. A node may hold a recovered segment without the next one, and then only
+   * has the recovery's seal in the catalog.
+   */
+  async #seals (stream: StreamId, from: number, limit: number): Promise<CertifiedSeal[]> {
+    const { catalog, sealHistory } = this.#runtime
+    const seals = await sealHistory.list(stream, from, limit)
+    const last = catalog.lastRecoveryOf(stream)
+
+    return seals.length < limit && last?.recovery.number === from + seals.length ? [...seals, last.seal] : seals
   }
 
   /**

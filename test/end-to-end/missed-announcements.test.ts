@@ -1,7 +1,11 @@
 import { expect } from 'chai'
 import { backup, restore } from '../../src/features/backup/index.js'
+import { signerOf } from '../../src/transport/keys.js'
+import { eventually } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import { KafkaClient } from '../sequences/kafka-client.js'
+import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import type { Stream } from '../../src/api/surface.js'
 
 const BACKUP = '/virtual/backup'
@@ -10,6 +14,8 @@ const PARTITIONS = 6
 /** With one copy, each partition has a node that could only learn of its next segment from an announcement. */
 const SETTINGS = { content: 'records', replication: 1, partitions: PARTITIONS } as const
 const ALL_INDEXED = Array.from({ length: PARTITIONS }, () => true)
+/** After this time, in ms, the gateway no longer takes a topic's leader from its genesis. */
+const NEW_TOPIC_MS = 10_000
 const WITHOUT_GOSSIP = { gossipLoss: 1 }
 
 describe('a client whose first node has missed announcements', () => {
@@ -71,6 +77,21 @@ describe('a client whose first node has missed announcements', () => {
     const restored = await restoredAfter(NODES, async stream => await sealSegments(stream, 1))
 
     await expectAltered(restored)
+  })
+
+  it("learns a Kafka topic's leader from the node that has handed the topic over", async () => {
+    cluster = await VirtualCluster.start(NODES, { ...WITHOUT_GOSSIP, kafka: gatewayWithSockets })
+    const client = await cluster.operator()
+    await client.createStream('orders', { content: 'records', replication: 1 })
+    await cluster.sleep(NEW_TOPIC_MS)
+    const kafka = new KafkaClient(cluster, signerOf(cluster.operatorKey))
+    // Each call asks the next node.
+    const leader = async (): Promise<number | undefined> => (await kafka.describe('orders'))[0]!.leader
+    const next = 1 - (await leader())!
+    await kafka.reassign('orders', 0, [next])
+    await eventually('one node names the next leader', async () => await leader() === next)
+
+    expect([await leader(), await leader()]).to.deep.equal([next, next])
   })
 
   it('reads a locked table by key although most nodes only have its older segments', async () => {

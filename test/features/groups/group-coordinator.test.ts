@@ -5,6 +5,7 @@ import { BLOCK_BYTES_MAX } from '../../../src/chain/index.js'
 import { systemClock } from '../../../src/base/clock.js'
 import { decodeGroupBlock, encodeGroupBlock } from '../../../src/features/groups/rules/codec.js'
 import { countOf, heightsOf } from '../../../src/chain/heights.js'
+import { FAILED_IN_ROW_MAX } from '../../../src/features/groups/rules/group-state.js'
 import { SUBSCRIBE } from '../../../src/features/groups/protocol/calls.js'
 import { eventually } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
@@ -12,6 +13,7 @@ import { snapshotOf } from '../../../src/features/groups/rules/snapshot.js'
 import type { CoordinatorOptions } from '../../../src/features/groups/node/coordinator.js'
 import type { GroupLog } from '../../../src/features/groups/node/group-log.js'
 import type { SourcePart } from '../../../src/features/groups/node/source-feed.js'
+import type { SettledLease } from '../../../src/features/groups/rules/types.js'
 import type { Clock } from '../../../src/base/clock.js'
 import type { Logger } from '../../../src/base/log.js'
 
@@ -125,6 +127,25 @@ describe('the coordinator of a group', () => {
       }
     }
     expect([0, 1, 2].map(height => coordinator.state.isLeft(height))).to.deep.equal([false, true, true])
+  })
+
+  it('answers a member that repeats the failures which have suspended the group', async () => {
+    const coordinator = await start(new FakeGroupLog())
+    const member = { session: SESSION, blocks: FAILED_IN_ROW_MAX, peer: 'a peer' }
+    const leases: SettledLease[] = []
+    for await (const told of coordinator.subscribe(member, new AbortController().signal)) {
+      if (told.type === 'leased') {
+        leases.push({ lease: told.lease, runs: told.runs, how: 'failed', reason: 'the database is down' })
+      }
+      if (countOf(leases.flatMap(({ runs }) => runs)) === FAILED_IN_ROW_MAX) {
+        break
+      }
+    }
+    const report = { session: SESSION, credit: 0, leases }
+    expect(await coordinator.settle(report)).to.deep.equal([])
+    expect(coordinator.state.suspension?.delayMs).to.equal(1_000)
+
+    expect(await coordinator.settle(report)).to.deep.equal([])
   })
 
   it('writes snapshots, from which the next coordinator continues', async () => {

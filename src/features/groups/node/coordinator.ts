@@ -320,10 +320,11 @@ export class GroupCoordinator {
       this.#checkOpen()
       this.#time()
       const id = ++this.#asked
-      const answer = Promise.withResolvers<readonly Run[]>()
-      this.#settling.set(id, answer)
       const isListening = this.#sessions.isConnected(session)
       this.#step({ type: 'settle', id, session, leases, ...(credit > 0 && isListening ? { credit } : {}) })
+      // This follows the step: if that threw, nothing would handle the answer's rejection when the coordinator ends.
+      const answer = Promise.withResolvers<readonly Run[]>()
+      this.#settling.set(id, answer)
       this.log.write()
 
       return [...await answer.promise]

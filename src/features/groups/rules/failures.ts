@@ -65,6 +65,9 @@ export function fail (
   spans: readonly Span[],
   { delayMs, most, reason }: { readonly delayMs?: number, readonly most: number, readonly reason: string }
 ): void {
+  if (spans.length === 0) {
+    return // The member has repeated its report, or has lost the blocks meanwhile.
+  }
   const { state } = work
   const { settings: { maxDeliveries } } = state
   // In a group without `maxDeliveries`, a handler that chooses the delay is only postponing the blocks. That is no sign

@@ -167,7 +167,7 @@ export class NodeDirectoryService implements DirectoryService {
     const { segments, catalog, members, directory, existence } = this.#options
     if (stream != null && segments.has(stream)) {
       const own = await this.#answer(stream, request)
-      return members.has(peer) ? own : await this.#lockedElsewhere(own, request, peer) ?? own
+      return await this.#lockedElsewhere(own, request, peer) ?? own
     }
     const isUnknown = stream != null && directory.local({ key: { stream }, limit: 1 }) == null
     const first = isUnknown && request.fromNumber == null ? this.#newPartition(stream) : undefined
@@ -201,10 +201,10 @@ export class NodeDirectoryService implements DirectoryService {
    * A lock is never announced, so a node with only older segments would name the segment's original shards forever.
    */
   async #lockedElsewhere (own: LookupAnswer, request: LookupRequest, peer: string): Promise<LookupAnswer | undefined> {
-    const { shards, existence } = this.#options
+    const { shards, members, existence } = this.#options
     const { stream, tail: { segment } } = own
     const isAsked = 'segment' in request.key && request.key.segment === segment
-    if (!isAsked || own.locked || shards.owner(segment) != null) {
+    if (!isAsked || own.locked || shards.owner(segment) != null || members.has(peer)) {
       return undefined
     }
     const look = async (): Promise<LookupAnswer> => await this.#elsewhere(stream, { ...request, key: { stream } })

@@ -137,10 +137,11 @@ export class Metadata {
     if (shards.isLocked(stream)) {
       return self // A locked stream has no master, and any node can read it.
     }
-    if (shards.tail(stream) == null && directory.masterOf(stream)?.peerId === self) {
+    const owner = shards.tail(stream)
+    if (owner == null && directory.masterOf(stream)?.peerId === self) {
       directory.cache.forget(stream) // This node has handed the stream over, and has missed the next announcement.
     }
-    const known = shards.tail(stream)?.master ?? directory.masterOf(stream)?.peerId
+    const known = owner?.master ?? directory.masterOf(stream)?.peerId
     const { descriptor, createdAt = 0 } = catalog.byStream(stream)?.genesis ?? {}
     if (known == null && clock.nowMicros() - createdAt < NEW_MICROS) {
       return descriptor?.shards[descriptor.master]?.peerId

@@ -80,6 +80,19 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'compact' }
     ]
   },
+  "assign a partition to its own node while its compaction's survivors are on another one": {
+    seed: 457284,
+    nodes: 3,
+    cells: 2,
+    copies: 1,
+    level: 1,
+    partitions: [2, 1],
+    operations: [
+      { op: 'pipeline' },
+      { op: 'compact', stream: 1, busy: true },
+      { op: 'reassign', stream: 1, partition: 0, nodes: [0], then: 'wait' }
+    ]
+  },
   'count the copies of an archived stream on a node that has missed its move': {
     seed: 838835,
     nodes: 3,

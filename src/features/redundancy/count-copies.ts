@@ -3,7 +3,7 @@
  * stream has. This file does no I/O.
  */
 import { isSameShard } from '../../chain/index.js'
-import { activeMembers, shardsWanted } from '../../placement/holders.js'
+import { activeMembers, areOnSameNodes, shardsWanted } from '../../placement/holders.js'
 import { countByZone, zonesApart } from '../../placement/zones.js'
 import { countNodes, hostAmong, nodesOf } from '../../base/members.js'
 import type { Shard, StreamId } from '../../chain/index.js'
@@ -88,9 +88,9 @@ export function countCopies (
     shortSegments,
     archivedSegments: own.archivedSegments,
     zoneMajority: zoneMajorityIn(runs, wanted, members),
-    nodes: own.holders.map(holder => nodeCopiesOf(holder, own, survivors)),
+    nodes: nodeCopiesOf(own, survivors),
     unanswered: shortSegments === 0 ? [] : silent.map(({ peerId }) => peerId),
-    hasMoved: own.hasMoved || survivors?.hasMoved === true,
+    hasMoved: own.hasMoved || (survivors != null && wasWrittenElsewhere(survivors, own.newest.shards)),
     newest: own.newest
   }
 }
@@ -223,14 +223,28 @@ function zoneWith (nodes: readonly Shard[], count: number): string | undefined {
   return [...countByZone(nodes)].find(([, inZone]) => inZone >= count)?.[0]
 }
 
-function nodeCopiesOf ({ node, ranges }: Holder, { newest, needed }: Survey, survivors?: Survey): NodeCopies {
-  const ofSurvivors = survivors?.holders.find(holder => holder.node.peerId === node.peerId)?.ranges ?? []
-  const hasSurvivors = survivors == null || covers(ofSurvivors, survivors.needed)
+/** Returns true if some segment was written on other nodes than these. */
+function wasWrittenElsewhere ({ hasMoved, newest }: Survey, shards: readonly Shard[]): boolean {
+  return hasMoved || !areOnSameNodes(newest.shards, shards)
+}
 
-  return {
-    peerId: node.peerId,
-    segments: ranges,
-    hasNewest: covers(ranges, { from: newest.number, to: needed.to }),
-    hasHistory: hasSurvivors && covers(ranges, { from: needed.from, to: newest.number })
-  }
+/** Describes each node that has a segment of the stream, or some of its survivors. */
+function nodeCopiesOf (own: Survey, survivors: Survey | undefined): NodeCopies[] {
+  const { newest, needed } = own
+  const peers = new Set([...own.holders, ...survivors?.holders ?? []].map(({ node }) => node.peerId))
+
+  return [...peers].map(peerId => {
+    const segments = rangesOn(peerId, own)
+    const hasSurvivors = survivors == null || covers(rangesOn(peerId, survivors), survivors.needed)
+    return {
+      peerId,
+      segments,
+      hasNewest: covers(segments, { from: newest.number, to: needed.to }),
+      hasHistory: hasSurvivors && covers(segments, { from: needed.from, to: newest.number })
+    }
+  })
+}
+
+function rangesOn (peerId: string, { holders }: Survey): readonly SegmentRange[] {
+  return holders.find(({ node }) => node.peerId === peerId)?.ranges ?? []
 }

@@ -99,6 +99,20 @@ describe('the count of copies', () => {
     expect(nodes.map(({ hasHistory }) => hasHistory)).to.deep.equal([true, false, false])
   })
 
+  it('shows a move until the survivors have reached the assigned node, although their stream was always there', () => {
+    const onlyOn = (peerId: string): CountedStream => {
+      const newest = { ...NEWEST, shards: [node(peerId)], replication: 1 }
+      return counted({ [peerId]: { newest } }, { newest })
+    }
+    const stream = onlyOn('a1')
+    const facts = { ...stream.newest, assigned: ['a1'], leader: 'a1', members: MEMBERS, isUp: () => true }
+    const moveWith = (companion: CountedStream): unknown =>
+      replicasOf({ ...facts, count: countCopies(stream, companion, MEMBERS) }).move
+
+    expect(moveWith(onlyOn('b1'))).to.deep.equal({ adding: ['a1'], removing: ['b1'] })
+    expect(moveWith(onlyOn('a1'))).to.equal(undefined)
+  })
+
   it('names the zone that has a majority of a sealed segment, and whether the cluster could avoid that', () => {
     const stream = counted({ a1: {}, a2: { open: [] }, b1: {}, c1: { sealed: [] } })
     const twoZones = MEMBERS.filter(({ zone }) => zone !== 'c')

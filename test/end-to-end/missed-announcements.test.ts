@@ -1,14 +1,12 @@
 import { expect } from 'chai'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { signerOf } from '../../src/transport/keys.js'
 import { eventually } from '../cluster/eventually.js'
-import { mountStore } from '../cluster/memory-directory.js'
+import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { KafkaClient } from '../sequences/kafka-client.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import type { Stream } from '../../src/api/surface.js'
 
-const BACKUP = '/virtual/backup'
 const NODES = 2
 const PARTITIONS = 6
 /** With one copy, each partition has a node that could only learn of its next segment from an announcement. */
@@ -28,19 +26,12 @@ describe('a client whose first node has missed announcements', () => {
   /** Prepares a stream, and restores it on new nodes. That spreads its sealed segments over all of them. */
   async function restoredAfter (nodes: number, prepare: (stream: Stream) => Promise<void>): Promise<Stream> {
     cluster = await VirtualCluster.start(nodes)
-    const store = cluster.world.bucket.newMemory()
-    const unmount = mountStore(BACKUP, store)
-    try {
-      const old = await cluster.operator()
-      await prepare(await old.createStream('orders', SETTINGS))
-      await backup(old, BACKUP)
-      cluster = await cluster.replace(store, WITHOUT_GOSSIP)
-      const client = await cluster.operator()
-      await restore(client, BACKUP)
-      return await client.openStream('orders')
-    } finally {
-      unmount()
-    }
+    const old = await cluster.operator()
+    await prepare(await old.createStream('orders', SETTINGS))
+    cluster = await restoredCluster(cluster, WITHOUT_GOSSIP)
+    const client = await cluster.operator()
+
+    return await client.openStream('orders')
   }
 
   async function expectAltered (stream: Stream): Promise<void> {

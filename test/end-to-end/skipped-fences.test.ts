@@ -1,13 +1,10 @@
 import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
-import { backup, restore } from '../../src/features/backup/index.js'
 import { eventually } from '../cluster/eventually.js'
-import { mountStore } from '../cluster/memory-directory.js'
+import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Group, Stream } from '../../src/api/surface.js'
 
-const BACKUP = '/virtual/backup'
-const ARCHIVE = '/virtual/archive'
 /** the virtual time in which a group that doesn't wait would deliver its record, in ms */
 const HEAD_START_MS = 5_000
 /** Partition 1 has a record from before the stream got its third partition. */
@@ -56,18 +53,9 @@ describe('an ordered group whose position skips a fence', () => {
 
   /** Backs the cluster up, and restores it on a new node. With `afterBackup`, the restore also uses the archive. */
   async function replaceCluster (afterBackup?: () => Promise<void>): Promise<void> {
-    const store = cluster.world.bucket.newMemory()
-    const unmounts = [mountStore(BACKUP, store), mountStore(ARCHIVE, cluster.world.bucket.memory)]
-    try {
-      await backup(client, BACKUP)
-      await afterBackup?.()
-      cluster = await cluster.replace(store, { hasArchive: true })
-      client = await cluster.operator()
-      await restore(client, BACKUP, afterBackup == null ? {} : { archive: ARCHIVE })
-      orders = await client.openStream('orders')
-    } finally {
-      unmounts.forEach(unmount => unmount())
-    }
+    cluster = await restoredCluster(cluster, { hasArchive: true }, afterBackup)
+    client = await cluster.operator()
+    orders = await client.openStream('orders')
   }
 
   /** Creates the group at the end of the added partition, beyond its fence. */

@@ -1,5 +1,5 @@
 import { examplesOf } from '../../stress/nemesis/line-checker.js'
-import { killLeaders } from '../peers/leader-kills.js'
+import { killLeader } from '../peers/leader-kills.js'
 import { benchFailover, distributionOf } from '../failover.js'
 import { SELF } from '../harness/figure.js'
 import type { BenchCase } from '../harness/case.js'
@@ -19,8 +19,8 @@ const SETTINGS: ReadonlyArray<readonly [FailoverKind, string]> = [
   ['stall', 'master stalled']
 ]
 
-/** each takes a peer's server some seconds to come back */
-const PEER_KILLS = 5
+/** each needs a new cluster, which takes a peer some seconds to start */
+const PEER_KILLS = 3
 const PEER_KILLS_AMONG_OTHERS = 2
 const COPIES = 3
 
@@ -50,8 +50,6 @@ export const failover: BenchCase = {
         )
       }
     }
-    const kills = quick ? 0 : isNamed ? PEER_KILLS : PEER_KILLS_AMONG_OTHERS
-    await measurePeers(fleet, report, kills)
 
     const wrong = [...findings.lost, ...findings.duplicated, ...findings.outOfOrder]
     const counts =
@@ -60,29 +58,25 @@ export const failover: BenchCase = {
     if (wrong.length + lateAcks > 0) {
       report.fail(['failover: what must not be', ...examplesOf(wrong)].join('\n'))
     }
+    if (!quick) {
+      await measurePeers(fleet, report, isNamed ? PEER_KILLS : PEER_KILLS_AMONG_OTHERS)
+    }
   }
 }
 
-/** The same writes, one after the other, of peers with leaders. */
+/** Measures the same pause for the peers. Each kill gets a new cluster, so that it doesn't depend on earlier ones. */
 async function measurePeers (fleet: Fleet, report: Report, kills: number): Promise<void> {
-  if (kills === 0) {
-    return
+  const pauses = new Map<string, number[]>()
+  for (let kill = 0; kill < kills; kill++) {
+    await fleet.eachAlone({ copies: COPIES, load: 'oneInFlight', peers: 'alone' }, async ({ name, running }) => {
+      if (running.leaderKills != null) {
+        const pauseMs = await killLeader(running.leaderKills)
+        pauses.set(name, [...pauses.get(name) ?? [], pauseMs])
+      }
+    })
   }
 
-  await fleet.eachAlone(
-    { copies: COPIES, load: 'oneInFlight', peers: 'alone' },
-    async ({ name, running: { leaderKills } }) => {
-      if (leaderKills != null) {
-        report.add({
-          case: 'failover',
-          setting: 'master killed',
-          subject: name,
-          unit: 'ms without an ack',
-          runs: await killLeaders(leaderKills, kills)
-        })
-      } else {
-        report.note(`failover: ${name} has none without a further service that watches it`)
-      }
-    }
-  )
+  for (const [subject, runs] of pauses) {
+    report.add({ case: 'failover', setting: 'master killed', subject, unit: 'ms without an ack', runs })
+  }
 }

@@ -23,15 +23,15 @@ export interface LeaderKills {
 
 /** between one acknowledgement and the next append, and after a failure */
 const PAUSE_MS = 5
-/** of quiet writing before and after each kill */
+/** of quiet writing before the kill */
 const CALM_MS = 1000
 const LOOK_EVERY_MS = 100
 const WAIT_MS = 60_000
 /** acknowledgements after a kill that show that writes go on */
 const GOES_ON_ACKS = 50
 
-/** Resolves with the pauses, in ms: the longest time between two acknowledgements around each kill. */
-export async function killLeaders ({ servers, drive }: LeaderKills, kills: number): Promise<number[]> {
+/** Resolves with the pause, in ms: the longest time between two acknowledgements around the kill. */
+export async function killLeader ({ servers, drive }: LeaderKills): Promise<number> {
   const driven = await drive('failover')
   const ackedMs: number[] = []
   let stopped = false
@@ -48,27 +48,22 @@ export async function killLeaders ({ servers, drive }: LeaderKills, kills: numbe
   }
   const writing = write()
 
-  const pauses: number[] = []
   try {
-    for (let kill = 0; kill < kills; kill++) {
-      await until('all copies are complete', async () => driven.isWhole())
-      const leader = await driven.leader()
-      await driven.avoid(leader)
-      await delay(CALM_MS)
-      const mark = ackedMs.length - 1
-      await servers[leader]!.stop('SIGKILL')
-      const goneMark = ackedMs.length
-      await until('writes go on', async () => ackedMs.length >= goneMark + GOES_ON_ACKS)
-      pauses.push(longestGap(ackedMs.slice(mark)))
-      await servers[leader]!.restart()
-    }
+    await until('all copies are complete', async () => driven.isWhole())
+    const leader = await driven.leader()
+    await driven.avoid(leader)
+    await delay(CALM_MS)
+    await until('writes have begun', async () => ackedMs.length > 0)
+    const mark = ackedMs.length - 1
+    await servers[leader]!.stop('SIGKILL')
+    const goneMark = ackedMs.length
+    await until('writes go on', async () => ackedMs.length >= goneMark + GOES_ON_ACKS)
+    return longestGap(ackedMs.slice(mark))
   } finally {
     stopped = true
     await writing
     driven.close()
   }
-
-  return pauses
 }
 
 function longestGap (times: readonly number[]): number {

@@ -9,6 +9,7 @@ import { SAVE_EVERY_MS } from '../../src/features/ids/node/id-indexes.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { mountStore } from '../cluster/memory-directory.js'
+import { restoredCluster } from '../cluster/restored-cluster.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { batchOfFrame, RawClient } from '../features/kafka/raw-client.js'
 import { runSequence } from '../sequences/world.js'
@@ -404,24 +405,18 @@ describe('ids in a sequence of operations', () => {
   })
 
   it('are recognized if their records are erased right after a restore', async () => {
-    const location = '/virtual/backup'
     let cluster = await VirtualCluster.start(1)
-    const store = cluster.world.bucket.newMemory()
-    const unmount = mountStore(location, store)
     try {
       const old = await cluster.operator()
       const first = await deliver(await old.createStream('orders', { content: 'records' }), ['1'])
-      await backup(old, location)
-      cluster = await cluster.replace(store)
+      cluster = await restoredCluster(cluster)
       const client = await cluster.operator()
-      await restore(client, location)
       const orders = await client.openStream('orders')
       await orders.erase([first[0]!.token], { delayMs: 0 })
       await eventually('the record is erased', async () => (await valuesOf(orders)).length === 0)
 
       expect(await deliver(orders, ['1'])).to.deep.equal(asRepeats(first))
     } finally {
-      unmount()
       await cluster.stop()
     }
   })

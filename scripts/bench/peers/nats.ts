@@ -82,9 +82,7 @@ export const nats: Subject = {
 
     const target: NatsTarget = { ports: Object.fromEntries(ports.map((port, index) => [`nats-${index + 1}`, port])) }
     return {
-      get processes () {
-        return servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid }))
-      },
+      processes: servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid })),
       target,
       leaderKills: { servers, drive: async topic => NatsDrive.start(target, topic) },
       stop

@@ -82,9 +82,7 @@ export const rabbitmq: Subject = {
 
     const target: RabbitTarget = { ports: ports.stream }
     return {
-      get processes () {
-        return servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid }))
-      },
+      processes: servers.map(({ pid }, index) => ({ name: `server ${index + 1}`, pid })),
       target,
       leaderKills: { servers, drive: async topic => RabbitDrive.start(ports.stream, topic) },
       stop

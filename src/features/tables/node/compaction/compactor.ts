@@ -31,6 +31,7 @@ import type { CompactionOrder, CompactionRunOptions } from './compaction-run.js'
 import type { CompactionResult } from '../../protocol/compaction.pb.js'
 
 const LOOK_EVERY_MS = 10_000
+const CONFIRM_TIMEOUT_MS = 5_000
 /**
  * The pause after a stream's first failed compaction, in ms. It doubles with each further failure, up to
  * `PAUSE_MS_MAX`.
@@ -193,7 +194,8 @@ export class Compactor extends Job {
         this.#forget(stream)
       }
     }
-    for (const { stream, descriptor: { settings: { name } } } of this.#mastered()) {
+    for (const owner of this.#mastered()) {
+      const { stream, descriptor: { settings: { name } } } = owner
       const progress = this.#progressOf(stream)
       const asked = progress.waiting.splice(0)
       try {
@@ -203,7 +205,8 @@ export class Compactor extends Job {
         } else if (clock.nowMs() >= progress.retryAtMs) {
           await this.#compactIfDue(stream, progress, signal)
         }
-      } catch (err) {
+      } catch (caught) {
+        const err = signal.aborted ? caught : await this.#busyIfOvertaken(caught, owner)
         asked.forEach(({ reject }) => reject(signal.aborted ? new NotMasterError(stream, undefined) : err))
         if (signal.aborted) {
           return
@@ -225,6 +228,30 @@ export class Compactor extends Job {
         }
       }
     }
+  }
+
+  /**
+   * Replaces the error of a compaction with a `BusyError` if a trim or another master may have removed its input.
+   * Nothing is wrong in that case, and a client repeats its request.
+   *
+   * @param before - the stream's open segment before the compaction
+   */
+  async #busyIfOvertaken (err: unknown, before: SegmentOwner): Promise<unknown> {
+    if (err instanceof OvertakenError || isTemporary(err)) {
+      return err
+    }
+    const { stream, descriptor } = before
+    const tail = this.#options.shards.tail(stream)
+    const isUnchanged = tail != null && tail.descriptor.firstKept?.number === descriptor.firstKept?.number &&
+      tail.descriptor.compacted?.manifestHeight === descriptor.compacted?.manifestHeight
+    // A master that has stalled may not know yet that it was replaced.
+    if (isUnchanged && await tail.confirm(CONFIRM_TIMEOUT_MS).then(() => true, () => false)) {
+      return err
+    }
+
+    return new BusyError(
+      `${descriptor.settings.name} was trimmed or has lost its master during a compaction: ${(err as Error).message}`
+    )
   }
 
   /**

@@ -183,6 +183,26 @@ describe('replicate/1', () => {
     expect(streams.map(({ direction }) => direction)).to.deep.equal(['outbound'])
   })
 
+  it('can send to a node when it reports that node as up, even if its hello was already waiting', async () => {
+    const [low, high] = await pair()
+    await up([low, high])
+    const { network } = low.node
+    const open = network.open.bind(network)
+    network.open = async (...args) => {
+      const channel = await open(...args)
+      await settle(200) // A busy node gets the hello together with its new stream.
+      return channel
+    }
+    const sent: boolean[] = []
+    low.told.onUp = peer => {
+      sent.push(low.hub.send(peer, SEGMENT, append([])))
+    }
+    network.disconnect(high.node.peerId, new Error('the connection was lost'))
+    await until(() => sent.length > 0)
+
+    expect(sent).to.deep.equal([true])
+  })
+
   it('lets other segments overtake a large frame, but not its own', async () => {
     const [low, high] = await pair()
     await up([low, high])

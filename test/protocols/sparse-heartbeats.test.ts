@@ -28,6 +28,7 @@ describe('the heartbeats of cells that share no segment', () => {
       service: { onMessage () {}, onUp () {}, onDown () {}, onHeartbeat () {} },
       patience
     })
+    link.start()
     receive!(sent.pop()!)
     const countSent = async (beats: number, { isSparse = true, isLost = false }): Promise<number> => {
       let count = 0

@@ -53,6 +53,15 @@ describe('a group at its limits', () => {
     expect(state.paused).to.match(/^500 dead letters/)
   })
 
+  it("doesn't confirm those rejections of a share group for which it has no room", () => {
+    begin(DEAD_LETTERS_MAX + 5)
+    state.isRelayed = true
+    has({ type: 'credit', session: A, blocks: DEAD_LETTERS_MAX + 5 })
+    const { answers } = released('deadLettered', 0, DEAD_LETTERS_MAX + 5)
+    expect(answers.filter(({ type }) => type === 'settled'))
+      .to.deep.equal([{ type: 'settled', id: 1, lost: [{ from: DEAD_LETTERS_MAX, to: DEAD_LETTERS_MAX + 5 }] }])
+  })
+
   it('resumes as soon as it has room for a dead letter again, unless an admin has paused it', () => {
     begin(DEAD_LETTERS_MAX + 5)
     has({ type: 'credit', session: A, blocks: DEAD_LETTERS_MAX + 5 })

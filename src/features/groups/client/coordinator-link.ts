@@ -21,7 +21,7 @@ export interface Decision {
    * then also knows of all other blocks that it has lost.
    */
   readonly hasHeard: boolean
-  /** the settled blocks that the group had already given to other members */
+  /** the settled blocks that the group had already given to other members, or whose rejection it has refused */
   readonly lost: readonly Run[]
 }
 

@@ -156,7 +156,12 @@ export class Delivery<T = unknown> {
     await this.#once('returned')
   }
 
-  /** Makes the block a dead letter, without further deliveries. */
+  /**
+   * Makes the block a dead letter, without further deliveries. A group that has no room for another dead letter pauses
+   * instead, and later delivers the block again.
+   *
+   * @throws {LeaseLostError} if the group has taken the block back, for example because the session has expired
+   */
   async term (reason: string): Promise<void> {
     await this.#once('deadLettered', { reason: toldReason(reasonKind.needed.check(reason, 'term: reason')) })
   }
@@ -188,7 +193,7 @@ export class Delivery<T = unknown> {
   /** the error for a settlement that came too late @internal */
   get lossReason (): Error {
     return this.#lost ??
-      new LeaseLostError(this.block.height, 'the group has handed it to another member, or was moved')
+      new LeaseLostError(this.block.height, 'the group has taken it back, or was moved')
   }
 
   /** Records how the block was settled. `settled` resolves with the coordinator's decision. @internal */

@@ -110,7 +110,13 @@ export function settle (work: Work, { id, session, leases }: Extract<GroupEvent,
   // A member may list each block separately. Blocks with the same result, delay and reason are combined into one
   // command.
   for (const alike of groupedBy(released, ({ how, delayMs, reason }) => `${how} ${delayMs} ${reason}`).values()) {
-    release(work, alike[0]!, distinct(alike.flatMap(ownOf).filter(({ isLeased }) => isLeased)))
+    const own = alike.flatMap(ownOf)
+    release(work, alike[0]!, distinct(own.filter(({ isLeased }) => isLeased)))
+    if (alike[0]!.how === 'deadLettered') {
+      refusedRejections(state, own).forEach(run => {
+        lost.push(run)
+      })
+    }
   }
   // Acknowledgements come last, so that they no longer count for blocks that were taken back above.
   const acknowledged = leases.filter(({ how }) => how === 'done').map(lease => ({
@@ -175,6 +181,17 @@ function release (work: Work, { how, delayMs, reason }: SettledLease, held: read
     // The member is alive and has reported the failure itself, so the blocks aren't suspected of crashing it.
     fail(work, held, { delayMs, most: 0, reason })
   }
+}
+
+/**
+ * Returns the blocks whose rejection must not be confirmed, because the group had already taken them back, and will
+ * deliver them again. For a share group, that includes the blocks for which it had no room: unlike native members,
+ * Kafka's clients don't learn of the pause.
+ *
+ * @param rejected - the spans as they were before the rejection was applied
+ */
+function refusedRejections (state: GroupState, rejected: readonly Span[]): readonly Span[] {
+  return state.isRelayed ? state.within(joined(inOrder(rejected))) : rejected.filter(({ isLeased }) => !isLeased)
 }
 
 /**

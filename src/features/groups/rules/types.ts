@@ -309,7 +309,7 @@ export type GroupAnswer =
   | { readonly type: 'paused', readonly session: string, readonly pause: GroupPause | undefined }
   /**
    * A member's report of results is committed. `lost` lists the reported blocks that another session holds, or has held
-   * since. The other reported blocks were settled.
+   * since, and those whose rejection was refused. The other reported blocks were settled.
    */
   | { readonly type: 'settled', readonly id: number, readonly lost: readonly Run[] }
 

@@ -99,7 +99,7 @@ export class ShareDeadLetters {
           await this.#orWarn(this.#makeRoom())
         }
         if (this.#room === 0) {
-          await report(left)
+          await report(left).catch(() => {/* the group refuses this report, and pauses */})
           throw new KafkaError(KAFKA.kafkaStorageError, `The group has no room for dead letters: ${this.#lastWarning}`)
         }
         const some = firstRecords(left, this.#room)

@@ -88,6 +88,24 @@ describe('a share group whose nodes fail', () => {
     })
   }
 
+  it("refuses a rejection that reaches the native group after the leader's session has expired", async () => {
+    site = await ShareFixture.start(3)
+    const { name, native } = await queueWithRemoteCoordinator(1)
+    const member = await site.consumer(name)
+    expect(deliveriesOf(await member.fetch())).to.equal('0:1')
+    await native.pause() // Otherwise the leader's next heartbeat would give the record a new lease.
+    const { network, machines } = site.cluster.world
+    network.cut(machines[await masterOf(name)]!.peerId, machines[await coordinatorOf(name)]!.peerId)
+    const rejection = member.acknowledge('reject', [0])
+    await site.cluster.sleep(6_000)
+    network.healAll()
+
+    expect(await rejection).to.equal(KAFKA.invalidRecordState)
+    expect(await native.deadLetters()).to.deep.equal([])
+    await native.resume()
+    expect(deliveriesOf(await member.fetch({ maxWaitMs: 15_000 }))).to.equal('0:1')
+  })
+
   it('gets neither records nor a confirmation from a leader that is cut off and does not know it yet', async () => {
     site = await ShareFixture.start(3)
     const { name } = await site.queue(6)

@@ -109,5 +109,17 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'compact' },
       { op: 'append', stream: 1, key: 1, count: 14 }
     ]
+  },
+  'send a waiting producer to the next leader when the only copy moves': {
+    seed: 668321,
+    nodes: 3,
+    cells: 2,
+    copies: 1,
+    level: 1,
+    partitions: [2, 2],
+    operations: [
+      { op: 'reassign', stream: 0, partition: 1, nodes: [2], then: 'go on' },
+      { op: 'produce', stream: 0, key: 1, count: 11, codec: 'none', acks: 'all', batch: 8 }
+    ]
   }
 }

@@ -3,6 +3,7 @@ import {
   AckTimeoutError,
   BusyError,
   CatalogFullError,
+  ClosedError,
   DeadlineError,
   InvalidArgumentError,
   InvalidDescriptorError,
@@ -141,6 +142,8 @@ const BOTH: ReadonlyArray<readonly [ErrorClass, number]> = [
 
 const PRODUCE: typeof BOTH = [
   ...BOTH,
+  // The shard has stopped while the batch was waiting, for example because the partition has moved to other nodes.
+  [ClosedError, KAFKA.notLeader],
   [StreamLockedError, KAFKA.policyViolation],
   [MalformedRecordError, KAFKA.invalidRecord],
   [TooLargeError, KAFKA.messageTooLarge],

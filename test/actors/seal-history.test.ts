@@ -95,6 +95,7 @@ describe('the newest segment, found by the seals', () => {
       .to.deep.equal([0, 1, 2])
     expect((await sealHistory.archived(segments[1]!.segment))?.seal.certificate.end).to.equal(baseHeight)
     expect(await sealHistory.archived(segments[2]!.segment), 'not archived').to.equal(undefined)
+    expect(await makeSealHistory().archived(segments[1]!.segment), 'with only the seals').to.equal(undefined)
   })
 
   it('is found through the known segment, whatever chain removed nodes present', async () => {

@@ -121,5 +121,24 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'reassign', stream: 0, partition: 1, nodes: [2], then: 'go on' },
       { op: 'produce', stream: 0, key: 1, count: 11, codec: 'none', acks: 'all', batch: 8 }
     ]
+  },
+  'read no trimmed record from the archive through a node that only has the seals': {
+    seed: 118224,
+    nodes: 6,
+    cells: 1,
+    copies: 3,
+    level: 1,
+    partitions: [1, 2],
+    operations: [
+      { op: 'pipeline', stream: 0, slow: true },
+      { op: 'shareGroup', stream: 0, quota: true, isPartial: true },
+      { op: 'sign', stream: 1, key: 3, count: 3, largeKib: 100 },
+      { op: 'transaction', stream: 1, key: 3, count: 2, largeKib: 1100 },
+      { op: 'grow', stream: 0, busy: true, slow: true },
+      { op: 'shareGroup', stream: 1, quota: true, isPartial: false },
+      { op: 'archive', stream: 1 },
+      { op: 'outage', stream: 0, zone: 0, how: 'without power', isLong: true },
+      { op: 'trim', stream: 1, share: 0.3 }
+    ]
   }
 }

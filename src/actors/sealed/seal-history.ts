@@ -330,12 +330,16 @@ export class SealHistory {
     return found
   }
 
-  /** Returns an archived segment with its seal; undefined if it isn't archived, or this node lacks the seals. */
+  /**
+   * Returns an archived segment with its seal; undefined if it isn't archived, or this node lacks the seals. It is also
+   * undefined on a node that has only fetched the seals to verify a proof, and lists no segment of the stream. Such a
+   * node never learns of the stream's trims.
+   */
   async archived (id: SegmentId): Promise<SealedSegment | undefined> {
-    const { storage, catalog } = this.#options
+    const { storage, catalog, segments } = this.#options
     const seal = await storage.keptSeal(id)
     const stream = seal?.certificate.stream
-    if (seal == null || stream == null || catalog.archivedBelow(stream) === 0) {
+    if (seal == null || stream == null || !segments.has(stream) || catalog.archivedBelow(stream) === 0) {
       return undefined
     }
     const number = (namedBySeal(stream, seal.frameBytes)?.descriptor.number ?? Infinity) - 1

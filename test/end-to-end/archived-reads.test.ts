@@ -41,7 +41,7 @@ describe('segments that only the archive has', function () {
   const streams = {} as Record<typeof NAMES[number], Stream>
   const appended = {} as Record<typeof NAMES[number], AppendResult[]>
   const all = Array.from({ length: BLOCKS }, (_, index) => index)
-  const get = Object.getOwnPropertyDescriptor(DirectoryStore.prototype, 'get')!
+  let get: PropertyDescriptor
 
   const indexOf = (block: Pick<StreamBlock, 'text'>): number => Number(/^<(\d+)>/.exec(block.text())![1])
   const indexes = async (blocks: AsyncIterable<StreamBlock>): Promise<number[]> => (await collect(blocks)).map(indexOf)
@@ -118,6 +118,11 @@ describe('segments that only the archive has', function () {
       async () =>
         (await readdir(join(archive, 'streams', streams.orders.id))).some(name => /^0+4-.*\.segment$/.test(name))
     )
+  })
+
+  beforeEach(() => {
+    // Test files that are loaded after this one may replace the method, and their replacement has to stay.
+    get = Object.getOwnPropertyDescriptor(DirectoryStore.prototype, 'get')!
   })
 
   afterEach(() => {

@@ -43,6 +43,8 @@ const OF_CLUSTER: ReadonlyArray<Operation['op']> = ['restore', 'restart', 'outag
 const STEP_MS_MAX = 300_000
 /** the pauses before each look for records with `acks=0` or `acks=1`, which are committed later, in virtual ms */
 const COMMIT_PAUSES_MS = [50, 500, 5_000]
+/** longer than any sequence, because the model only knows the compactions that a sequence asks for */
+const COMPACTION_LAG_MS = 24 * 3_600_000
 /** the time in which all nodes must learn of a trim or a compaction, in virtual ms */
 const TRIM_NEWS_MS = 2_000
 /** how often the reports about a move are compared with the disks, in virtual ms */
@@ -370,7 +372,7 @@ export class World {
   async #compact (model: StreamModel, stream: Stream, loaded: Loaded): Promise<void> {
     const count = model.records.length
     await this.#untilTrimIsKnown(loaded, async () => {
-      await stream.alter({ compact: true })
+      await stream.alter({ compact: { minLagMs: COMPACTION_LAG_MS } })
       model.shape = { ...model.shape, isIndexed: true, isCompacted: true }
       await stream.compact()
     })

@@ -64,8 +64,9 @@ export interface StuckBlocks {
 
 export class GroupState {
   /**
-   * True if the members only relay their blocks to Kafka's share consumers. No block can make such a member crash, and
-   * it gains nothing from large leases. This follows from the group's name, and isn't stored.
+   * True if the members only relay their blocks to Kafka's share consumers. No block can make such a member crash, it
+   * gains nothing from large leases, and its consumers don't learn of a pause. This follows from the group's name, and
+   * isn't stored.
    */
   isRelayed = false
   windowBlocks: number

@@ -274,6 +274,25 @@ describe('a restore in a living cluster', () => {
     expect(await verifyBackup(other)).to.deep.include({ holes: [], errors: [] })
   })
 
+  it('reports no segment as missing that is trimmed while the nodes are asked for it', async () => {
+    const { id } = await create('shrinking', 45)
+    const partition = await client.openPartition(id)
+    const observed = await client.openPartition(id)
+    const info = partition.info.bind(partition)
+    let trims = 0
+    // Each list of segments is outdated by the time that it is used.
+    observed.info = async options => {
+      const outdated = await info(options)
+      await partition.trim({ before: outdated.segments[1]!.baseHeight })
+      await cluster.sleep(5_000)
+      trims++
+      return outdated
+    }
+
+    expect(await client.recoverer.missing(observed, new AbortController().signal)).to.deep.equal([])
+    expect(trims).to.equal(2)
+  })
+
   it('removes a stream that no node has, because its restore did not complete', async () => {
     const ghost = await create('ghost', 1)
     await purge(ghost)

@@ -140,5 +140,35 @@ export const KEPT: Readonly<Record<string, Sequence>> = {
       { op: 'outage', stream: 0, zone: 0, how: 'without power', isLong: true },
       { op: 'trim', stream: 1, share: 0.3 }
     ]
+  },
+  'restore a log of transactions that is trimmed as soon as it accepts writes': {
+    seed: 355447,
+    nodes: 1,
+    cells: 1,
+    copies: 1,
+    level: 2,
+    partitions: [2, 1],
+    operations: [
+      { op: 'delete', stream: 0, key: 0 },
+      { op: 'append', stream: 1, key: 5, count: 6, largeKib: 1100, slow: true },
+      {
+        op: 'produce',
+        stream: 0,
+        key: 0,
+        count: 17,
+        codec: 'none',
+        acks: 1,
+        batch: 3,
+        isInterrupted: true,
+        slow: true
+      },
+      { op: 'cells', stream: 0, counts: [2] },
+      { op: 'trim', stream: 0, share: 0.9 },
+      { op: 'trim', stream: 0, share: 0.3, busy: true },
+      { op: 'produce', stream: 1, key: 7, count: 12, codec: 'lz4', acks: 0, batch: 1, quota: true },
+      { op: 'deliver', stream: 0, key: 0, count: 23, busy: true },
+      { op: 'erase', stream: 1, share: 0.3, busy: true },
+      { op: 'restore', stream: 0, busy: true, archive: false }
+    ]
   }
 }

@@ -526,12 +526,19 @@ export class Recoverer {
 
   /** Returns the heights of a stream's sealed segments that no member has, and that aren't archived. */
   async missing (stream: Partition, signal: AbortSignal): Promise<HeightRange[]> {
-    // The stream is in use again, so a segment that was sealed or trimmed during the first check may seem missing. A
-    // second check rules that out.
-    return (await this.#missing(stream, signal)).length === 0 ? [] : await this.#missing(stream, signal)
+    // The stream is in use again, so a segment that is sealed or trimmed during a check may seem missing. A segment
+    // therefore only counts if two checks miss it.
+    const suspected = await this.#missing(stream, () => true, signal)
+    const isSuspected = (height: Height): boolean => suspected.some(({ from, to }) => from <= height && height < to)
+
+    return suspected.length === 0 ? [] : await this.#missing(stream, isSuspected, signal)
   }
 
-  async #missing (stream: Partition, signal: AbortSignal): Promise<HeightRange[]> {
+  async #missing (
+    stream: Partition,
+    shouldCheck: (baseHeight: Height) => boolean,
+    signal: AbortSignal
+  ): Promise<HeightRange[]> {
     const { segments } = await stream.info({ signal })
     const { members, archivedBelow } = await this.survey(stream.id, signal)
     const missing: HeightRange[] = []
@@ -539,6 +546,7 @@ export class Recoverer {
       const isHolder = (member: MemberSource): number => Number(shards.some(({ peerId }) => peerId === member.name))
       if (
         number >= archivedBelow &&
+        shouldCheck(baseHeight) &&
         !await isComplete(members.toSorted((a, b) => isHolder(b) - isHolder(a)), segment, signal)
       ) {
         const before = missing.at(-1)?.to === baseHeight ? missing.pop() : undefined

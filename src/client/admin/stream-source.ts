@@ -3,7 +3,7 @@
  * source is trusted.
  */
 import { retry } from '../../base/retry.js'
-import { CatenaryError, UnknownSegmentError } from '../../base/errors.js'
+import { CatenaryError, TrimmedError, UnknownSegmentError } from '../../base/errors.js'
 import { framesOf } from '../../chain/index.js'
 import { CREATE_TIMEOUT_MS } from '../routing/router.js'
 import type {
@@ -131,7 +131,8 @@ export class MemberSource implements RecoverySource {
         signal
       )
     const log = await read(undefined, signal).catch((err: unknown) => {
-      if (!(err instanceof UnknownSegmentError)) {
+      // A node answers with a `TrimmedError` until it has deleted a trimmed segment, and then no longer knows it.
+      if (!(err instanceof UnknownSegmentError || err instanceof TrimmedError)) {
         throw err
       }
     })

@@ -10,7 +10,7 @@ import { VERSION } from './version.js'
 /** the lowest level at which this build runs a node: the previous release's `LEVEL_MAX` */
 export const LEVEL_MIN: number = 1
 /** the highest level that this build supports */
-export const LEVEL_MAX: number = 2
+export const LEVEL_MAX: number = 3
 /** the version and the supported levels of this build, which a node reports to the catalog */
 export const BUILD = { version: VERSION, levelMin: LEVEL_MIN, levelMax: LEVEL_MAX }
 

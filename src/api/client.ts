@@ -6,7 +6,7 @@ import { findLostSingleCopies, requestCounts } from '../features/redundancy/clie
 import { Transactions } from '../features/transactions/client/transactions.js'
 import { Stream } from './stream.js'
 import { inSpan } from '../base/tracer.js'
-import { schemaOption } from '../client/schema.js'
+import { valueTypeOf } from '../client/schema.js'
 import type { StreamLookups } from '../client/core-stream.js'
 import type { CallOptions, CreateStreamOptions, OpenStreamOptions } from '../client/options.js'
 import type { Partitions } from '../client/partitions/partitions.js'
@@ -14,7 +14,7 @@ import type { CountCopiesOptions } from '../features/redundancy/client/request-c
 import type { CopyCount } from '../features/redundancy/protocol/redundancy.pb.js'
 import type { Transaction } from '../features/transactions/client/transaction.js'
 import type { TransactionResult } from '../features/transactions/client/transactions.js'
-import type { Schema, StandardSchema } from '../client/schema.js'
+import type { Schema, StandardSchema, StoreOptions } from '../client/schema.js'
 import type { StreamSettings } from '../client/stream-settings.js'
 
 /** The nodes of a cluster, and its archive. Calls about one node accept its name or its peer id. */
@@ -43,16 +43,17 @@ export class Client extends CoreClient<Stream> {
 
   /**
    * Opens a stream with a schema, which checks and types the values that this handle writes and reads. The values are
-   * stored as JSON. The cluster doesn't know the schema. The same schema object gives the same handle each time.
+   * stored as JSON. The cluster doesn't know the schema. The same schema object, with the same `encode` or
+   * `store`, gives the same handle each time.
    */
   override openStream<T, In> (
     nameOrId: string,
-    options: OpenStreamOptions & { readonly schema: StandardSchema<T, In> }
+    options: OpenStreamOptions & StoreOptions<T> & { readonly schema: StandardSchema<T, In> }
   ): Promise<Stream<T, In>>
   /** Opens a stream with a schema whose values are written and read as `T`. */
   override openStream<T> (
     nameOrId: string,
-    options: OpenStreamOptions & { readonly schema: Schema<T> }
+    options: OpenStreamOptions & StoreOptions<T> & { readonly schema: Schema<T> }
   ): Promise<Stream<T, T>>
   /**
    * Opens a stream by its name or its id. A name such as `orders/3` opens only that partition.
@@ -62,7 +63,7 @@ export class Client extends CoreClient<Stream> {
    */
   override openStream (nameOrId: string, options?: OpenStreamOptions): Promise<Stream>
   override openStream (nameOrId: string, options?: OpenStreamOptions): Promise<unknown> {
-    return hasSchema(options)
+    return isTyped(options)
       ? openTyped('openStream', options, async others => await super.openStream(nameOrId, others))
       : super.openStream(nameOrId, options)
   }
@@ -71,13 +72,13 @@ export class Client extends CoreClient<Stream> {
   override createStream<T, In> (
     name: string,
     settings: StreamSettings,
-    options: CreateStreamOptions & { readonly schema: StandardSchema<T, In> }
+    options: CreateStreamOptions & StoreOptions<T> & { readonly schema: StandardSchema<T, In> }
   ): Promise<Stream<T, In>>
   /** Creates a stream, by default of records, with a schema whose values are written and read as `T`. */
   override createStream<T> (
     name: string,
     settings: StreamSettings,
-    options: CreateStreamOptions & { readonly schema: Schema<T> }
+    options: CreateStreamOptions & StoreOptions<T> & { readonly schema: Schema<T> }
   ): Promise<Stream<T, T>>
   /**
    * Creates a stream, and resolves when it accepts writes. Unless the settings have `admins`, the client's key becomes
@@ -89,7 +90,7 @@ export class Client extends CoreClient<Stream> {
    */
   override createStream (name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<Stream>
   override createStream (name: string, settings?: StreamSettings, options?: CreateStreamOptions): Promise<unknown> {
-    if (!hasSchema(options)) {
+    if (!isTyped(options)) {
       return super.createStream(name, settings, options)
     }
     const withContent = { ...settings, content: settings?.content ?? 'records' }
@@ -134,18 +135,21 @@ export class Client extends CoreClient<Stream> {
   }
 }
 
-function hasSchema<O> (options: O): options is O & { readonly schema: unknown } {
-  return 'schema' in Object(options)
+/** The options of a typed handle, before they are validated. */
+type TypeOptions = { readonly [Name in 'schema' | keyof StoreOptions]?: unknown }
+
+function isTyped<O> (options: O): options is O & TypeOptions {
+  return ['schema', 'encode', 'store'].some(name => name in Object(options))
 }
 
-/** Checks the option `schema`, opens a stream with the other options, and returns its typed handle. */
-async function openTyped<O extends { readonly schema: unknown }> (
+/** Checks the options of a typed handle, opens a stream with the other options, and returns its typed handle. */
+async function openTyped<O extends TypeOptions> (
   call: string,
-  { schema, ...others }: O,
-  open: (options: Omit<O, 'schema'>) => Promise<Stream>
+  { schema, encode, store, ...others }: O,
+  open: (options: Omit<O, keyof TypeOptions>) => Promise<Stream>
 ): Promise<Stream> {
-  const checked = schemaOption.needed.check(schema, `${call}: schema`)
+  const type = valueTypeOf(call, { schema, encode, store })
   const stream = await open(others)
 
-  return stream.withSchema(checked)
+  return stream.withType(type)
 }

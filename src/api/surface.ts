@@ -61,7 +61,7 @@ export { blockBytesMax } from '../client/write/frame-size.js'
 export type { AppendResult } from '../client/write/acked-frame.js'
 export { json } from '../client/write/block-data.js'
 export type { BlockData, RecordData } from '../client/write/block-data.js'
-export type { Schema, StandardSchema, TypedRecord, TypedTombstone } from '../client/schema.js'
+export type { Schema, StandardSchema, StoreOptions, TypedRecord, TypedTombstone } from '../client/schema.js'
 export type { NodeReport, ScrubReport } from '../client/admin/node-reports.js'
 export type {
   KafkaDefaultsOptions,

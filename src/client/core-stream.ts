@@ -54,7 +54,7 @@ import type { BlockToErase, From } from './validators.js'
 import type { CheckedAppend } from './write/appender.js'
 import type { RecordData } from './write/block-data.js'
 import type { AppendOptions, WriterOptions } from './write/write-options.js'
-import type { DataOf, InputOf, Schema } from './schema.js'
+import type { DataOf, InputOf, Schema, ValueType } from './schema.js'
 
 /** The options of `Stream.append`. In a stream with several partitions, `expectTail` also needs `partition`. */
 export interface StreamAppendOptions extends AppendOptions, RouteOptions {}
@@ -74,6 +74,8 @@ export interface StreamLookups {
   readonly partitionOf: (token: string, signal: AbortSignal | undefined) => Promise<StreamId>
 }
 
+/** the values of the option `store`, as keys of a WeakMap */
+const STORES = { result: {}, input: {} }
 const TRIM_OPTIONS = new Options('trim', { before: position.needed, signal: abortSignal })
 const REFRESH_OPTIONS = new Options('refresh', { signal: abortSignal })
 
@@ -95,8 +97,8 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
   readonly parts: Partitions
   readonly #lookups: StreamLookups
   readonly #writers = new Set<Pick<StreamWriter, 'failure' | 'isOver' | 'end'>>()
-  /** the typed handles of this stream */
-  #typed: WeakMap<Schema, this> | undefined
+  /** the typed handles of this stream, by their schema, and then by how they store values */
+  #typed: WeakMap<Schema, WeakMap<object, this>> | undefined
   readonly #appender: Appender<AppendingWriter, CheckedAppend & RouteOptions, StreamAppendResult>
 
   /** @internal */
@@ -140,21 +142,24 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
     )
   }
 
-  /** Returns this stream's handle for a schema, which is the same each time. The caller gives it its type. @internal */
-  withSchema (schema: Schema | undefined): this {
-    if (schema == null) {
+  /** Returns this stream's handle for a type, which is the same each time. The caller gives it its type. @internal */
+  withType (type: ValueType | undefined): this {
+    if (type == null) {
       return this
     }
     const Handle = this.constructor as new(parts: Partitions, lookups: StreamLookups) => this
     this.#typed ??= new WeakMap()
-    const handle = this.#typed.get(schema) ?? new Handle(this.parts.withSchema(schema), this.#lookups)
-    this.#typed.set(schema, handle)
+    const handles = this.#typed.get(type.schema) ?? new WeakMap<object, this>()
+    this.#typed.set(type.schema, handles)
+    const way = type.encode ?? STORES[type.store ?? 'result']
+    const handle = handles.get(way) ?? new Handle(this.parts.withType(type), this.#lookups)
+    handles.set(way, handle)
 
     return handle
   }
 
   #handleOf (partition: Partition): this {
-    return this.#lookups.handleOf(partition).withSchema(this.parts.schema) as unknown as this
+    return this.#lookups.handleOf(partition).withType(this.parts.type) as unknown as this
   }
 
   #allWithSchema (blocks: StreamBlock[]): Array<StreamBlock<T | null>> {

@@ -3,12 +3,32 @@ import * as v from 'valibot'
 import { SchemaError, verifyProof, verifySignature } from '../../src/api/index.js'
 import { failureOf } from './eventually.js'
 import { VirtualCluster } from './virtual-cluster.js'
-import type { Client, Schema, Stream, StreamBlock } from '../../src/api/surface.js'
+import type { CatenaryError } from '../../src/api/index.js'
+import type { Client, Schema, StoreOptions, Stream, StreamBlock } from '../../src/api/surface.js'
 
 /** It accepts a price as text, and returns it as a number, so a test sees whether the schema was applied. */
 const schema = v.object({ price: v.pipe(v.string(), v.transform(Number)) })
+/** The schema doesn't accept its own result, so a handle has to be told how to store that. */
+const type = { schema, encode: ({ price }: { price: number }) => ({ price: String(price) }) }
 const ONE = { key: 'ada', value: { price: '1' } }
 const WRONG = { key: 'ada', value: { price: true } }
+
+/** It hides its content from JSON, as Effect's `Redacted` does. */
+class Secret {
+  readonly #text: string
+
+  constructor (text: string) {
+    this.#text = text
+  }
+
+  get text (): string {
+    return this.#text
+  }
+
+  toJSON (): string {
+    return '<redacted>'
+  }
+}
 
 function priceOf (block: StreamBlock<{ price: number } | null> | undefined): number | undefined {
   return block?.json()?.price
@@ -36,7 +56,7 @@ describe('the library, for a program in TypeScript', () => {
   })
 
   it('checks and types every way of writing to a typed stream', async () => {
-    const orders = await client.createStream('written', { keyIndex: true }, { schema })
+    const orders = await client.createStream('written', { keyIndex: true }, type)
     const writer = orders.writer()
     const refusals = await Promise.all([
       // @ts-expect-error -- the price must be text
@@ -69,7 +89,7 @@ describe('the library, for a program in TypeScript', () => {
   })
 
   it('applies the schema to every way of reading, and leaves other handles untyped', async () => {
-    const orders = await client.createStream('read', { keyIndex: true, requireSignatures: true }, { schema })
+    const orders = await client.createStream('read', { keyIndex: true, requireSignatures: true }, type)
     const { token } = await orders.append(ONE)
     await orders.lock()
     const view = await orders.table().view()
@@ -103,23 +123,23 @@ describe('the library, for a program in TypeScript', () => {
 
     expect(blocks.map(priceOf)).to.deep.equal(Array(19).fill(1))
     expect((await (await client.openStream('read')).fetch(token)).json()).to.deep.equal(ONE.value)
-    expect(await client.openStream('read', { schema })).to.equal(orders)
+    expect(await client.openStream('read', type)).to.equal(orders)
   })
 
   it('applies the schema after a compaction, and in added partitions', async () => {
-    const table = await client.createStream('compacted', { compact: true }, { schema })
+    const table = await client.createStream('compacted', { compact: true }, type)
     await Promise.all([table.append(ONE), table.append(ONE)])
     await table.compact()
     expect((await all(table.stream())).map(priceOf)).to.deep.equal([1])
 
-    const grown = await client.createStream('grown', {}, { schema })
+    const grown = await client.createStream('grown', {}, type)
     await (await client.openStream('grown')).alter({ partitions: 2 })
     await grown.append(ONE, { partition: 1 })
     expect((await all(grown.stream())).map(priceOf)).to.deep.equal([1])
   })
 
   it('applies the schemas of both ends of a pipeline', async () => {
-    const source = await client.createStream('source', {}, { schema })
+    const source = await client.createStream('source', {}, type)
     const target: Stream<number> = await client.createStream<number>('target', {}, { schema: v.number() })
     await source.append(ONE)
     await source.lock()
@@ -134,7 +154,7 @@ describe('the library, for a program in TypeScript', () => {
   })
 
   it('reports a stored value that is wrong without quoting it, and returns null for the tombstone of an erasure', async () => {
-    const orders = await client.createStream('mixed', { keyIndex: true }, { schema })
+    const orders = await client.createStream('mixed', { keyIndex: true }, type)
     await (await client.openStream('mixed')).append({ key: 'ada', value: '"a secret"' })
     await orders.eraseKey('ada')
     const [wrong, tombstone] = await all(orders.stream())
@@ -184,14 +204,14 @@ describe('the library, for a program in TypeScript', () => {
     expect((await all(stream.stream())).map(block => block.record().value == null)).to.deep.equal([true, true])
   })
 
-  it("stores the schema's result, and keeps the given type of a converted field", async () => {
-    const full = v.object({ ...schema.entries, name: v.pipe(v.string(), v.trim()), count: v.optional(v.number(), 1) })
-    const stream = await client.createStream('results', {}, { schema: full })
-    const value = { secret: 'x', name: ' ada ', price: '2' }
-    const { token } = await stream.append({ value }, { id: 'one' })
+  it("stores the schema's result, with its defaults and without the fields that it removes", async () => {
+    const full = v.object({ name: v.pipe(v.string(), v.trim()), count: v.optional(v.number(), 1), at: v.string() })
+    const stream = await client.createStream<object>('results', {}, { schema: full })
+    const { token } = await stream.append({ value: { secret: 'x', at: new Date(0), name: ' ada ' } }, { id: 'one' })
+    const repeat = await stream.append({ value: { name: 'ada', at: new Date(0), count: undefined } }, { id: 'one' })
 
-    expect((await stream.fetch(token)).text()).to.equal('{"price":"2","name":"ada","count":1}')
-    expect(await stream.append({ value: { price: '2', name: 'ada' } }, { id: 'one' })).to.include({ repeated: true })
+    expect((await stream.fetch(token)).text()).to.equal('{"name":"ada","count":1,"at":"1970-01-01T00:00:00.000Z"}')
+    expect(repeat).to.include({ repeated: true })
   })
 
   it("never stores a predicate's verdict instead of the value", async () => {
@@ -205,77 +225,137 @@ describe('the library, for a program in TypeScript', () => {
 
   it('refuses a value whose content JSON would lose, even if the schema accepts the rest', async () => {
     const stream = await client.createStream('lossy', {}, { schema: v.looseObject({}) })
-    const others = [Promise.resolve(1), new Error('lost'), new URLSearchParams('a=1'), new Date(NaN)]
+    const others = [Promise.resolve(1), new Error('lost'), new URLSearchParams('a=1'), new Date(NaN), undefined]
+    others.push(new Secret('lost') as never, { toJSON: () => 1 } as never, (() => 1) as never, 1n as never)
     for (const part of [NaN, Infinity, new Map([['a', 1]]), new Set([1]), ...others]) {
       expect(await failureOf(stream.append({ value: { parts: [part] } }))).to.be.instanceOf(SchemaError)
     }
   })
 
-  async function storedBy (schema: Schema, value: object): Promise<string> {
-    const stream = await client.createStream('stored', {}, { schema: schema as Schema<object>, ifExists: 'open' })
-    const { token } = await stream.append({ value })
+  let streams = 0
 
-    return (await stream.fetch(token)).text()
+  /**
+   * Writes a value in each way that a typed handle has. Returns what all of them have stored, or the category of the
+   * error with which all of them have failed.
+   */
+  async function storedBy (options: StoreOptions<never> & { schema: Schema }, value: object): Promise<string> {
+    const name = `stored-${streams++}`
+    const target = await client.createStream<object>(name, { keyIndex: true }, options as { schema: Schema<object> })
+    const source = await client.createStream(`${name}-source`, { content: 'records' })
+    await source.append({ key: 'ada', value: JSON.stringify(value) })
+    await source.lock()
+    const record = { key: 'ada', value }
+    const writes = [
+      async () => await target.append(record),
+      async () => await target.writer().append(record),
+      async () => await client.transaction(tx => tx.append(target, record)),
+      async () => await target.table().put('ada', value),
+      async () => await target.table().update('new', () => value),
+      async () => await source.pipe(target, { name: 'copy' }),
+      async () => await source.pipe(target, { name: 'map', map: () => record })
+    ]
+    const outcomes: string[] = []
+    for (const write of writes) {
+      await write().catch((err: CatenaryError) => outcomes.push(((err.cause ?? err) as CatenaryError).category))
+    }
+    outcomes.push(...(await all(target.stream())).map(block => block.text()))
+
+    expect(outcomes).to.deep.equal(writes.map(() => outcomes[0]))
+    return outcomes[0]!
   }
 
-  it("never loses a field that the schema converts to something that JSON can't hold", async () => {
-    class Amount {
-      readonly #text: string
+  const converting = (convert: (text: string) => unknown): Schema =>
+    v.object({ part: v.pipe(v.string(), v.transform(convert)) })
 
-      constructor (text: string) {
-        this.#text = text
-      }
+  it('removes the same fields in every way of writing, unless the handle stores the input', async () => {
+    const schema = v.object({ name: v.string() })
+    const value = { constructor: 'Lotus', name: 'Ada', password: 'secret' }
 
-      get text (): string {
-        return this.#text
-      }
+    expect(await storedBy({ schema }, value)).to.equal('{"name":"Ada"}')
+    expect(await storedBy({ schema, store: 'input' }, value)).to.equal(JSON.stringify(value))
+  })
+
+  it("refuses a result that isn't plain JSON, or that the schema doesn't accept unchanged", async () => {
+    const conversions = [(text: string) => new Secret(text), (text: string) => new Date(text), Number, BigInt]
+    for (const convert of [...conversions, (text: string) => `${text}0`, (text: string) => [new Set(text)]]) {
+      expect(await storedBy({ schema: converting(convert) }, { part: '2027' })).to.equal('failed')
     }
-    const conversions: Array<(text: string) => unknown> = [
-      text => new Amount(text),
-      text => [new URLSearchParams(text)],
-      text => new Date(text),
-      Number
+  })
+
+  it("stores what encode returns, if a reader gets the schema's result from that", async () => {
+    const schema = converting(text => new Secret(text))
+    const value = { part: 'token', password: 'secret' }
+    const encode = ({ part }: { part: Secret }): object => ({ part: part.text })
+    const optional = v.object({ part: v.string(), password: v.optional(v.string()) })
+
+    expect(await storedBy({ schema, encode }, value)).to.equal('{"part":"token"}')
+    expect(await storedBy({ schema, encode: result => result }, value)).to.equal('failed')
+    expect(await storedBy({ schema, encode: () => ({ part: 1 }) }, value)).to.equal('failed')
+    expect(await storedBy({ schema: optional, encode: ({ part }) => ({ part }) }, value)).to.equal('failed')
+  })
+
+  it('has one handle for each way of storing, and refuses options that contradict each other', async () => {
+    await client.createStream('handles')
+    const ways = [{ schema }, { schema, store: 'input' as const }, type]
+    const handles = await Promise.all([...ways, ...ways].map(async way => await client.openStream('handles', way)))
+    const mistakes = [{ ...type, store: 'input' }, { encode: type.encode }, { schema, store: 'all' }]
+
+    expect(handles.map(handle => handles.indexOf(handle))).to.deep.equal([0, 1, 2, 0, 1, 2])
+    for (const options of mistakes) {
+      expect(await failureOf(client.openStream('handles', options as never))).to.include({ category: 'invalid' })
+    }
+  })
+
+  it('refuses an update that would drop or change what its function has not seen', async () => {
+    const plain = await client.createStream('versions', { keyIndex: true })
+    const older = v.object({ visits: v.number(), items: v.optional(v.array(v.object({ name: v.string() }))) })
+    const loose = v.looseObject({ visits: v.number() })
+    const cents = v.object({ visits: v.number(), cents: v.pipe(v.number(), v.transform(amount => amount * 100)) })
+    const cases: Array<[StoreOptions & { schema: Schema }, string, string]> = [
+      [{ schema: older }, '{"visits":1,"email":"a"}', 'drop the field email,'],
+      [{ schema: older }, '{"visits":1,"items":[{"name":"a"},{"name":"b","size":2}]}', 'the field items.1.size,'],
+      [{ schema: older, store: 'input' }, '{"visits":1,"email":"a"}', 'drop the field email,'],
+      [{ schema: loose }, '{"visits":1,"constructor":"Lotus"}', 'drop the field constructor,'],
+      [{ schema: loose }, '{"visits":1,"id":9007199254740993}', 'an integer beyond 2^53'],
+      [{ schema: cents, store: 'input' }, '{"visits":1,"cents":1}', 'convert the fields again']
     ]
-    for (const convert of conversions) {
-      const converting = v.object({ part: v.nullable(v.pipe(v.any(), v.transform(convert))) })
-      expect(await storedBy(converting, { part: 'a=b', secret: 1 })).to.equal('{"part":"a=b"}')
-    }
-    const whole = v.pipe(v.record(v.string(), v.string()), v.transform(fields => new URLSearchParams(fields)))
-    expect(await failureOf(storedBy(whole, { a: 'b' }))).to.include({ category: 'failed' })
-  })
+    for (const [options, stored, reason] of cases) {
+      await plain.table().put('ada', stored)
+      const table = (await client.openStream<object>('versions', options as { schema: Schema<object> })).table()
+      const refusal = await failureOf(table.update('ada', latest => ({ ...latest!.json(), visits: 2 })))
 
-  it("doesn't store a field that the schema blanks because it converts another field", async () => {
-    const blanking = v.object({ ...schema.entries, card: v.pipe(v.unknown(), v.transform(() => null)) })
-
-    for (const validator of [blanking, (value: unknown) => v.parse(blanking, value)]) {
-      expect(await storedBy(validator, { price: '1', card: 'secret' })).to.equal('{"price":"1","card":null}')
+      expect(refusal.message).to.contain(reason)
+      expect((await plain.table().get('ada'))!.text()).to.equal(stored)
     }
   })
 
-  it("doesn't store the removed fields of an object that the schema converts to another type", async () => {
-    const user = v.object({ login: v.string() })
-    const login = v.pipe(user, v.transform(({ login }) => login))
-    const count = v.pipe(v.array(user), v.transform(({ length }) => length))
-    const ada = { login: 'ada', password: 'secret' }
+  it("lets an update remove a field that it has seen, and replace a value that it can't read", async () => {
+    const plain = await client.createStream('removals', { keyIndex: true })
+    const table = (await client.openStream('removals', { schema: v.looseObject({ visits: v.number() }) })).table()
+    for (const stored of ['{"visits":1,"email":"a"}', '{"email":"a"}', 'not JSON']) {
+      await plain.table().put('ada', stored)
+      await table.update('ada', () => ({ visits: 2 }))
 
-    expect(await failureOf(storedBy(v.object({ user: login }), { user: ada }))).to.include({ category: 'failed' })
-    expect(await failureOf(storedBy(count, [ada]))).to.include({ category: 'failed' })
+      expect((await table.get('ada'))!.text()).to.equal('{"visits":2}')
+    }
   })
 
-  it('leaves the default of a converted field to the readers', async () => {
-    const defaults = v.object({ price: v.optional(schema.entries.price, '3'), count: v.optional(v.number(), 1) })
+  it('copies a value that the schema leaves unchanged byte for byte, and never rounds an integer', async () => {
+    const source = await client.createStream('numbers', { content: 'records' })
+    const target = await client.createStream('ids', {}, { schema: v.object({ id: v.number() }) })
+    await source.append({ key: 'a', headers: { type: 'new' }, value: '{"id":1,"password":"secret"}' })
+    await source.append({ key: 'a', value: null })
+    await source.append({ key: 'b', value: '{ "id": 9007199254740993 }' })
+    await source.append({ key: 'c', value: '{"id":9007199254740993,"password":"secret"}' })
+    const stop = await failureOf(source.pipe(target, { name: 'copy' }))
+    const copies = (await all(target.stream())).map(block => [block.key(), block.headers().type, block.text()])
 
-    expect(await storedBy(defaults, {})).to.equal('{"count":1}')
-  })
-
-  it('refuses to write with a schema that would transform a value again', async () => {
-    const cents = v.pipe(v.number(), v.transform(amount => amount * 100))
-    const plain = await client.createStream('cents', { keyIndex: true }, { schema: v.object({ cents }) })
-    const mixed = await client.openStream('cents', { schema: v.object({ ...schema.entries, cents }) })
-
-    expect(await failureOf(plain.table().update('ada', () => ({ cents: 1 })))).to.include({ category: 'failed' })
-    expect(await failureOf(mixed.append({ value: { price: '1', cents: 1 } }))).to.include({ category: 'failed' })
-    expect(await plain.poll()).to.deep.equal([])
+    expect(stop.message).to.contain('an integer beyond 2^53')
+    expect(copies).to.deep.equal([
+      ['a', 'new', '{"id":1}'],
+      ['a', undefined, ''],
+      ['b', undefined, '{ "id": 9007199254740993 }']
+    ])
   })
 
   it('blames the value if a transformation throws, and the program if the schema is asynchronous', async () => {
@@ -307,7 +387,7 @@ describe('the library, for a program in TypeScript', () => {
 
   it("gives each of the caller's mistakes the category invalid, and changes nothing", async () => {
     const stream = await client.createStream('mistakes', { keyIndex: true })
-    const typed = await client.openStream('mistakes', { schema })
+    const typed = await client.openStream('mistakes', type)
     const { token } = await stream.append({ key: 'ada', value: 'one' })
     const { data } = await stream.fetch(token)
     const ms = Date.UTC(2030, 0)

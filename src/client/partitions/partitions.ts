@@ -13,13 +13,13 @@ import { isRetryableForKnownStream } from '../routing/attempts.js'
 import { formatHeights, isHeights, needsPartition } from './position.js'
 import { shown } from '../../base/options.js'
 import { AnySignal } from '../../base/abort.js'
-import { untypedDataOf } from '../schema.js'
+import { untypedDataOf } from '../write/typed-values.js'
 import { withTraceHeaders } from '../write/trace-headers.js'
 import type { Height, StreamId } from '../../chain/index.js'
 import type { ClientContext } from '../client-context.js'
 import type { Partition } from '../partition.js'
 import type { ExactPosition, Heights, Place } from './position.js'
-import type { Schema } from '../schema.js'
+import type { Schema, ValueType } from '../schema.js'
 import type { BlockData } from '../write/block-data.js'
 
 /** the errors whose message already names a partition */
@@ -67,22 +67,22 @@ interface KnownPartitions {
  */
 export class Partitions {
   readonly context: ClientContext
-  /** the schema of a typed handle */
-  readonly schema: Schema | undefined
+  /** how a typed handle reads and writes values */
+  readonly type: ValueType | undefined
   #known: KnownPartitions
   readonly #openAdded: OpenAdded | undefined
 
   /** @param openAdded - undefined for the handle of a single partition, which never gets further partitions */
-  constructor (context: ClientContext, all: readonly Partition[], openAdded?: OpenAdded, schema?: Schema) {
+  constructor (context: ClientContext, all: readonly Partition[], openAdded?: OpenAdded, type?: ValueType) {
     this.context = context
-    this.schema = schema
+    this.type = type
     this.#known = { all: Object.freeze([...all]), sealed: 0 }
     this.#openAdded = openAdded
   }
 
   /** Returns the same partitions for a typed handle. */
-  withSchema (schema: Schema): Partitions {
-    const typed = new Partitions(this.context, this.all, this.#openAdded, schema)
+  withType (type: ValueType): Partitions {
+    const typed = new Partitions(this.context, this.all, this.#openAdded, type)
     typed.#known = this.#known
 
     return typed
@@ -90,7 +90,7 @@ export class Partitions {
 
   /** Checks and converts the data of a typed handle. An untyped handle's data stays as it is. @throws {SchemaError} */
   untyped (data: unknown): BlockData {
-    return this.schema == null ? data as BlockData : untypedDataOf(this.schema, data, this.first.settings.content)
+    return this.type == null ? data as BlockData : untypedDataOf(this.type, data, this.first.settings.content)
   }
 
   /** Like `untyped`, and adds the headers of the caller's trace to a record. */
@@ -99,6 +99,10 @@ export class Partitions {
     const data = this.untyped(given)
 
     return tracer != null && options.traceHeaders ? withTraceHeaders(data, tracer) : data
+  }
+
+  get schema (): Schema | undefined {
+    return this.type?.schema
   }
 
   get all (): readonly Partition[] {

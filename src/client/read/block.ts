@@ -129,7 +129,7 @@ export class StreamBlock<V = unknown> extends FrameBlock {
    * @throws {InvalidArgumentError} if the data isn't UTF-8
    */
   text (): string {
-    return textOfPart(this.#value, this.height)
+    return textOfPart(this.valueBytes, this.height)
   }
 
   /**
@@ -143,7 +143,7 @@ export class StreamBlock<V = unknown> extends FrameBlock {
   /** Like `json()`, with a type that isn't checked. The result is null for a tombstone. */
   json<T> (): T | null
   json (): unknown {
-    const bytes = this.#value
+    const bytes = this.valueBytes
     const value = jsonOfValue(bytes, this.height)
 
     return bytes == null || this.#schema == null ? value : applySchema(this.#schema, value, this.height)
@@ -195,8 +195,8 @@ export class StreamBlock<V = unknown> extends FrameBlock {
     return this.toJSON()
   }
 
-  /** the value that the producer wrote; undefined for a tombstone */
-  get #value (): Uint8Array | undefined {
+  /** the value that the producer wrote; undefined for a tombstone @internal */
+  get valueBytes (): Uint8Array | undefined {
     return isOfRecords(this.#descriptorBytes) ? this.record().value : this.data
   }
 }

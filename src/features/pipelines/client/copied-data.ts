@@ -2,11 +2,11 @@
 import { InvalidArgumentError } from '../../../base/errors.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
-import { untypedDataOf } from '../../../client/schema.js'
+import { changedCopyOf, untypedDataOf } from '../../../client/write/typed-values.js'
 import type { Settings } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { BlockData } from '../../../client/write/block-data.js'
-import type { Schema } from '../../../client/schema.js'
+import type { Schema, ValueType } from '../../../client/schema.js'
 
 /**
  * Returns the data to write for one block, or nothing to leave the block out. It is usually called once for each block.
@@ -29,7 +29,7 @@ export type RouteBlock = (block: StreamBlock) => Routed | undefined | Promise<Ro
 /** The schemas of the handles that a pipeline reads and writes, if these are typed. */
 export interface PipeSchemas {
   readonly source?: Schema | undefined
-  readonly target?: Schema | undefined
+  readonly target?: ValueType | undefined
 }
 
 /** Returns a function that maps a block once, and routes the result to one of `count` partitions. */
@@ -63,8 +63,8 @@ export function routeInto (
     checkMapped(mapped, block, source, target)
     if (schemas.target != null && map != null) {
       mapped = untypedDataOf(schemas.target, mapped, content)
-    } else if (schemas.target != null) {
-      block.withSchema(schemas.target).json() // This throws if the target's schema refuses the copy.
+    } else if (schemas.target != null && block.valueBytes != null) {
+      mapped = typedCopyOf(block, source, target, schemas.target) ?? mapped
     }
     const data = toBytes(mapped)
     const partition = partitionOf(data, block)
@@ -107,6 +107,21 @@ function copyBetween ({ settings: source }: Described, { settings: target }: Des
     }
     return value
   }
+}
+
+/** Returns the copy of a block for a typed target; undefined if its schema leaves the value as it is. */
+function typedCopyOf (
+  block: StreamBlock,
+  source: Described,
+  target: Described,
+  type: ValueType
+): BlockData | undefined {
+  const value = changedCopyOf(type, block)
+  if (value == null || target.settings.content !== 'records') {
+    return value
+  }
+
+  return source.settings.content === 'records' ? { ...block.record(), value } : { value }
 }
 
 /**

@@ -259,7 +259,7 @@ export class PartHandle {
     const { all, first, count } = this.#target
     const source = given?.parts.all.find(({ id }) => id === checkpoint.source) ?? given?.parts.first ??
       await this.#source(checkpoint, signal)
-    const schemas = { source: given?.parts.schema, target: this.#target.schema }
+    const schemas = { source: given?.parts.schema, target: this.#target.type }
     const route = map == null ? undefined : routeInto(source, first, count, map, schemas)
     const reports: LineageReport[] = []
     for (const [index, target] of all.entries()) {

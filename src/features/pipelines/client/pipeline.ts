@@ -192,7 +192,7 @@ export class Pipeline {
     const { name, map, authors, onRejected, onProgress } = this.#options
     const { all: targets, count, first } = this.#target
     const source = this.#source.at(index)
-    const route = routeInto(source, first, count, map, { source: this.#source.schema, target: this.#target.schema })
+    const route = routeInto(source, first, count, map, { source: this.#source.schema, target: this.#target.type })
     const keepsPartition = map == null && (first.settings.placedKeys !== true || source.settings.placedKeys === true)
     let passed = this.#source.isFixed ? Infinity : firstCountOf(this.#source.first)
 

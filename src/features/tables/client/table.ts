@@ -2,11 +2,12 @@ import { unlessAborted } from '../../../base/abort.js'
 import { pause } from '../../../base/deadline.js'
 import { IdConflictError, InvalidArgumentError, KeyConflictError, TrimmedError } from '../../../base/errors.js'
 import { listOf } from '../../../base/options.js'
-import { concat, fromText, sha256, toHex } from '../../../chain/index.js'
+import { concat, decodeRecord, fromText, sha256, toHex, toText } from '../../../chain/index.js'
 import { closeLimit } from '../../../client/closing.js'
 import { partitionOfKey } from '../../../chain/partitioner.js'
 import { recordKey } from '../../../client/validators.js'
 import { bytesFor } from '../../../client/write/block-data.js'
+import { checkUpdate } from '../../../client/write/typed-values.js'
 import { checkCondition } from '../../../client/write/write-options.js'
 import { KeyFinder } from '../../../client/read/key-finder.js'
 import { checkPlacedKeys } from '../../../protocols/find/service.js'
@@ -205,6 +206,7 @@ export class Table<T = unknown, In = InputOf<T>> {
    * `change` itself may be waiting for one of them.
    *
    * @param change - gets the latest record, or undefined; returns the new value, or null to delete the key
+   * @throws {InvalidArgumentError} in a typed table, if the latest value has a field that the schema would drop
    * @throws {DeadlineError} if no acknowledgement arrived in time; the change may have been written
    * @throws as `get` and `put` do, and what `change` throws
    */
@@ -222,6 +224,7 @@ export class Table<T = unknown, In = InputOf<T>> {
       throw new InvalidArgumentError('update: change must be a function that returns the new value')
     }
 
+    const { type } = this.#partitions
     const part = this.#placedPartOf(bytes)
     const identity = id == null ? {} : { id: idOfUpdate(id, bytes) }
     calls.keep(this)
@@ -244,6 +247,9 @@ export class Table<T = unknown, In = InputOf<T>> {
               )
             }
             data = this.#encode({ key: bytes, value, headers })
+            if (type != null && latest != null && value !== null) {
+              checkUpdate(type, latest, toText(decodeRecord(data).value!))
+            }
           } catch (err) {
             // `change` may have failed only because it has seen the result of the first update with this id.
             const unchanged = encode({ key: bytes, value: latest?.record().value ?? null })

@@ -1,6 +1,6 @@
 import { Client } from './surface.js'
 import { clusterId } from '../client/validators.js'
-import { CLIENT_TABLE, DEADLINE_MS } from '../client/options.js'
+import { ANY_CLUSTER, CLIENT_TABLE, DEADLINE_MS } from '../client/options.js'
 import { MemberTracker } from '../client/member-tracker.js'
 import { systemClock } from '../base/clock.js'
 import { InvalidArgumentError } from '../base/errors.js'
@@ -11,6 +11,7 @@ import { identifyPeer, identifyPeers } from '../transport/identify-peers.js'
 import { verifySignature } from '../transport/signatures.js'
 import { wireConnector } from '../client/wire-connector.js'
 import { signerOfKey } from '../client/key-signer.js'
+import { onlyGiven } from '../base/undefined-options.js'
 import type { PrivateKey } from '@libp2p/interface'
 import type { StreamId } from '../chain/index.js'
 import type { OptionTable } from '../base/options.js'
@@ -27,7 +28,7 @@ export interface ConnectOptions extends Omit<ClientOptions, 'peers'> {
    */
   readonly peers?: string | ClientOptions['peers'] | undefined
   /** the cluster's id: nodes of other clusters are rejected @default the cluster that the peers belong to */
-  readonly cluster?: StreamId | undefined
+  readonly cluster?: StreamId
   /** the client's identity @default a new Ed25519 key */
   readonly privateKey?: PrivateKey | undefined
   /** file of the private key, as created by `catenary key new`; replaces `privateKey` */
@@ -56,7 +57,7 @@ const CONNECT_OPTIONS = new Options(
       'an address, or a list of one or more addresses and peers',
       value => (Array.isArray(value) || typeof value === 'string') && value.length > 0
     ),
-    cluster: clusterId,
+    cluster: clusterId.notUndefined(ANY_CLUSTER),
     privateKey: objectWith<PrivateKey>('a private key of libp2p', 'type', 'raw', 'publicKey', 'sign'),
     keyFile: text(PATH_LENGTH_MAX),
     encryption: oneOf('tls', 'noise'),
@@ -132,7 +133,7 @@ export async function connect (options: ConnectOptions = {}): Promise<Client> {
           tracker.start(learn)
         }
       },
-      { ...clientOptions, peers: [...named, ...identified], catalog, zone }
+      onlyGiven({ ...clientOptions, peers: [...named, ...identified], catalog, zone })
     )
     if (cluster != null) {
       await checkCluster(client, cluster, signal)

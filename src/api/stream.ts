@@ -11,7 +11,6 @@ import { compact } from '../features/tables/client/compaction.js'
 import { KeyPlacement } from '../features/tables/client/key-placement.js'
 import { Table } from '../features/tables/client/table.js'
 import { recordKey } from '../client/validators.js'
-import { checkAuthors } from '../client/authors/author-options.js'
 import type { CloseOptions } from '../client/closing.js'
 import type { Settings } from '../chain/index.js'
 import type { CallOptions } from '../client/options.js'
@@ -44,7 +43,6 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
    * effect when the group is created.
    */
   group (name: string, options?: GroupOptions): Group<T> {
-    checkAuthors('group', options)
     return new Group(this.parts, name, options)
   }
 
@@ -147,7 +145,6 @@ export class Stream<T = unknown, In = InputOf<T>> extends CoreStream<T, In> {
    * @throws {InvalidArgumentError} {@link NotAllowedError} {@link StreamLockedError} if the target is locked
    */
   async pipe<S extends StreamHandle> (target: S, options: PipeOptions<T | null, DataFor<S>>): Promise<void> {
-    checkAuthors('pipe', options)
     await new Pipeline(this.parts, partsOf(target, 'pipe: target'), options as PipeOptions).run()
   }
 

@@ -6,6 +6,7 @@
 import * as v from 'valibot'
 import { DELAY_MS_MAX } from './clock.js'
 import { InvalidArgumentError } from './errors.js'
+import { notUndefinedText } from './undefined-options.js'
 
 /** Validates one value. `Absent` is the type of the value used when none is given; `never` for required ones. */
 export interface Validator<T, Absent = undefined> {
@@ -16,6 +17,15 @@ export interface Validator<T, Absent = undefined> {
   readonly needed: Validator<T, never>
   /** Returns the same validator with a default. */
   or(value: T): Validator<T, T>
+  /**
+   * Returns the same validator for an option that may be left out, but must not be undefined. Use it wherever leaving
+   * the option out widens a selection or removes a check, because undefined usually comes from a missing field.
+   *
+   * @param effect - completes "Leave the option out to ..."
+   */
+  notUndefined(effect: string): Validator<T, Absent>
+  /** false for the results of `needed` and `notUndefined` */
+  readonly takesUndefined: boolean
   /** Returns the value, or the default. @throws {InvalidArgumentError} naming the value and what is accepted */
   check(given: unknown, name: string): T | Absent
 }
@@ -27,23 +37,32 @@ export interface Validator<T, Absent = undefined> {
 class SchemaValidator<T, Absent> implements Validator<T, Absent> {
   readonly words: string
   readonly absent: Absent
-  /** accepts `undefined`, unless the value is required */
+  readonly takesUndefined: boolean
   readonly schema: v.GenericSchema
   readonly #present: v.GenericSchema
 
-  constructor (words: string, present: v.GenericSchema, absent: Absent, isNeeded = false) {
+  /** @param schema - `present`, together with what applies if no value is given */
+  constructor (words: string, present: v.GenericSchema, absent: Absent, schema: v.GenericSchema = v.optional(present)) {
     this.words = words
     this.absent = absent
-    this.schema = isNeeded ? present : v.optional(present)
+    this.takesUndefined = schema.type === 'optional'
+    this.schema = schema
     this.#present = present
   }
 
   get needed (): Validator<T, never> {
-    return new SchemaValidator<T, never>(this.words, this.#present, undefined as never, true)
+    return new SchemaValidator<T, never>(this.words, this.#present, undefined as never, this.#present)
   }
 
   or (value: T): Validator<T, T> {
     return new SchemaValidator<T, T>(this.words, this.#present, value)
+  }
+
+  notUndefined (effect: string): Validator<T, Absent> {
+    const defined = v.custom(value => value !== undefined, notUndefinedText(effect))
+    const schema = v.exactOptional(v.pipe(defined, this.#present))
+
+    return new SchemaValidator<T, Absent>(this.words, this.#present, this.absent, schema)
   }
 
   check (given: unknown, name: string): T | Absent {
@@ -64,6 +83,8 @@ export type Checked<Table> = {
 
 /** The options of one call. */
 export class Options<Table extends AnyTable> {
+  /** the options of all calls whose modules are loaded, so that a test can go through them */
+  static readonly all: Array<{ readonly call: string, readonly table: AnyTable }> = []
   readonly #call: string
   readonly #schema: v.GenericSchema
   readonly #lines: ReadonlyArray<readonly [name: string, validator: Validator<unknown, unknown>]>
@@ -71,21 +92,29 @@ export class Options<Table extends AnyTable> {
   readonly #defaults: Checked<Table> | undefined
 
   constructor (call: string, table: Table) {
+    Options.all.push({ call, table })
     this.#call = call
     this.#schema = objectSchema(table)
     this.#lines = Object.entries(table)
     this.#defaults = v.is(this.#schema, {}) ? Object.freeze(this.of({})) : undefined
   }
 
-  /** @throws {InvalidArgumentError} for an unknown option or an invalid value */
+  /**
+   * Returns the options with their defaults. The result is valid as options again.
+   *
+   * @throws {InvalidArgumentError} for an unknown option or an invalid value
+   */
   of (given: unknown): Checked<Table> {
     if (given === undefined) {
       return this.#defaults ?? this.of({})
     }
     const parsed = parseOptions(this.#schema, given, this.#call) as Readonly<Record<string, unknown>>
     const values: Record<string, unknown> = {}
-    for (const [name, { absent }] of this.#lines) {
-      values[name] = parsed[name] ?? absent
+    for (const [name, { absent, takesUndefined }] of this.#lines) {
+      const value = parsed[name] ?? absent
+      if (value !== undefined || takesUndefined) {
+        values[name] = value
+      }
     }
 
     return values as Checked<Table>

@@ -18,6 +18,7 @@ import type { ErasureStatement, StatedErasure } from './erasure-statement.js'
 import type { StreamId } from './ids.js'
 import type { PartitionLink } from './partition-link.js'
 import type { CertifiedSeal } from './seal-chain.js'
+import { checkProofOptions } from './proof.js'
 import type { VerifyProofOptions } from './proof.js'
 
 const TYPE = 'catenary-erasure-statement'
@@ -77,6 +78,8 @@ export async function verifyErasureFile (
   verify: VerifySignature,
   options: VerifyProofOptions = {}
 ): Promise<ProvenErasures[]> {
+  checkProofOptions('verifyErasureFile', options)
+
   return await Promise.all(
     (await readErasureFile(bytes, verify)).map(async evidence =>
       await verifyErasures(evidence, trusting(verify, options.trustKeys), options)

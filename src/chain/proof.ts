@@ -4,6 +4,7 @@
  * blocks to the receipt's hash or root. Of blocks in between, it contains only the headers. Verifying it needs no
  * cluster, no clock, and no trust in its author.
  */
+import { checkNotUndefined } from '../base/undefined-options.js'
 import { InvalidArgumentError, InvalidProofError } from '../base/errors.js'
 import { verifyAnchor } from './anchor.js'
 import { trusting, verifyCertificate, verifyMajority } from './certificate.js'
@@ -87,7 +88,7 @@ export interface VerifyProofOptions {
    * id of the expected stream, which covers its partitions and survivors, from a source that you trust
    * @default any stream, and `isStreamConfirmed` is false
    */
-  readonly stream?: StreamId | undefined
+  readonly stream?: StreamId
   /**
    * ids of the recoveries to accept, from a source that you trust as much as for the stream's id. With `any`, the proof
    * is only as strong as the recovery keys, and the caller has to check `recoveries` in the result. An entry may have
@@ -96,6 +97,11 @@ export interface VerifyProofOptions {
   readonly recoveries?: readonly string[] | 'any' | undefined
   /** peer ids that may sign recoveries although the stream doesn't name them, as in a drill @default none */
   readonly trustKeys?: readonly string[] | undefined
+}
+
+/** @throws {InvalidArgumentError} for `stream: undefined`, which would accept a proof of any stream */
+export function checkProofOptions (call: string, options: VerifyProofOptions): void {
+  checkNotUndefined(call, options, 'stream', 'accept a proof of any stream')
 }
 
 /**
@@ -109,15 +115,17 @@ export interface VerifyProofOptions {
 export async function verifyProof (
   proof: Proof,
   verifySignature: VerifySignature,
-  { stream, recoveries: accepted, trustKeys }: VerifyProofOptions = {}
+  options: VerifyProofOptions = {}
 ): Promise<Proven> {
+  checkProofOptions('verifyProof', options)
+  const { stream, recoveries: accepted, trustKeys } = options
   if (typeof verifySignature !== 'function') {
     throw new InvalidArgumentError(
       'verifyProof: verify is what checks signatures, as verifySignature does, and was not given'
     )
   }
   if (proof.compacted != null) {
-    return await verifySurvivor(proof, verifySignature, { stream, recoveries: accepted, trustKeys })
+    return await verifySurvivor(proof, verifySignature, options)
   }
   const verify = trusting(verifySignature, trustKeys)
   const { receipt, recoveryFrame } = proof

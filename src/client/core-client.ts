@@ -52,7 +52,7 @@ import { LISTED_MAX } from '../chain/pb/options.pb.js'
 import { CoreStream } from './core-stream.js'
 import { askAnyNode } from './ask-any-node.js'
 import { Partitions } from './partitions/partitions.js'
-import { checkAuthors } from './authors/author-options.js'
+import { onlyGiven } from '../base/undefined-options.js'
 import type { SegmentId, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, PeerAddresses } from '../protocols/directory/service.js'
@@ -613,14 +613,13 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * @throws {BlockNotFoundError} {@link StreamUnavailableError} if a node that may have it can't be reached
    */
   async fetch (token: string, options: FetchBlockOptions = {}): Promise<StreamBlock> {
-    checkAuthors('fetch', options)
     const { authors, trust, signal } = FETCH_BLOCK_OPTIONS.of(options)
     parseToken(token)
 
     return this.#ask(signal, () => this.#context.metadata.unavailable(token), async signal => {
       const stream = await this.#openOf(token, signal, trust)
 
-      return stream.fetch(token, { authors, trust, signal })
+      return stream.fetch(token, onlyGiven({ authors, trust, signal }))
     })
   }
 

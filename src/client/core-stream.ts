@@ -20,7 +20,6 @@ import { createTimeoutMs } from './routing/router.js'
 import { blockToErase, partitionNumber, recordKey } from './validators.js'
 import { Appender } from './write/appender.js'
 import { APPEND_OPTIONS } from './write/write-options.js'
-import { checkAuthors } from './authors/author-options.js'
 import type { Height, Proof, Recovery, Settings, StreamId, Timestamp } from '../chain/index.js'
 import type { AddPartitionsRequest } from '../protocols/admin/service.js'
 import type { EraseOptions } from './admin/erasures.js'
@@ -272,7 +271,6 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * before the deadline whether more blocks follow. That happens when the nodes have just started or lost contact
    */
   stream (options?: StreamOptions): Read<StreamBlock<T | null>> {
-    checkAuthors('stream', options)
     const key = recordKey.check(options?.key, 'stream: key')
     checkPlacedKeys(key == null ? [] : this.parts.all)
 
@@ -288,7 +286,6 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * the records that have survived the compaction.
    */
   batches (options?: ReadOptions): Read<ReadBatch<T | null>> {
-    checkAuthors('batches', options)
     return new StreamReader<T | null>(this.parts, 'batches', options).batches()
   }
 
@@ -298,7 +295,6 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * counts as trimmed here. Use `batches` to get its remaining records.
    */
   frames (options?: ReadOptions): Read<VerifiedBatch<T | null>> {
-    checkAuthors('frames', options)
     return new StreamReader<T | null>(this.parts, 'frames', options).batches() as Read<VerifiedBatch<T | null>>
   }
 
@@ -312,13 +308,11 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {NotKnownYetError} if no following block is known, and no node knows whether one exists
    */
   async poll (options?: PollOptions): Promise<Array<StreamBlock<T | null>>> {
-    checkAuthors('poll', options)
     return this.#allWithSchema(await this.parts.single('poll: a token').poll(options))
   }
 
   /** Like `poll`, but waits up to `waitMs` for at least one block. */
   async longPoll (options?: LongPollOptions): Promise<Array<StreamBlock<T | null>>> {
-    checkAuthors('longPoll', options)
     return this.#allWithSchema(await this.parts.single('longPoll: a token').longPoll(options))
   }
 
@@ -370,7 +364,6 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {RejectedRecordError} if the option `authors` rejects the record
    */
   async fetch (token: string, options?: FetchBlockOptions): Promise<StreamBlock<T | null>> {
-    checkAuthors('fetch', options)
     const { signal } = FETCH_BLOCK_OPTIONS.of(options)
     const block = await this.#withToken(token, signal, async partition => await partition.fetch(token, options))
 
@@ -385,7 +378,6 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    * @throws {InvalidArgumentError} if `to` comes before `from`
    */
   async fetchBatch (options: FetchBatchOptions): Promise<Array<StreamBlock<T | null>>> {
-    checkAuthors('fetchBatch', options)
     const blocks = await this.#withToken(
       options?.from,
       signalOf(options),

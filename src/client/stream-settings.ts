@@ -87,15 +87,15 @@ export interface StreamSettings {
    * `content: 'records'`, and can't be changed later.
    * @default false
    */
-  readonly requireSignatures?: boolean | undefined
+  readonly requireSignatures?: boolean
   /** whether the data of individual blocks may be erased later. A change applies to new segments only @default true */
   readonly erasable?: boolean | undefined
   /** peer ids that may append, or `*` for everyone, in addition to admins and grants @default none */
-  readonly writers?: readonly string[] | undefined
+  readonly writers?: readonly string[]
   /** peer ids that may read, or `*` for everyone, in addition to admins and grants @default none */
-  readonly readers?: readonly string[] | undefined
+  readonly readers?: readonly string[]
   /** peer ids that have full access and may grant permissions @default the creator */
-  readonly admins?: readonly string[] | undefined
+  readonly admins?: readonly string[]
   /** the minimum amount of the stream that is kept. Older segments are deleted @default everything */
   readonly retention?: RetentionOptions | undefined
 }
@@ -187,10 +187,10 @@ export const STREAM_SETTINGS = new Options(
     erasable: flag.or(true),
     content: oneOf('bytes', 'records'),
     idWindowMs: whole(ID_WINDOW_MS_MIN, ID_WINDOW_MS_MAX),
-    requireSignatures: flag,
-    writers: peersOrAll.or([]),
-    readers: peersOrAll.or([]),
-    admins: peersOrAll,
+    requireSignatures: flag.notUndefined('accept records without a signature'),
+    writers: peersOrAll.or([]).notUndefined("let the cluster's permissions decide"),
+    readers: peersOrAll.or([]).notUndefined("let the cluster's permissions decide"),
+    admins: peersOrAll.notUndefined("make this client's key the admin"),
     partitions: whole(1, PARTITIONS_MAX)
   } satisfies OptionTable<StreamSettings>
 )

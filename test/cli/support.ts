@@ -3,6 +3,7 @@ import { Client } from '../../src/api/surface.js'
 import { run } from '../../src/cli/run.js'
 import { FakeCluster, FakeConnector } from '../client/fake-node.js'
 import { patientClock } from '../patient-clock.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Backend } from '../../src/cli/backend.js'
 import type { Terminal } from '../../src/cli/output/terminal.js'
 
@@ -63,15 +64,18 @@ export class FakeShell {
       connect: async (peers, keyFile, { timeoutMs = 500, catalog, credential, trustKeys }) => {
         this.peers = peers
         this.came = { keyFile, credential }
-        return new Client(new FakeConnector(this.cluster), {
-          clock: patientClock,
-          peers,
-          catalog,
-          trustKeys,
-          requestTimeoutMs: 200,
-          deadlineMs: timeoutMs,
-          backoff: { firstMs: 1, maxMs: 5 }
-        })
+        return new Client(
+          new FakeConnector(this.cluster),
+          onlyGiven({
+            clock: patientClock,
+            peers,
+            catalog,
+            trustKeys,
+            requestTimeoutMs: 200,
+            deadlineMs: timeoutMs,
+            backoff: { firstMs: 1, maxMs: 5 }
+          })
+        )
       },
       testnet: async command => {
         this.calls.push(command)

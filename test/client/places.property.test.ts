@@ -7,6 +7,7 @@ import fc from 'fast-check'
 import { BlockKind, encodeProducers, hashToId } from '../../src/chain/index.js'
 import { patientClock } from '../patient-clock.js'
 import { setup } from './support.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { From, ReadOptions, StreamBlock } from '../../src/api/surface.js'
 import type { FakeLog } from './fake-log.js'
 import type { Setup } from './support.js'
@@ -164,7 +165,7 @@ class Reading {
     }
     const from = this.#from(token?.height)
     const abort = new AbortController()
-    const options: ReadOptions = { from, follow, limit, until, fresh, signal: abort.signal }
+    const options: ReadOptions = onlyGiven({ from, follow, limit, until, fresh, signal: abort.signal })
     const seen: StreamBlock[] = []
     const reading = (async () => {
       for await (const block of stream.stream(options)) {

@@ -25,6 +25,7 @@ import { TAIL_EVERY_MS } from '../../src/protocols/read/service.js'
 import { ManualClock } from '../manual-clock.js'
 import { FakeConnector } from './fake-node.js'
 import { appendNumbers, collect, numbers, rejection, setup, text } from './support.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Certificate } from '../../src/chain/index.js'
 import type { From, StreamBlock } from '../../src/api/surface.js'
 import type { ReadEvent } from '../../src/protocols/read/service.js'
@@ -62,7 +63,7 @@ describe('reading a stream', () => {
   afterEach(async () => all.client.close())
 
   const read = async (from: From, limit?: number): Promise<string[]> =>
-    (await collect(all.stream.stream({ from, limit }))).map(block => text(block.data))
+    (await collect(all.stream.stream(onlyGiven({ from, limit })))).map(block => text(block.data))
 
   const readTrusting = async (): Promise<string[]> =>
     (await collect(all.stream.stream({ trust: 'node' }))).map(block => text(block.data))
@@ -150,7 +151,7 @@ describe('reading a stream', () => {
 
   it('counts back from a height like from the end', async () => {
     const page = async (until?: number): Promise<string[]> =>
-      (await collect(all.stream.stream({ last: 7, until }))).map(({ data }) => text(data))
+      (await collect(all.stream.stream(onlyGiven({ last: 7, until })))).map(({ data }) => text(data))
     expect(await page()).to.deep.equal(numbers(23, 30))
     expect(await page(26)).to.deep.equal(numbers(16, 23))
     expect(await page(5)).to.deep.equal(numbers(0, 5))

@@ -7,6 +7,11 @@ import { compile } from '../compiler.js'
 /** within the package, so that the file finds `catenary` by its own name */
 const DIST = fileURLToPath(new URL('../..', import.meta.url))
 
+/** Options with these names may refuse undefined, because it would widen a selection or remove a check. */
+const NOT_UNDEFINED = `admins authors blocksPerSecond bytesPerSecond catalog cluster dryRun expectTail from id ifAbsent
+  ifHeight key last level limit map name nodes pattern peer prefix producer provisional quota readers receipt repeated
+  requireSignatures rights roomBytes stream streams timestamp to token until writers`
+
 /** `CallOptions` and the like, by the declarations of an entry point. */
 async function optionTypes (declarations: string): Promise<string[]> {
   const exported = await readFile(join(DIST, 'src', declarations), 'utf8')
@@ -31,8 +36,8 @@ describe('the types of options', () => {
       await writeFile(
         join(folder, 'options.ts'),
         [
-          // an undefined `expectTail` is a mistake, and would be no condition
-          "type OrUndefined<T> = { [K in keyof T]: K extends 'expectTail' ? T[K] : {} extends Pick<T, K> ? T[K] | undefined : T[K] }",
+          `type Refused = ${NOT_UNDEFINED.split(/\s+/).map(name => `'${name}'`).join(' | ')}`,
+          'type OrUndefined<T> = { [K in keyof T]: K extends Refused ? T[K] : {} extends Pick<T, K> ? T[K] | undefined : T[K] }',
           ...lines,
           '// @ts-expect-error',
           'export const mistaken: from0.AppendOptions = { expectTail: undefined }'

@@ -20,6 +20,7 @@ import {
 import { eventually } from '../cluster/eventually.js'
 import { patientClock } from '../patient-clock.js'
 import { numbers, rejection, setup, text } from './support.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { AckedFrame } from '../../src/api/surface.js'
 import type { FakeNode } from './fake-node.js'
 import type { Setup } from './support.js'
@@ -36,7 +37,7 @@ describe('a writer', () => {
     count: number,
     options: Parameters<Setup['stream']['writer']>[0] = {}
   ): ReturnType<Setup['stream']['writer']> {
-    const writer = all.stream.writer({ name: 'w', frameBytes: 400, ...options })
+    const writer = all.stream.writer(onlyGiven({ name: 'w', frameBytes: 400, ...options }))
     for (const block of numbers(0, count)) {
       writer.write(Buffer.from(block))
     }

@@ -6,6 +6,7 @@ import { parseHeights } from '../../src/client/partitions/position.js'
 import { backup, restore } from '../../src/features/backup/index.js'
 import { dataFiles } from './data-files.js'
 import { eventually } from './eventually.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 import type { LocalCluster } from './local-cluster.js'
 
@@ -103,7 +104,7 @@ export class Model {
 /** A restore skips the streams for which a busy node answers too late, and a repeat completes it. */
 export async function restoreFully (client: Client, location: string, streams?: string[]): Promise<void> {
   await eventually('no stream is skipped', async () => {
-    const { skipped } = await restore(client, location, { streams })
+    const { skipped } = await restore(client, location, onlyGiven({ streams }))
     // If a partition is skipped, so are the later partitions of its stream.
     const isBusy = skipped.some(({ reason }) => reason.includes("doesn't answer"))
     const isExcused = (reason: string): boolean =>

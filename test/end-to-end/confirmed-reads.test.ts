@@ -10,6 +10,7 @@ import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { crc32c } from '../../src/base/crc32c.js'
 import { takeChecksum } from '../../src/storage/segments/sealed-index.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 
 const KIB = 1024
@@ -31,7 +32,12 @@ describe('confirmed reads', () => {
 
   async function reader (name: string, bytesPerSecond?: number): Promise<Client> {
     const client = await cluster.connect(undefined, { onInvalidData: (_, err) => expect.fail(err.message) })
-    await operator.access.grant({ subject: client.peerId, rights: ['read'], streams: name, quota: { bytesPerSecond } })
+    await operator.access.grant({
+      subject: client.peerId,
+      rights: ['read'],
+      streams: name,
+      quota: onlyGiven({ bytesPerSecond })
+    })
 
     return client
   }

@@ -12,6 +12,7 @@ import { batchesOf } from '../features/kafka/compressed-batches.js'
 import { recordsOf } from '../features/kafka/raw-client.js'
 import { connectKafka } from '../features/kafka/virtual-brokers.js'
 import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { RawClient } from '../features/kafka/raw-client.js'
 
@@ -77,7 +78,7 @@ describe('a read of more than fits', () => {
       await stream.compact()
     }
     const quota = bytesPerSecond == null ? undefined : { bytesPerSecond }
-    await operator.access.grant({ subject: ANONYMOUS, rights: ['read'], streams: name, quota })
+    await operator.access.grant(onlyGiven({ subject: ANONYMOUS, rights: ['read'], streams: name, quota }))
 
     return stream
   }

@@ -12,6 +12,7 @@ import { LocalCluster } from '../cluster/local-cluster.js'
 import { certify } from '../features/kafka/credentials.js'
 import { batchOf, encodeRequest, RawClient } from '../features/kafka/raw-client.js'
 import { needs } from '../needs.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Socket } from 'node:net'
 import type { Client, Stream } from '../../src/api/surface.js'
 import type { LocalOptions } from '../cluster/local-cluster.js'
@@ -43,7 +44,7 @@ describe('the records of a Kafka producer with acks=0', () => {
     operator = await cluster.operator()
     stream = await operator.createStream(TOPIC, { content: 'records' })
     const quota = blocksPerSecond == null ? undefined : { blocksPerSecond }
-    await operator.access.grant({ subject: ANONYMOUS, rights: ['append'], streams: TOPIC, quota })
+    await operator.access.grant(onlyGiven({ subject: ANONYMOUS, rights: ['append'], streams: TOPIC, quota }))
     await stream.append({ value: 'first' })
   }
 

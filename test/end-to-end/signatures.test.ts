@@ -180,29 +180,6 @@ describe('signed records', () => {
     expect(failures.map(({ name }) => name)).to.deep.equal(Array(5).fill('InvalidArgumentError'))
   })
 
-  it('are never read unverified because authors is undefined', async () => {
-    const stream = await create({ keyIndex: true })
-    const { token } = await stream.append({ key: 'a', value: '0' })
-    const table = stream.table()
-    const unset = { authors: undefined }
-    const calls: Array<() => unknown> = [
-      ...(['stream', 'batches', 'frames', 'poll', 'longPoll'] as const).map(call => () => stream[call](unset)),
-      ...(['keys', 'watch', 'view'] as const).map(call => () => table[call](unset)),
-      () => stream.fetch(token, unset),
-      () => client.fetch(token, unset),
-      () => stream.fetchBatch({ from: token, ...unset }),
-      () => stream.group('work', unset),
-      () => stream.pipe(stream, { name: 'copy', ...unset }),
-      () => stream.pipeline('copy').verify(unset),
-      () => table.get('a', unset),
-      () => table.getMany(['a'], unset),
-      () => table.update('a', () => '1', unset)
-    ]
-    for (const call of calls) {
-      expect((await failureOf(Promise.resolve().then(call))).message).to.contain('authors must not be undefined')
-    }
-  })
-
   it("are verified by the client's own fetch", async () => {
     const { token } = await (await create()).append({ value: 'unsigned' })
 

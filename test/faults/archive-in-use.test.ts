@@ -25,6 +25,7 @@ import { eventually } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
 import { runCommand } from '../cluster/run-command.js'
 import { RawClient } from '../features/kafka/raw-client.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Quota } from '../../src/chain/index.js'
 import type { AppendResult, Client, Stream, StreamBlock } from '../../src/api/surface.js'
@@ -118,7 +119,7 @@ describe('a closed cluster with archived segments', () => {
     /** Returns a new key that may read a stream. */
     const keyFor = async ({ name }: Stream, quota?: Quota): Promise<Ed25519PrivateKey> => {
       const key = await generateKeyPair('Ed25519')
-      await operator.access.grant({ subject: signerOf(key).peerId, rights: ['read'], streams: name, quota })
+      await operator.access.grant(onlyGiven({ subject: signerOf(key).peerId, rights: ['read'], streams: name, quota }))
       return key
     }
     /** Asks the node of `single` for a block. A client would repeat the request until its deadline. */

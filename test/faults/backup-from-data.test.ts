@@ -14,6 +14,7 @@ import { collect } from '../client/support.js'
 import { filesWith } from '../cluster/data-files.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { LocalCluster } from '../cluster/local-cluster.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Client } from '../../src/api/surface.js'
 import type { ConnectOptions } from '../../src/api/connect.js'
 
@@ -116,7 +117,7 @@ describe('a backup from the files of stopped nodes', () => {
     const read = async (name: string, acceptUnsigned: boolean, until?: number): Promise<string[]> => {
       const archive = await openArchive(folder, { acceptUnsigned })
       try {
-        return (await collect((await archive.openStream(name)).stream({ until }))).map(block => block.text())
+        return (await collect((await archive.openStream(name)).stream(onlyGiven({ until })))).map(block => block.text())
       } finally {
         archive.close()
       }

@@ -6,6 +6,7 @@ import { gatewayWithSockets } from '../simulation/node/sim-socket.js'
 import { KafkaClient } from './kafka-client.js'
 import { ZONES } from './operations.js'
 import { CELLS_LEVEL } from '../../src/base/members.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { Client, QuotaOptions } from '../../src/api/surface.js'
 import type { ObjectStore } from '../../src/features/archive/store/object-store.js'
@@ -162,7 +163,9 @@ export class Site {
   }
 
   async #grantTenant (quota: QuotaOptions | undefined): Promise<void> {
-    await this.operator.access.grant({ subject: this.tenant.peerId, rights: ['append', 'read'], streams: '*', quota })
+    await this.operator.access.grant(
+      onlyGiven({ subject: this.tenant.peerId, rights: ['append', 'read'], streams: '*', quota })
+    )
   }
 
   /** Returns the peer ids of all nodes and clients. */

@@ -8,6 +8,7 @@ import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { batchOf } from '../features/kafka/raw-client.js'
 import { connectKafka } from '../features/kafka/virtual-brokers.js'
 import { gatewayWithSockets } from './node/sim-socket.js'
+import { onlyGiven } from '../../src/base/undefined-options.js'
 import type { Stream } from '../../src/api/surface.js'
 
 const TOPICS = ['orders', 'invoices'] as const
@@ -120,7 +121,7 @@ describe("Kafka producers' requests of mixed sizes, under overload and quotas", 
           const settings = { content: 'records', blockBytesMax: 2 * LARGE_BYTES } as const
           const streams = await Promise.all(TOPICS.map(async name => await operator.createStream(name, settings)))
           const quota = blocksPerSecond == null ? undefined : { blocksPerSecond }
-          await operator.access.grant({ subject: ANONYMOUS, rights: ['append'], streams: '*', quota })
+          await operator.access.grant(onlyGiven({ subject: ANONYMOUS, rights: ['append'], streams: '*', quota }))
           await Promise.all(streams.map(async stream => await stream.append({ value: 'first' })))
           if (isOverloaded) {
             mock.getter(Pressure.prototype, 'isLate', () => true) // Virtual timers are never late.

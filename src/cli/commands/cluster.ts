@@ -14,6 +14,7 @@ import { makeTable } from '../output/table.js'
 import { expiresOption } from '../options/ticket-options.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { learnKeyNames, resolveKeys } from '../options/key-arguments.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { ClusterFile, NodeLayout } from '../../node/start/cluster-file.js'
 import type { ClusterInitArguments, RestoreArguments } from '../options/layout.js'
 import type { Output, Terminal } from '../output/terminal.js'
@@ -151,7 +152,7 @@ export const command = defineCommand('cluster', 'create a cluster, admit nodes t
       run: ({ level: wanted, dryRun }) => async context => {
         await followContext(context)
         const { client, terminal: { interrupt: signal }, output } = context
-        const { before, level } = await client.cluster.upgrade({ level: wanted, dryRun, signal })
+        const { before, level } = await client.cluster.upgrade(onlyGiven({ level: wanted, dryRun, signal }))
         await output.result(
           { before, level, dryRun },
           level === before

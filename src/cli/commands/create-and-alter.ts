@@ -31,6 +31,7 @@ import { settingsRows } from './show-stream.js'
 import { formatCount } from '../../base/format-count.js'
 import { tryToCount } from '../output/copy-counts.js'
 import { learnKeyNames, resolveKeys } from '../options/key-arguments.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Client, Stream } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 import type { KeyContext } from '../options/key-arguments.js'
@@ -173,7 +174,7 @@ export const createCommand = defineCommand('create <name>', 'create a stream', {
         throw tableNotArchived(name)
       }
       const lists = await resolveLists({ writers, readers, admins }, { client, terminal, output })
-      const stream = await client.createStream(name, { ...settings, ...lists, partitions }, options)
+      const stream = await client.createStream(name, onlyGiven({ ...settings, ...lists, partitions }), options)
       await configureArchive(client, stream, { archiving, archiveAfter, keepLocal }, options.signal).catch(
         (err: unknown) => {
           output.note(

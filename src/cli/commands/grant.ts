@@ -4,6 +4,7 @@ import { named, numberOption, sizeOption, untilOption } from '../syntax/argument
 import { defineCommand } from '../command.js'
 import { parseRights, streams, subject } from '../options/permission-arguments.js'
 import { resolveKey } from '../options/key-arguments.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 
 export const command = defineCommand('grant <subject> <rights> <streams>', 'grant permissions', {
   options: cli =>
@@ -60,11 +61,11 @@ export const command = defineCommand('grant <subject> <rights> <streams>', 'gran
       rights,
       streams,
       until,
-      quota: { roomBytes: room, streams: streamsMax, bytesPerSecond, blocksPerSecond }
+      quota: onlyGiven({ roomBytes: room, streams: streamsMax, bytesPerSecond, blocksPerSecond })
     }
     return async ({ client, terminal, output }) => {
       const subject = await resolveKey(whom, { client, terminal, output })
-      const height = await client.access.grant({ subject, ...options, signal: terminal.interrupt })
+      const height = await client.access.grant(onlyGiven({ subject, ...options, signal: terminal.interrupt }))
       await output.summary({ subject, ...options, height }, [
         `granted ${rights.join(', ')} on ${streams} to ${subject}${
           until == null ? '' : ` until ${describeTime(until)}`

@@ -13,6 +13,7 @@ import { checkToken } from '../syntax/place.js'
 import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../input/records.js'
 import { UsageError } from '../syntax/usage-error.js'
 import { authorOption, authorOptionsOf } from '../options/authors.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Settings } from '../../chain/index.js'
 import type { Client, From, Read, ReadBatch, Stream, StreamBlock } from '../../api/surface.js'
 import type { ArchiveArguments } from './backup/from-archive.js'
@@ -84,7 +85,7 @@ export function readingCommand (words: string, describe: string, follow: boolean
         const { interrupt: signal } = terminal
         const stream = await archive.openStream(name, { signal })
         const accepted = await authorOptionsOf(given.author, { terminal, output })
-        const batches = stream.batches({ from, after, until, limit, signal, ...accepted })
+        const batches = stream.batches(onlyGiven({ from, after, until, limit, signal, ...accepted }))
         await print(batches, stream.settings, given, terminal, output)
       })
     },
@@ -164,7 +165,7 @@ async function read (client: Client, options: ReadArguments, terminal: Terminal,
       ])
     }
     const accepted = await authorOptionsOf(options.author, { client, terminal, output })
-    const range = { from: place, after, last, until, limit, follow, signal, ...accepted }
+    const range = onlyGiven({ from: place, after, last, until, limit, follow, signal, ...accepted })
     let batches: AsyncIterable<{ blocks(): Iterable<StreamBlock> }>
     if (recordKey == null) {
       merged = stream.batches(range)

@@ -2,6 +2,7 @@ import { GRANTED_RIGHTS, INCLUDED_IN } from '../../access/rules.js'
 import { defineCommand } from '../command.js'
 import { rightsOption, streams, subject } from '../options/permission-arguments.js'
 import { resolveKey } from '../options/key-arguments.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Client, RevokeOptions } from '../../api/surface.js'
 import type { Output, Terminal } from '../output/terminal.js'
 
@@ -14,7 +15,7 @@ export const command = defineCommand('revoke <subject> <streams>', 'revoke permi
       .option('rights', rightsOption(GRANTED_RIGHTS, 'rights to revoke, separated by commas [default: all]')),
   run: ({ subject: whom, streams, rights }) => async ({ client, terminal, output }) => {
     const subject = await resolveKey(whom, { client, terminal, output })
-    await revoke(client, { subject, streams, rights }, terminal, output)
+    await revoke(client, onlyGiven({ subject, streams, rights }), terminal, output)
   }
 })
 

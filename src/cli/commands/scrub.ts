@@ -2,6 +2,7 @@ import { nodeInTable } from '../output/addresses.js'
 import { defineCommand } from '../command.js'
 import { formatSize } from '../syntax/sizes.js'
 import { makeTable } from '../output/table.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { ScrubReport } from '../../api/surface.js'
 
 export const command = defineCommand('scrub', 'verify all sealed segments on disk now', {
@@ -14,7 +15,7 @@ export const command = defineCommand('scrub', 'verify all sealed segments on dis
         describe: 'name or peer id of a node; can be repeated [default: all nodes]'
       }),
   run: ({ node: nodes }) => async ({ client, terminal, output }) => {
-    const reports = await client.scrub({ nodes, signal: terminal.interrupt })
+    const reports = await client.scrub(onlyGiven({ nodes, signal: terminal.interrupt }))
     const failed = reports.find(({ error }) => error != null)?.error
     if (failed != null && reports.every(({ error }) => error != null)) {
       throw failed

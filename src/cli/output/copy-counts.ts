@@ -6,6 +6,7 @@ import { compareNames } from '../../chain/index.js'
 import { groupBy } from '../../base/group-by.js'
 import { formatCount } from '../syntax/sizes.js'
 import { wrapped } from './table.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Client, CopyCount } from '../../api/surface.js'
 import type { Clock } from '../../base/clock.js'
 
@@ -37,7 +38,7 @@ export async function tryToCount (
       clock,
       COUNT_TIMEOUT_MS,
       { signal, late },
-      async signal => await client.countCopies({ streams, signal })
+      async signal => await client.countCopies(onlyGiven({ streams, signal }))
     )
   } catch (err) {
     signal.throwIfAborted()

@@ -3,6 +3,7 @@ import { verifyErasureFile } from '../../chain/index.js'
 import { countOf } from '../../chain/heights.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { ProvenErasures, VerifyProofOptions } from '../../chain/index.js'
 import type { Output } from '../output/terminal.js'
 
@@ -18,7 +19,7 @@ export async function checkErasureFile (
   { stream: expected, ...options }: VerifyProofOptions,
   output: Output
 ): Promise<void> {
-  const all = await verifyErasureFile(bytes, verifySignature, { ...options, stream: expected })
+  const all = await verifyErasureFile(bytes, verifySignature, onlyGiven({ ...options, stream: expected }))
   const streams = all.filter(({ isStreamConfirmed }) => isStreamConfirmed || expected == null)
   if (streams.length === 0) {
     throw new InvalidProofError(`it is of stream ${all.map(({ stream }) => stream).join(', ')}, not of ${expected}`)

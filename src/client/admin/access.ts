@@ -29,13 +29,13 @@ import type { PeerAddresses } from '../../protocols/directory/service.js'
  */
 export interface QuotaOptions {
   /** bytes that streams created under this grant may use on all nodes together, until they are purged */
-  readonly roomBytes?: number | undefined
+  readonly roomBytes?: number
   /** number of streams that may be created under this grant. Removed streams count until they are purged */
-  readonly streams?: number | undefined
+  readonly streams?: number
   /** bytes that may be appended per second at each node. Reads have a limit of the same size */
-  readonly bytesPerSecond?: number | undefined
+  readonly bytesPerSecond?: number
   /** blocks appended per second at each node */
-  readonly blocksPerSecond?: number | undefined
+  readonly blocksPerSecond?: number
 }
 
 export interface GrantOptions {
@@ -48,20 +48,20 @@ export interface GrantOptions {
    * expiry: a Date, microseconds since 1970, or text such as `2030-01-31`, `2030-01-31T12:00Z` or `90d` from now
    * @default never
    */
-  readonly until?: Date | Timestamp | string | undefined
+  readonly until?: Date | Timestamp | string
   /**
    * limits for the grant. The limits on storage and on the number of streams apply to `create`, and the limits per
    * second apply to `append` and `read`
    * @default unlimited
    */
-  readonly quota?: QuotaOptions | undefined
+  readonly quota?: QuotaOptions
   readonly signal?: AbortSignal | undefined
 }
 
 export interface RevokeOptions {
   readonly subject: string
   /** permissions to revoke @default all */
-  readonly rights?: readonly GrantedRight[] | undefined
+  readonly rights?: readonly GrantedRight[]
   /** a stream's name, or a prefix that ends in `*`. It selects the grants for these streams */
   readonly streams: string
   readonly signal?: AbortSignal | undefined
@@ -97,9 +97,9 @@ export interface CredentialOptions {
 
 export interface AccessListOptions {
   /** lists the rules that apply to this peer, or to `User:name` @default the rules of all peers */
-  readonly peer?: string | undefined
+  readonly peer?: string
   /** a stream's name, or a prefix that ends in `*` @default all */
-  readonly pattern?: string | undefined
+  readonly pattern?: string
   readonly signal?: AbortSignal | undefined
 }
 
@@ -120,25 +120,31 @@ const peerOrUser = custom<string>(
   given => text(given) ? resolveSubject(given).subject : given
 )
 
+const NO_LIMIT = 'set no limit'
 const GRANT = new Options(
   'grant',
   {
     subject: subject.needed,
     rights: rights.needed,
     streams: pattern.needed,
-    until: futureTime,
+    until: futureTime.notUndefined('grant the rights permanently'),
     quota: group<QuotaOptions>({
-      roomBytes: whole(0),
-      streams: whole(0),
-      bytesPerSecond: whole(1),
-      blocksPerSecond: whole(1)
-    }),
+      roomBytes: whole(0).notUndefined(NO_LIMIT),
+      streams: whole(0).notUndefined(NO_LIMIT),
+      bytesPerSecond: whole(1).notUndefined(NO_LIMIT),
+      blocksPerSecond: whole(1).notUndefined(NO_LIMIT)
+    }).notUndefined(NO_LIMIT),
     signal: abortSignal
   } satisfies OptionTable<GrantOptions>
 )
 const REVOKE = new Options(
   'revoke',
-  { subject: subject.needed, rights, streams: pattern.needed, signal: abortSignal } satisfies OptionTable<RevokeOptions>
+  {
+    subject: subject.needed,
+    rights: rights.notUndefined('revoke all rights'),
+    streams: pattern.needed,
+    signal: abortSignal
+  } satisfies OptionTable<RevokeOptions>
 )
 const KEY_GROUP = new Options(
   'group',
@@ -170,7 +176,11 @@ const CREDENTIAL = new Options(
 )
 const LIST = new Options(
   'list',
-  { peer: peerOrUser, pattern, signal: abortSignal } satisfies OptionTable<AccessListOptions>
+  {
+    peer: peerOrUser.notUndefined('list the rules of all peers'),
+    pattern: pattern.notUndefined('list all rules'),
+    signal: abortSignal
+  } satisfies OptionTable<AccessListOptions>
 )
 
 /**

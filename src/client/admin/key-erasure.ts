@@ -7,6 +7,7 @@ import { flag, Options } from '../../base/options.js'
 import { hasKey } from '../../chain/index.js'
 import { recordKey } from '../validators.js'
 import { ERASE_TABLE } from './erasures.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
 import type { Partition } from '../partition.js'
@@ -79,7 +80,7 @@ export async function eraseKey (
 export async function blocksOfKey (partition: Partition, key: Uint8Array, signal?: AbortSignal): Promise<NamedBlocks> {
   const blocks = []
   const indexed = partition.settings.keyIndex === true ? key : undefined
-  for await (const block of partition.stream({ key: indexed, signal })) {
+  for await (const block of partition.stream(onlyGiven({ key: indexed, signal }))) {
     if (hasKey(block.data, key)) {
       blocks.push({ height: block.height, token: block.token })
     }

@@ -12,7 +12,7 @@ export interface AuthorsOption {
    * calls skip the record. Setting the option to undefined is an error.
    * @default all records are accepted
    */
-  readonly authors?: readonly string[] | undefined
+  readonly authors?: readonly string[]
 }
 
 export interface AuthorOptions extends AuthorsOption {
@@ -35,18 +35,7 @@ export const authors = custom<readonly string[]>('a list of one or more peer ids
   }
 
   return value.length > 0
-})
-
-/**
- * Checks the options of a public call.
- *
- * @throws {InvalidArgumentError} for `authors: undefined`, so that a missing setting can't turn the verification off
- */
-export function checkAuthors (call: string, options: AuthorsOption | undefined): void {
-  if (options?.authors === undefined && 'authors' in Object(options)) {
-    throw new InvalidArgumentError(`${call}: authors must not be undefined. Leave the option out to accept all records`)
-  }
-}
+}).notUndefined('accept all records')
 
 export const AUTHOR_TABLE = {
   authors,

@@ -1,5 +1,6 @@
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { AuthorCheck } from './author-check.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Clock } from '../../base/clock.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
@@ -126,7 +127,7 @@ export class PartitionAuthors {
     signal: AbortSignal
   ): AsyncGenerator<{ blocks(): StreamBlock[] }> {
     // With `follow`, the read waits for the heights that the key indexes don't cover yet.
-    const options = { key, from, until, follow: true, horizon: ANY_HORIZON, trust, signal }
+    const options = onlyGiven({ key, from, until, follow: true, horizon: ANY_HORIZON, trust, signal })
     for await (const block of this.#partition.stream(options)) {
       yield { blocks: () => [block] }
     }

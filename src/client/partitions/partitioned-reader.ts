@@ -17,10 +17,17 @@ import { BlockGenerator } from '../read/block-generator.js'
 import { recordKey } from '../validators.js'
 import { firstCountOf } from './partitions.js'
 import { isHeights, position } from './position.js'
-import { checkedRange, checkStart, READ_TABLE as PARTITION_READ_TABLE } from '../read/read-options.js'
+import {
+  checkedRange,
+  checkStart,
+  keyToRead,
+  READ_TABLE as PARTITION_READ_TABLE,
+  TO_THE_END
+} from '../read/read-options.js'
 import { SurvivorBatch } from '../read/survivor-batch.js'
 import { PARTITIONS_MAX } from '../../chain/index.js'
 import { mayBeTime } from '../read/place.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Height } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
 import type { ReadOptions } from '../read/read-options.js'
@@ -45,10 +52,10 @@ export interface Read<T> extends AsyncGenerator<T, void, undefined> {
   readonly position: ExactPosition | undefined
 }
 
-const READ_TABLE = { ...PARTITION_READ_TABLE, from: position, until: position }
+const READ_TABLE = { ...PARTITION_READ_TABLE, from: position, until: position.notUndefined(TO_THE_END) }
 
 const OPTIONS = {
-  stream: new Options('stream', { ...READ_TABLE, key: recordKey }),
+  stream: new Options('stream', { ...READ_TABLE, key: keyToRead }),
   batches: new Options('batches', READ_TABLE),
   frames: new Options('frames', READ_TABLE)
 }
@@ -186,7 +193,7 @@ export class StreamReader<V = unknown> {
       onRejected
     }
     try {
-      for await (const batch of partition[this.#call]({ ...options, signal })) {
+      for await (const batch of partition[this.#call](onlyGiven({ ...options, signal }))) {
         if (this.#cursors.length === 0) {
           this.#add(partition, batch.from, horizon, undefined)
         }
@@ -291,7 +298,9 @@ export class StreamReader<V = unknown> {
     const starts = ends.map(end => end ?? 0)
     const runs = await this.#partitions.each(async (stream, partition) => {
       const runs: Array<{ partition: number, timestamp: number, from: Height, to: Height }> = []
-      for await (const batch of stream[this.#call]({ last, until: starts[partition], fresh, node, trust, signal })) {
+      for await (
+        const batch of stream[this.#call](onlyGiven({ last, until: starts[partition], fresh, node, trust, signal }))
+      ) {
         for (const { height, timestamp } of batch.blocks()) {
           const run = runs.at(-1)
           if (run?.timestamp === timestamp && run.to === height) {
@@ -370,7 +379,7 @@ export class StreamReader<V = unknown> {
     for (const cursor of cursors) {
       if (cursor.state === 'waiting' && cursor.count <= barrier && (follow || this.#open < OPEN_MAX)) {
         const { stream, height: from, horizon, until, count, seeksFence } = cursor
-        const options = { ...shared, from, until, follow: follow || seeksFence, horizon }
+        const options = onlyGiven({ ...shared, from, until, follow: follow || seeksFence, horizon })
         cursor.state = 'reading'
         this.#open++
         this.#pull(cursor, stream.framesToFence(options, { partitions: count, windowBytes }, this.#call))

@@ -36,13 +36,13 @@ export interface ReadOptions extends TrustOption, AuthorOptions {
    * partitions, these are the newest blocks of the whole stream by their times. To find them, the client reads that
    * many blocks from each partition.
    */
-  readonly last?: number | undefined
+  readonly last?: number
   /** position to stop before @default the end */
-  readonly until?: From | undefined
+  readonly until?: From
   /** wait at the end for more blocks until the signal aborts or the stream is locked @default false */
   readonly follow?: boolean | undefined
   /** maximum number of blocks; 0: unlimited @default 0 */
-  readonly limit?: number | undefined
+  readonly limit?: number
   /**
    * With `true`, the read includes everything that was acknowledged before the call, or fails. With `false`, it returns
    * the blocks that the contacted node has.
@@ -68,16 +68,21 @@ export interface StreamOptions extends ReadOptions {
    * `keyIndex`. `last` and `limit` count only these records
    * @default all blocks
    */
-  readonly key?: RecordData['key']
+  readonly key?: NonNullable<RecordData['key']>
 }
+
+/** the option `key` of a read */
+export const keyToRead = recordKey.notUndefined('read the records of all keys')
+/** what a read does without the option `until` */
+export const TO_THE_END = 'read to the end'
 
 export const READ_TABLE = {
   from: place,
   after: token,
-  last: whole(0),
-  until: place,
+  last: whole(0).notUndefined('read all records'),
+  until: place.notUndefined(TO_THE_END),
   follow: flag.or(false),
-  limit: whole(0).or(0),
+  limit: whole(0).or(0).notUndefined('read any number of records'),
   fresh: flag,
   horizon: whole(0),
   node: peer,
@@ -87,7 +92,7 @@ export const READ_TABLE = {
 } satisfies OptionTable<ReadOptions>
 
 /** options of `stream`, `batches` and `frames` */
-export const STREAM_OPTIONS = new Options('stream', { ...READ_TABLE, key: recordKey })
+export const STREAM_OPTIONS = new Options('stream', { ...READ_TABLE, key: keyToRead })
 export const BATCHES_OPTIONS = new Options('batches', READ_TABLE)
 export const FRAMES_OPTIONS = new Options('frames', READ_TABLE)
 
@@ -176,7 +181,7 @@ export interface FetchBatchOptions extends TrustOption, AuthorOptions {
   /** token of the first block */
   readonly from: string
   /** token of the last block @default the current last block */
-  readonly to?: string | undefined
+  readonly to?: string
   /** maximum number of blocks @default 1000 */
   readonly limit?: number | undefined
   /** maximum number of bytes of the blocks' data. The first block is returned even if it is larger @default 32 MiB */
@@ -188,7 +193,7 @@ export const FETCH_BATCH_OPTIONS = new Options(
   'fetchBatch',
   {
     from: token.needed,
-    to: token,
+    to: token.notUndefined(TO_THE_END),
     ...AUTHOR_TABLE,
     limit: whole(1).or(BATCH_LIMIT),
     limitBytes: whole(1).or(BATCH_LIMIT_BYTES),
@@ -227,7 +232,7 @@ export interface VerifyOptions {
    * height to stop before, or token of the last block to verify @default the end, as confirmed by the master if there
    * is one
    */
-  readonly to?: Height | string | undefined
+  readonly to?: Height | string
   readonly signal?: AbortSignal | undefined
   readonly onProgress?: ((progress: VerifyProgress) => void) | undefined
 }
@@ -236,14 +241,14 @@ export const VERIFY_OPTIONS = new Options(
   'verify',
   {
     from: place.or('start'),
-    to: heightOrToken,
+    to: heightOrToken.notUndefined('verify up to the end'),
     signal: abortSignal,
     onProgress: callback()
   } satisfies OptionTable<VerifyOptions>
 )
 
 /** The fields of an append's result, all optional, so that such a result can be passed to `prove`. */
-type OfAppended = { readonly [K in keyof AppendResult]?: AppendResult[K] | undefined }
+type OfAppended = Partial<AppendResult>
 
 /** The blocks to prove: the result of an append with `proof: true`, or a range of heights. */
 export interface ProveOptions extends OfAppended {
@@ -256,7 +261,7 @@ export interface ProveOptions extends OfAppended {
    */
   readonly count?: number | undefined
   /** include only the data of blocks with this producer id in the proof @default all */
-  readonly producer?: Uint8Array | undefined
+  readonly producer?: Uint8Array
   /**
    * To prove only the stream's hash at the end of a receipt, pass the receipt here, its end as `height`, and a `count`
    * of 0.
@@ -270,8 +275,8 @@ export const PROVE_OPTIONS = new Options(
   {
     height: height.needed,
     count: whole(0).or(1),
-    producer: objectWith<Uint8Array>('16 bytes', 'byteLength'),
-    token,
+    producer: objectWith<Uint8Array>('16 bytes', 'byteLength').notUndefined('include the data of all producers'),
+    token: token.notUndefined('prove whichever block has this height'),
     // The next three fields are accepted because an append's result has them. They aren't compared with the
     // block, because the token already identifies it.
     timestamp: whole(0),

@@ -12,12 +12,12 @@ import type { BackedUpStream, BackupHole } from './manifest.js'
 
 export interface VerifyBackupOptions {
   /** number of the run @default the newest one */
-  readonly run?: number | undefined
+  readonly run?: number
   /**
    * The peer id of a key. If it is given, the verification includes a check that this key may sign the recovery of each
    * stream. @default no key is tested
    */
-  readonly recoveryKey?: string | undefined
+  readonly recoveryKey?: string
   /**
    * the peer ids of the new recovery keys with which the cluster was restored, like a client's `trustKeys`
    * @default none
@@ -31,8 +31,8 @@ export interface VerifyBackupOptions {
 const VERIFY_OPTIONS = new Options(
   'verifyBackup',
   {
-    run: whole(1),
-    recoveryKey: peer,
+    run: whole(1).notUndefined('verify the newest run'),
+    recoveryKey: peer.notUndefined('test no key'),
     trustKeys: listOf(peer),
     onProgress: callback<(bytes: number) => void>(),
     signal: abortSignal

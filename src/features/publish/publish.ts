@@ -84,7 +84,7 @@ export interface PublishOptions {
    * the witnesses that are asked to sign each checkpoint, as the text of a tlog-policy file (c2sp.org/tlog-policy). A
    * checkpoint is published once the policy's quorum has signed it @default none
    */
-  readonly policy?: string | undefined
+  readonly policy?: string
   /**
    * The ids of the stream's recoveries that the stream's owner has confirmed. The log only continues past a recovery
    * that is listed here. Recoveries that the log's checkpoint already includes needn't be given again. @default none
@@ -114,7 +114,7 @@ const PUBLISH_OPTIONS = new Options(
         fromText(value).length <= ORIGIN_BYTES_MAX
     ).needed,
     keyFile: text(PATH_LENGTH_MAX).needed,
-    policy: text(POLICY_LENGTH_MAX),
+    policy: text(POLICY_LENGTH_MAX).notUndefined('publish without witnesses'),
     recoveries: listOf(custom<string>('the id of a recovery', value => typeof value === 'string' && isHashId(value)))
       .or([]),
     everyMs: milliseconds(1).or(10_000),

@@ -6,6 +6,7 @@ import { NotAllowedError, ProtocolError } from '../../base/errors.js'
 import { BlockKind, decodeSealFrame, follows, Frame, headersOf, lastFrameOf } from '../../chain/index.js'
 import { ANY_HORIZON } from '../../client/read/stream-reads.js'
 import { SurvivorBatch } from '../../client/read/survivor-batch.js'
+import { onlyGiven } from '../../base/undefined-options.js'
 import type { Height, Pack, StreamId } from '../../chain/index.js'
 import type { CoreClient } from '../../client/core-client.js'
 import type { LocalReadOptions, NodeReadService } from './read-service.js'
@@ -110,7 +111,7 @@ export async function* localFrames (
       continue
     }
     const handle = await client.openPartition(stream, { signal })
-    for await (const batch of handle.batches({ from: at, until, follow, horizon: ANY_HORIZON, signal })) {
+    for await (const batch of handle.batches(onlyGiven({ from: at, until, follow, horizon: ANY_HORIZON, signal }))) {
       const part = batch instanceof SurvivorBatch
         ? { frames: [], commitEnd: batch.horizon, survivors: batch }
         : { frames: batch.frames.filter(({ end }) => end > at), commitEnd: batch.commitEnd }

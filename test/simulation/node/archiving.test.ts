@@ -6,6 +6,7 @@ import { CATALOG_SEGMENT_BYTES } from '../../../src/node/start/cluster-file.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ArchivingCluster, SEGMENT_BYTES } from './archiving-cluster.js'
 import { peerIdOf } from './keys.js'
+import { onlyGiven } from '../../../src/base/undefined-options.js'
 import type { Stream, StreamArchiveReport } from '../../../src/api/surface.js'
 
 const HOUR_MS = 3_600_000
@@ -81,7 +82,8 @@ describe('nodes with an archive', () => {
 
   it('archive everything on request, also a locked stream, and name the streams that are left out', async () => {
     await start()
-    const flush = async (stream?: string): Promise<unknown> => await cluster.until(cluster.archive.flush({ stream }))
+    const flush = async (stream?: string): Promise<unknown> =>
+      await cluster.until(cluster.archive.flush(onlyGiven({ stream })))
     expect(await refusal(cluster.archive.flush())).to.contain('the archive is disabled')
     await enable()
     const prices = await cluster.until(cluster.operator.createStream('prices', { keyIndex: true }))

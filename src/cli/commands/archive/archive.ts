@@ -3,6 +3,7 @@ import { defineCommand } from '../../command.js'
 import { isConfirmed } from '../../output/confirm.js'
 import { formatCount, formatDuration } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { ArchiveStatus } from '../../../api/surface.js'
 import type { Output } from '../../output/terminal.js'
 
@@ -72,7 +73,7 @@ export const command = defineCommand('archive', 'move sealed segments to an obje
       options: cli => cli.positional('stream', { type: 'string', describe: 'name or id of a stream [default: all]' }),
       run: ({ stream: name }) => async ({ client, terminal: { interrupt: signal }, output }) => {
         const stream = name == null ? undefined : (await client.openStream(name, { signal })).id
-        const { flushed, skipped } = await client.cluster.archive.flush({ stream, signal })
+        const { flushed, skipped } = await client.cluster.archive.flush(onlyGiven({ stream, signal }))
         await output.summary({ flushed, skipped }, [
           `the archive has all blocks of ${name ?? (flushed.join(', ') || 'no stream')}`,
           ...skipped.length === 0 ? [] : [`not archived, because of their settings: ${skipped.join(', ')}`]

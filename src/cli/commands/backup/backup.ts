@@ -10,6 +10,7 @@ import { Progress } from '../../output/progress.js'
 import { formatCount, formatSize } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
 import { UsageError } from '../../syntax/usage-error.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { BackupHole } from '../../../features/backup/index.js'
 import type { HttpAddress } from '../../../observe/http-address.js'
 import type { LocalContext } from '../../command.js'
@@ -69,7 +70,7 @@ export const command = defineCommand(
             const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
             const { run, moment, cluster, streams, groups, bytes, holes, errors } = await verifyBackup(
               resolveLocation(terminal.cwd, directory),
-              {
+              onlyGiven({
                 run: chosen,
                 recoveryKey,
                 trustKeys: trustKey,
@@ -77,7 +78,7 @@ export const command = defineCommand(
                 onProgress: bytes => {
                   progress.update(Math.round(bytes / 1024 ** 2))
                 }
-              }
+              })
             ).finally(() => {
               progress.stop()
             })

@@ -10,6 +10,7 @@ import { recoveryJson, recoveryKeyOf, skipOption } from '../../options/recoverie
 import { formatCount, formatSize } from '../../syntax/sizes.js'
 import { UsageError } from '../../syntax/usage-error.js'
 import { directoryArgument, rateOption, runOption } from './backup.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type {
   PlannedStream,
   RestoredStream,
@@ -108,33 +109,37 @@ export const command = defineCommand(
       return async ({ client, terminal, output }) => {
         const progress = new Progress(terminal, output, '{bar} {percentage}%, {read}', 0)
         const planned = new Set<string>()
-        const report = await restore(client, resolveLocation(terminal.cwd, directory), {
-          run,
-          streams,
-          prefix,
-          archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
-          takeOver,
-          acceptErased,
-          acceptTorn,
-          recoveryKeys: await Promise.all(
-            (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))
-          ),
-          keepAll,
-          skip,
-          bytesPerSecond,
-          signal: terminal.interrupt,
-          onPlan: async plan => {
-            const isFirst = planned.size === 0
-            plan.streams.forEach(({ partOf }) => planned.add(partOf))
-            output.say({ plan }, describePlan(plan, archive))
-            if (!yes && !await isConfirmed('Restore them?', terminal)) {
-              throw new Error(`nothing ${isFirst ? '' : 'more '}was restored: it was not confirmed`)
+        const report = await restore(
+          client,
+          resolveLocation(terminal.cwd, directory),
+          onlyGiven({
+            run,
+            streams,
+            prefix,
+            archive: archive == null ? undefined : resolveLocation(terminal.cwd, archive),
+            takeOver,
+            acceptErased,
+            acceptTorn,
+            recoveryKeys: await Promise.all(
+              (recoveryKey ?? []).map(async file => await recoveryKeyOf(file, terminal.cwd))
+            ),
+            keepAll,
+            skip,
+            bytesPerSecond,
+            signal: terminal.interrupt,
+            onPlan: async plan => {
+              const isFirst = planned.size === 0
+              plan.streams.forEach(({ partOf }) => planned.add(partOf))
+              output.say({ plan }, describePlan(plan, archive))
+              if (!yes && !await isConfirmed('Restore them?', terminal)) {
+                throw new Error(`nothing ${isFirst ? '' : 'more '}was restored: it was not confirmed`)
+              }
+            },
+            onProgress: ({ streams, of, bytes }) => {
+              progress.update(streams, of, { read: formatSize(bytes) })
             }
-          },
-          onProgress: ({ streams, of, bytes }) => {
-            progress.update(streams, of, { read: formatSize(bytes) })
-          }
-        }).finally(() => {
+          })
+        ).finally(() => {
           progress.stop()
         })
         await output.summary({

@@ -303,7 +303,7 @@ function settleDeadLetters (
       byStream.set(one, [...byStream.get(one) ?? [], height])
     }
     if (named.length === 0) {
-      await handle[how](undefined, { signal })
+      await handle[how]('all', { signal })
     }
     for (const [one, heights] of byStream) {
       await one.group(group)[how](heights, { signal })

@@ -10,6 +10,7 @@ import { placeWords } from '../groups/group-arguments.js'
 import { loadMap, mapOption } from './map-module.js'
 import { NoShellError, ShellCommand } from '../../process/shell-command.js'
 import { authorOption, authorOptionsOf, signOption } from '../../options/authors.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { ChildProcessWithoutNullStreams } from 'node:child_process'
 import type { BlockData, Stream, StreamBlock } from '../../../api/surface.js'
 import type { Terminal } from '../../output/terminal.js'
@@ -65,12 +66,15 @@ export const command = defineCommand(
               ...await authorOptionsOf(author, { client, terminal, output }),
               signal
             }
-            await source.pipe(target, {
-              ...options,
-              onProgress: position => {
-                upTo = position
-              }
-            })
+            await source.pipe(
+              target,
+              onlyGiven({
+                ...options,
+                onProgress: position => {
+                  upTo = position
+                }
+              })
+            )
             upTo = await target.pipeline(name).info().then(info => info.upTo, () => upTo)
           } finally {
             command?.end()

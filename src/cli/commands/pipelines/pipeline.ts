@@ -6,6 +6,7 @@ import { loadMap, mapOption } from './map-module.js'
 import { formatCount, formatDuration } from '../../syntax/sizes.js'
 import { makeTable } from '../../output/table.js'
 import { authorOption, authorsOf } from '../../options/authors.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { AuthorsOption, Client, PipelineReport } from '../../../api/surface.js'
 import type { Output, Terminal } from '../../output/terminal.js'
 import type { Syntax } from '../../syntax/syntax.js'
@@ -120,12 +121,12 @@ async function verifyPipeline (
   const signal = terminal.interrupt
   const handle = (await client.openStream(stream, { signal })).pipeline(pipeline)
   const source = await other?.openStream((await handle.info({ signal })).source, { signal })
-  const report = await handle.verify({
+  const report = await handle.verify(onlyGiven({
     source,
     ...accepted,
     map: map == null ? undefined : await loadMap(map, terminal),
     signal
-  })
+  }))
   const { blocks, leftOut, notCheckable, ofLostBlocks, erased, isMapChecked } = report
   await output.result(
     report,

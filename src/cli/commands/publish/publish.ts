@@ -8,6 +8,7 @@ import { formatCount } from '../../syntax/sizes.js'
 import { bucket, folder, publish } from '../../../features/publish/index.js'
 import { recoveryOption } from '../../options/recoveries.js'
 import { onePartition } from '../../options/open-stream.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 
 export const command = defineCommand(
   'publish <stream> <directory>',
@@ -51,26 +52,29 @@ export const command = defineCommand(
         }
         const stream = onePartition(await client.openStream(name, { signal }), 'A transparency log')
         const path = resolve(cwd, directory)
-        const last = await publish(stream, {
-          to: isBucket ? bucket(directory, env) : folder(path),
-          origin,
-          keyFile: logKey == null ? `${path}.key` : resolve(cwd, logKey),
-          policy: policy == null ? undefined : await readFile(resolve(cwd, policy), 'utf8').catch((err: unknown) => {
-            throw new InvalidArgumentError(`--policy: could not read the file: ${(err as Error).message}`, {
-              cause: err
-            })
-          }),
-          recoveries,
-          everyMs: every,
-          once,
-          signal,
-          onCheckpoint: ({ size }) => {
-            output.note(`published ${formatCount(size, 'block')} of ${name}`)
-          },
-          onFailure: err => {
-            output.note(err.message)
-          }
-        })
+        const last = await publish(
+          stream,
+          onlyGiven({
+            to: isBucket ? bucket(directory, env) : folder(path),
+            origin,
+            keyFile: logKey == null ? `${path}.key` : resolve(cwd, logKey),
+            policy: policy == null ? undefined : await readFile(resolve(cwd, policy), 'utf8').catch((err: unknown) => {
+              throw new InvalidArgumentError(`--policy: could not read the file: ${(err as Error).message}`, {
+                cause: err
+              })
+            }),
+            recoveries,
+            everyMs: every,
+            once,
+            signal,
+            onCheckpoint: ({ size }) => {
+              output.note(`published ${formatCount(size, 'block')} of ${name}`)
+            },
+            onFailure: err => {
+              output.note(err.message)
+            }
+          })
+        )
         await output.summary({ origin, size: last?.size ?? 0 }, last == null ? [`${name} has no blocks yet`] : [])
       }
   }

@@ -9,6 +9,7 @@ import { checkFormat, FORMAT_WORDS, parseFormat, valueOf } from '../../input/rec
 import { UsageError } from '../../syntax/usage-error.js'
 import { blockAsObject } from '../read.js'
 import { authorOption, authorOptionsOf, authorsOf, signOption } from '../../options/authors.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { AppendResult, KeysOptions, StreamBlock, Table, WatchOptions } from '../../../api/surface.js'
 import type { ClusterContext } from '../../command.js'
 import type { Syntax } from '../../syntax/syntax.js'
@@ -106,7 +107,7 @@ export const command = defineCommand('table', 'get, put and watch the latest val
           throw new UsageError("--format can't be combined with --json")
         }
         return async context => {
-          const wanted = { prefix, ...await authorOptionsOf(author, context) }
+          const wanted = onlyGiven({ prefix, ...await authorOptionsOf(author, context) })
           await list(await openTable(context, name), wanted, format ?? '%k\\t%v', context)
         }
       }
@@ -122,7 +123,7 @@ export const command = defineCommand('table', 'get, put and watch the latest val
       run: ({ stream: name, prefix, author, from }) => async context => {
         await watch(
           await openTable(context, name),
-          { prefix, from, ...await authorOptionsOf(author, context) },
+          onlyGiven({ prefix, from, ...await authorOptionsOf(author, context) }),
           context
         )
       }

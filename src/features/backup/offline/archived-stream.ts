@@ -29,14 +29,14 @@ import {
 import { toBlocks, VerifiedBatch } from '../../../client/read/block.js'
 import { HEIGHTS_AHEAD_MAX, mayBeTime, timeAsHeightError, timestampOf } from '../../../client/read/place.js'
 import { proofBlocksOf } from '../../../client/read/proof-blocks-of.js'
-import { checkedRange, checkOrder, checkStart } from '../../../client/read/read-options.js'
+import { checkedRange, checkOrder, checkStart, READ_TABLE } from '../../../client/read/read-options.js'
 import { countSurvivors } from '../../../client/read/verify.js'
 import { height, pastTime, place, token } from '../../../client/validators.js'
 import { SealWalk } from '../../../protocols/directory/seal-walk.js'
 import { openSegment, sealedSegment } from './stored-segment.js'
 import { findPartitionLink, readSignedErasures } from './stored-evidence.js'
 import { AuthorCheck } from '../../../client/authors/author-check.js'
-import { AUTHOR_TABLE, checkAuthors } from '../../../client/authors/author-options.js'
+import { AUTHOR_TABLE } from '../../../client/authors/author-options.js'
 import type { ArchiveCache } from '../../archive/store/archive-cache.js'
 import type { Clock } from '../../../base/clock.js'
 import type { OptionTable } from '../../../base/options.js'
@@ -87,8 +87,8 @@ const READ_OPTIONS = new Options(
   {
     from: place,
     after: token,
-    until: place,
-    limit: whole(0).or(0),
+    until: READ_TABLE.until,
+    limit: READ_TABLE.limit,
     ...AUTHOR_TABLE,
     signal: abortSignal
   } satisfies OptionTable<
@@ -208,7 +208,6 @@ export class ArchivedStream {
 
   /** Like `stream`, but yields the blocks of up to 1 MiB of frames at a time. */
   batches (options: ArchivedReadOptions = {}): AsyncGenerator<VerifiedBatch, void, undefined> {
-    checkAuthors('batches', options)
     const checked = checkedRange(READ_OPTIONS.of(options), 'until')
     checkStart(checked)
     const { authors, signal = NEVER } = checked
@@ -230,7 +229,6 @@ export class ArchivedStream {
 
   /** Returns the block with a token. @throws {BlockNotFoundError} {@link ErasedError} if its data was erased */
   async fetch (blockToken: string, options: CallOptions & AuthorsOption = {}): Promise<StreamBlock> {
-    checkAuthors('fetch', options)
     const { authors, signal } = FETCH_OPTIONS.of(options)
     const at = await unlessAborted(this.#heightOf(token.needed.check(blockToken, 'fetch: token')), signal)
     for await (const batch of this.#batches(at, at + 1, signal)) {

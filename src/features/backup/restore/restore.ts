@@ -25,9 +25,9 @@ const LOCATION_LENGTH_MAX = 4096
 const RESTORE_OPTIONS = new Options(
   'restore',
   {
-    run: whole(1),
-    streams: listOf(text(STREAM_NAME_BYTES_MAX)),
-    prefix: text(STREAM_NAME_BYTES_MAX, 0),
+    run: whole(1).notUndefined('let the restore choose the run'),
+    streams: listOf(text(STREAM_NAME_BYTES_MAX)).notUndefined('restore all streams'),
+    prefix: text(STREAM_NAME_BYTES_MAX, 0).notUndefined('restore the streams under their own names'),
     archive: text(LOCATION_LENGTH_MAX),
     takeOver: flag,
     acceptErased: flag,

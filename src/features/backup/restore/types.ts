@@ -6,14 +6,14 @@ import type { Runs } from './runs.js'
 
 export interface RestoreOptions {
   /** The number of the run. A stream that this run lacks is taken from an earlier run. @default the newest run */
-  readonly run?: number | undefined
+  readonly run?: number
   /**
    * names or ids of the streams to restore, with their groups and pipelines. A purged stream is only restored if it is
    * named here
    *
    * @default all streams of the cluster that have lost a majority of their shards, or some of their segments
    */
-  readonly streams?: readonly string[] | undefined
+  readonly streams?: readonly string[]
   /**
    * Restores copies of the streams instead of the streams themselves, and puts this text before each copy's name. That
    * works even in another cluster. A copy has a new id, new timestamps and tokens, and no groups. The text may be
@@ -21,7 +21,7 @@ export interface RestoreOptions {
    *
    * @default none
    */
-  readonly prefix?: string | undefined
+  readonly prefix?: string
   /**
    * The URL or the directory of the cluster's archive, which all nodes must have as their `archive`. The cluster takes
    * the archive over. Archived segments stay there, and streams also keep the archived segments that are newer than the

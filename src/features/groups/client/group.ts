@@ -7,6 +7,7 @@ import { CALL_OPTIONS } from '../../../client/options.js'
 import { MemberPool } from './member-pool.js'
 import { formatHeights, isHeights, position } from '../../../client/partitions/position.js'
 import { PartitionGroup } from './partition-group.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Height } from '../../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
 import type { MemberPlan, Membership, Supply } from './group-membership.js'
@@ -88,7 +89,7 @@ class PoolMembership implements Membership {
       this.name,
       // The groups of other partitions copy the settings of partition 0, whose membership has already warned of any
       // differences from the options.
-      partition === 0 ? this.#options : GROUP_OPTIONS.of({ from: 'start', deadLetters, authors, onRejected })
+      partition === 0 ? this.#options : GROUP_OPTIONS.of(onlyGiven({ from: 'start', deadLetters, authors, onRejected }))
     )
     return this.#memberships[partition]
   }
@@ -151,23 +152,23 @@ export class Group<T = unknown> extends GroupConsumer<T> {
   }
 
   /**
-   * Delivers dead letters again: those at the given heights, or all of them if no heights are given. Heights are only
+   * Delivers dead letters again: those at the given heights, or all of them with `all` or no argument. Heights are only
    * accepted if the stream has one partition. If it has several, get the group from the partition that has these
    * heights, such as the stream's `partitions[3]`, and call `retry` on that group.
    *
    * @throws {InvalidArgumentError} naming a block that isn't a dead letter
    */
-  async retry (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
-    await this.#withHeights('retry', heights, options)
+  async retry (...given: [] | [heights: readonly Height[] | 'all', options?: CallOptions]): Promise<void> {
+    await this.#withHeights('retry', ...given)
   }
 
   /**
-   * Skips these blocks, which may be dead letters or not; without heights, all dead letters.
+   * Skips these blocks, which may be dead letters or not; with `all` or no argument, all dead letters.
    *
    * @throws {InvalidArgumentError} naming a block that is done, or that the group hasn't read yet
    */
-  async skip (heights?: readonly Height[], options: CallOptions = {}): Promise<void> {
-    await this.#withHeights('skip', heights, options)
+  async skip (...given: [] | [heights: readonly Height[] | 'all', options?: CallOptions]): Promise<void> {
+    await this.#withHeights('skip', ...given)
   }
 
   /**
@@ -252,9 +253,13 @@ export class Group<T = unknown> extends GroupConsumer<T> {
 
   async #withHeights (
     call: 'retry' | 'skip',
-    heights: readonly Height[] | undefined,
-    options: CallOptions
+    ...given: [] | [heights: readonly Height[] | 'all', options?: CallOptions]
   ): Promise<void> {
+    const [chosen, options = {}] = given.length === 0 ? ['all' as const] : given
+    if (chosen == null) {
+      throw new InvalidArgumentError(`${call}: heights must not be ${chosen}. Pass 'all' to ${call} all dead letters`)
+    }
+    const heights = chosen === 'all' ? undefined : chosen
     const check = (): void => {
       if (heights != null && heights.length !== 0) {
         this.#partitions.single(`${call}: a height`)

@@ -27,6 +27,7 @@ import { firstKept, horizonOf } from './lineage.js'
 import { openPipelineStream, producerOf } from './own-stream.js'
 import { CHECKPOINT_EVERY_MS, HeldElsewhere, OtherSourceError, PipelineLock } from './pipeline-lock.js'
 import { TargetLane, UNWRITTEN } from './target-lane.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, HeightRange } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -319,7 +320,7 @@ class Run {
 
     try {
       const { horizon = 0 } = lock.checkpoint
-      const reading = { from: this.#reached, horizon, follow: true, authors, onRejected, signal }
+      const reading = onlyGiven({ from: this.#reached, horizon, follow: true, authors, onRejected, signal })
       for await (const batch of source.batches(reading)) {
         for (const block of batch.blocks()) {
           const written = this.#write(block, windowBytes)

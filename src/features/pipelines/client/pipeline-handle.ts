@@ -9,7 +9,7 @@ import { DEAD_LETTERS_RUN } from './own-stream.js'
 import { Partitions } from '../../../client/partitions/partitions.js'
 import { formatHeights } from '../../../client/partitions/position.js'
 import { routeInto } from './copied-data.js'
-import { AUTHOR_TABLE, checkAuthors } from '../../../client/authors/author-options.js'
+import { AUTHOR_TABLE } from '../../../client/authors/author-options.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Height, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CallOptions } from '../../../client/options.js'
@@ -68,9 +68,9 @@ export interface VerifyPipelineOptions<V = unknown, Data = BlockData> {
   /** the stream that the pipeline reads. It is only needed if that stream is in another cluster, or typed */
   readonly source?: StreamHandle | undefined
   /** the pipeline's `map`, which is called again to verify the data and the omitted blocks */
-  readonly map?: MapBlock<V, Data> | undefined
+  readonly map?: MapBlock<V, Data>
   /** with `map`: the pipeline's `authors`, so that the records which it has rejected don't count as omitted */
-  readonly authors?: readonly string[] | undefined
+  readonly authors?: readonly string[]
   readonly signal?: AbortSignal | undefined
 }
 
@@ -78,7 +78,7 @@ const VERIFY_OPTIONS = new Options(
   'pipeline.verify',
   {
     source: objectWith<StreamHandle>('a stream', 'parts'),
-    map: callback<MapBlock>(),
+    map: callback<MapBlock>().notUndefined('leave the data unverified'),
     authors: AUTHOR_TABLE.authors,
     signal: abortSignal
   } satisfies OptionTable<VerifyPipelineOptions>
@@ -131,7 +131,6 @@ export class PipelineHandle<Data = BlockData> {
    * @throws {BrokenChainError} naming the first invalid block
    */
   async verify<V> (options?: VerifyPipelineOptions<V, Data>): Promise<LineageReport> {
-    checkAuthors('verify', options)
     const checked = VERIFY_OPTIONS.of(options)
 
     return sumOf(await this.#each(checked.signal, async part => await part.verify(checked)))

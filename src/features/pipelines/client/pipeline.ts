@@ -45,9 +45,9 @@ export interface PipeOptions<V = unknown, Data = BlockData> extends SignOption, 
    *
    * @default a copy
    */
-  readonly map?: MapBlock<V, Data> | undefined
+  readonly map?: MapBlock<V, Data>
   /** position in the source where a new pipeline begins @default 'start' */
-  readonly from?: Position | undefined
+  readonly from?: Position
   /** called regularly with the position in the source below which all blocks are done; must not throw */
   readonly onProgress?: ((position: ExactPosition) => void) | undefined
   readonly signal?: AbortSignal | undefined
@@ -55,8 +55,8 @@ export interface PipeOptions<V = unknown, Data = BlockData> extends SignOption, 
 
 export const PIPE_OPTIONS = new Options('pipe', {
   name: text(95).needed,
-  map: callback<MapBlock>(),
-  from: position.or('start'),
+  map: callback<MapBlock>().notUndefined('copy all records as they are'),
+  from: position.or('start').notUndefined('begin with the oldest record'),
   sign: flag,
   ...AUTHOR_TABLE,
   onProgress: callback<(position: ExactPosition) => void>(),

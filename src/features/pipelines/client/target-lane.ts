@@ -3,6 +3,7 @@ import { LostBlocksError, PipelineStoppedError, TrimmedError } from '../../../ba
 import { bytesEqual } from '../../../chain/index.js'
 import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { firstKept } from './lineage.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Height } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Producer } from '../../../client/write/sequence-writer.js'
@@ -105,7 +106,7 @@ async function search (
   const { target, producer: { producer } } = options
   let { last, end } = known
   try {
-    for await (const { frames, to } of target.frames({ from: known.end, until, fresh: true, signal })) {
+    for await (const { frames, to } of target.frames(onlyGiven({ from: known.end, until, fresh: true, signal }))) {
       for (const frame of frames) {
         if (bytesEqual(frame.producer, producer)) {
           last = Math.max(last, frame.lastSequence)

@@ -17,7 +17,7 @@ const ANSWER_MS = 6_000
 
 export interface CountCopiesOptions extends CallOptions {
   /** the ids of streams or partitions @default all that the client may find, and the catalog */
-  readonly streams?: readonly StreamId[] | undefined
+  readonly streams?: readonly StreamId[]
 }
 
 const OPTIONS = new Options(
@@ -27,7 +27,7 @@ const OPTIONS = new Options(
     streams: custom<readonly StreamId[]>(
       'a list of ids of streams',
       value => Array.isArray(value) && value.every(id => typeof id === 'string' && isHashId(id))
-    )
+    ).notUndefined('count the copies of all streams')
   } satisfies OptionTable<CountCopiesOptions>
 )
 

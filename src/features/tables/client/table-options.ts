@@ -2,7 +2,7 @@
 import { abortSignal, custom, flag, Options } from '../../../base/options.js'
 import { position } from '../../../client/partitions/position.js'
 import { ack, height, recordKey, trust } from '../../../client/validators.js'
-import { recordId } from '../../../client/write/write-options.js'
+import { absenceCondition, heightCondition, recordId } from '../../../client/write/write-options.js'
 import { AUTHOR_TABLE, authors } from '../../../client/authors/author-options.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Height } from '../../../chain/index.js'
@@ -24,7 +24,7 @@ export interface TableReadOptions {
 
 export interface KeysOptions extends TableReadOptions, AuthorOptions {
   /** only the keys that begin with this text or these bytes. The client still reads all records @default all keys */
-  readonly prefix?: RecordData['key']
+  readonly prefix?: NonNullable<RecordData['key']>
 }
 
 export interface WatchOptions extends KeysOptions {
@@ -49,12 +49,12 @@ export interface GetOptions extends TableReadOptions, AuthorsOption {
 
 export interface DeleteOptions extends SignOption {
   /** Makes the call idempotent, like the option `id` of `append`. */
-  readonly id?: string | undefined
+  readonly id?: string
   /**
    * The height that the key's latest record must have, or the call fails. Passing the option with the value undefined
    * is an error.
    */
-  readonly ifHeight?: Height | undefined
+  readonly ifHeight?: Height
   /** what has to happen before the write is acknowledged @default 'quorum' */
   readonly ack?: Ack | undefined
   /** ends the wait; the record may have been written */
@@ -63,7 +63,7 @@ export interface DeleteOptions extends SignOption {
 
 export interface PutOptions extends DeleteOptions {
   /** the call fails if the key has a value @default false */
-  readonly ifAbsent?: boolean | undefined
+  readonly ifAbsent?: boolean
   /** the record's headers @default none */
   readonly headers?: RecordData['headers']
 }
@@ -74,15 +74,25 @@ export interface UpdateOptions extends Pick<PutOptions, 'headers' | 'sign' | 'si
    * was already updated with this id within the stream's `idWindowMs`, the result of `change` is dropped, and the call
    * returns the first update's position with `repeated: true`. One id can update several keys, each of them once.
    */
-  readonly id?: string | undefined
+  readonly id?: string
 }
 
 const READ_TABLE = { trust, signal: abortSignal } satisfies OptionTable<TableReadOptions>
 const GET_TABLE = { ...READ_TABLE, authors, fresh: flag.or(true), proof: flag.or(false) } satisfies OptionTable<
   GetOptions
 >
-const KEYS_TABLE = { ...READ_TABLE, ...AUTHOR_TABLE, prefix: recordKey } satisfies OptionTable<KeysOptions>
-const DELETE_TABLE = { id: recordId, ifHeight: height, ack, sign: flag, signal: abortSignal } satisfies OptionTable<
+const KEYS_TABLE = {
+  ...READ_TABLE,
+  ...AUTHOR_TABLE,
+  prefix: recordKey.notUndefined('select all keys')
+} satisfies OptionTable<KeysOptions>
+const DELETE_TABLE = {
+  id: recordId,
+  ifHeight: heightCondition,
+  ack,
+  sign: flag,
+  signal: abortSignal
+} satisfies OptionTable<
   DeleteOptions
 >
 /** accepts any value, because headers are checked when the record is encoded */
@@ -92,7 +102,7 @@ export const TABLE_OPTIONS = {
   get: new Options('get', GET_TABLE),
   getMany: new Options('getMany', GET_TABLE),
   keys: new Options('keys', KEYS_TABLE),
-  put: new Options('put', { ...DELETE_TABLE, ifAbsent: flag, headers } satisfies OptionTable<PutOptions>),
+  put: new Options('put', { ...DELETE_TABLE, ifAbsent: absenceCondition, headers } satisfies OptionTable<PutOptions>),
   delete: new Options('delete', DELETE_TABLE),
   update: new Options(
     'update',

@@ -22,6 +22,7 @@ import {
 } from '../../../chain/index.js'
 import { UTF_8 } from '../../../chain/block-text.js'
 import { SurvivorBatch } from '../../../client/read/survivor-batch.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Height } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Heights } from '../../../client/partitions/position.js'
@@ -230,7 +231,7 @@ export class TableWatch {
     return {
       cursor,
       end: (tail.height ?? -1) + 1,
-      batches: stream.batches({ from, horizon, follow: true, trust, authors, onRejected, signal })
+      batches: stream.batches(onlyGiven({ from, horizon, follow: true, trust, authors, onRejected, signal }))
     }
   }
 }

@@ -16,7 +16,7 @@ import { TableQueue } from './table-queue.js'
 import { TableView } from './table-view.js'
 import { TableWatch } from './table-watch.js'
 import { destinationOf, inSpan } from '../../../base/tracer.js'
-import { checkAuthors } from '../../../client/authors/author-options.js'
+import { onlyGiven } from '../../../base/undefined-options.js'
 import type { Proof } from '../../../chain/index.js'
 import type { ClientContext } from '../../../client/client-context.js'
 import type { CloseOptions } from '../../../client/closing.js'
@@ -109,7 +109,6 @@ export class Table<T = unknown, In = InputOf<T>> {
   async get (key: TableData, options: GetOptions & { readonly proof: true }): Promise<ProvenRecord<T> | undefined>
   async get (key: TableData, options?: GetOptions): Promise<StreamBlock<T> | undefined>
   async get (key: TableData, options?: GetOptions): Promise<StreamBlock<T> | undefined> {
-    checkAuthors('get', options)
     return await this.#inSpan(
       'get',
       () => this.#get(recordKey.needed.check(key, 'get: key'), TABLE_OPTIONS.get.of(options))
@@ -128,7 +127,6 @@ export class Table<T = unknown, In = InputOf<T>> {
   ): Promise<Array<ProvenRecord<T> | undefined>>
   async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamBlock<T> | undefined>>
   async getMany (keys: readonly TableData[], options?: GetOptions): Promise<Array<StreamBlock<T> | undefined>> {
-    checkAuthors('getMany', options)
     const checked = TABLE_OPTIONS.getMany.of(options)
     const all = keysToGet.check(keys, 'getMany: keys')
 
@@ -141,7 +139,6 @@ export class Table<T = unknown, In = InputOf<T>> {
    * @throws as `Stream.stream` does
    */
   async keys (options?: KeysOptions): Promise<TableKey[]> {
-    checkAuthors('keys', options)
     const { signal, ...wanted } = TABLE_OPTIONS.keys.of(options)
     // The caller's function may write to this table, and such a write waits for this read. So it is awaited afterwards.
     const handlings: Array<Promise<unknown>> = []
@@ -181,21 +178,18 @@ export class Table<T = unknown, In = InputOf<T>> {
    * @throws as `Stream.append` does
    */
   async put (key: TableData, value: TableValue<In>, options?: PutOptions): Promise<AppendResult> {
-    const { id, headers, ifHeight, ...rest } = TABLE_OPTIONS.put.of(options)
+    const { headers, ...rest } = TABLE_OPTIONS.put.of(options)
     checkCondition('put', options)
     if (value == null) {
       throw new InvalidArgumentError(`put: the value is ${String(value)}. To remove the key, use delete`)
     }
 
-    return await this.#write('put', { key, value, headers }, { ...rest, ...onlyGiven(id, ifHeight) })
+    return await this.#write('put', { key, value, headers }, rest)
   }
 
   /** Deletes a key by writing a tombstone, even if the key is absent. @throws as `put` does */
   async delete (key: TableData, options?: DeleteOptions): Promise<AppendResult> {
-    const { id, ifHeight, ...rest } = TABLE_OPTIONS.delete.of(options)
-    checkCondition('delete', options)
-
-    return await this.#write('delete', { key, value: null }, { ...rest, ...onlyGiven(id, ifHeight) })
+    return await this.#write('delete', { key, value: null }, TABLE_OPTIONS.delete.of(options))
   }
 
   /**
@@ -216,8 +210,6 @@ export class Table<T = unknown, In = InputOf<T>> {
     options?: UpdateOptions
   ): Promise<AppendResult> {
     const { id, headers, sign, authors, signal } = TABLE_OPTIONS.update.of(options)
-    checkCondition('update', options)
-    checkAuthors('update', options)
     const { calls, options: { clock } } = this.#context
     const bytes = recordKey.needed.check(key, 'update: key')
     if (typeof change !== 'function') {
@@ -236,7 +228,7 @@ export class Table<T = unknown, In = InputOf<T>> {
           const beganMs = clock.nowMs()
           const latest = await turn.send(
             'read',
-            async () => await this.#find(part, bytes, TABLE_OPTIONS.get.of({ authors, signal }))
+            async () => await this.#find(part, bytes, TABLE_OPTIONS.get.of(onlyGiven({ authors, signal })))
           )
           let data: Uint8Array
           try {
@@ -291,7 +283,6 @@ export class Table<T = unknown, In = InputOf<T>> {
    * of throwing
    */
   watch (options?: WatchOptions): Read<TableChange<T>> {
-    checkAuthors('watch', options)
     const { from, signal, ...wanted } = TABLE_OPTIONS.watch.of(options)
     const partitions = this.#partitions
     const watch = new TableWatch(partitions.all, { ...wanted, schema: partitions.schema })
@@ -310,7 +301,6 @@ export class Table<T = unknown, In = InputOf<T>> {
 
   /** Loads the table into memory, and keeps it current until it is closed or the signal aborts. @throws as `watch` */
   async view (options?: KeysOptions): Promise<TableView<T>> {
-    checkAuthors('view', options)
     const { signal } = TABLE_OPTIONS.view.of(options)
 
     return await TableView.open(signal => this.watch({ ...options, signal }), signal)
@@ -427,11 +417,6 @@ export class Table<T = unknown, In = InputOf<T>> {
   #partOf (key: Uint8Array): Part {
     return this.#parts[partitionOfKey(key, this.#parts.length)]!
   }
-}
-
-/** Leaves out the options that are undefined, which `append` would refuse. */
-function onlyGiven (id: string | undefined, ifHeight: AppendOptions['ifHeight']): AppendOptions {
-  return { ...id == null ? {} : { id }, ...ifHeight == null ? {} : { ifHeight } }
 }
 
 /** Returns the id of an update's record. It depends on the key too, so that one event can update several keys. */

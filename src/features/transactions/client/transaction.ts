@@ -22,7 +22,7 @@ import { partitionOfRecord } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
 import { partsOf } from '../../../client/partitions/partitions.js'
 import { height, partitionNumber } from '../../../client/validators.js'
-import { checkCondition } from '../../../client/write/write-options.js'
+import { absenceCondition, checkCondition, heightCondition } from '../../../client/write/write-options.js'
 import { mustSign, stamped } from '../../../client/authors/signing.js'
 import type { PartitionsChangedError } from '../../../base/errors.js'
 import type { OptionTable } from '../../../base/options.js'
@@ -43,14 +43,19 @@ export interface TransactionAppendOptions extends SignOption {
    * with a condition must write all its records to one table with one partition. They must fit into one frame, and the
    * transaction can't acknowledge any blocks.
    */
-  readonly ifHeight?: Height | undefined
+  readonly ifHeight?: Height
   /** like `ifHeight`, but the key must have no value @default false */
-  readonly ifAbsent?: boolean | undefined
+  readonly ifAbsent?: boolean
 }
 
 const APPEND_OPTIONS = new Options(
   'tx.append',
-  { partition: partitionNumber, ifHeight: height, ifAbsent: flag, sign: flag } satisfies OptionTable<
+  {
+    partition: partitionNumber,
+    ifHeight: heightCondition,
+    ifAbsent: absenceCondition,
+    sign: flag
+  } satisfies OptionTable<
     TransactionAppendOptions
   >
 )
@@ -89,7 +94,7 @@ export class Transaction {
    */
   append<S extends StreamHandle> (target: S, data: DataFor<S>, options?: TransactionAppendOptions): void {
     this.#checkOpen('append')
-    const { partition, ifHeight, ifAbsent = false, sign } = APPEND_OPTIONS.of(options)
+    const { partition, ifHeight, ifAbsent, sign } = APPEND_OPTIONS.of(options)
     checkCondition('tx.append', options)
     const stream = partsOf(target, 'tx.append: the target')
     const { name, settings } = stream.first

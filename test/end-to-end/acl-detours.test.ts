@@ -1,5 +1,6 @@
 /** Clients that try to get around a DENY or a missing permission, by way of another protocol, feature or key. */
 import { expect } from 'chai'
+import { ANONYMOUS, userId } from '../../src/access/users.js'
 import { InvalidArgumentError, NotAllowedError } from '../../src/base/errors.js'
 import { deadLetterCalls } from '../../src/features/groups/client/dead-letters.js'
 import { GROUP } from '../../src/features/groups/protocol/calls.js'
@@ -165,6 +166,69 @@ describe('a client that looks for a detour', () => {
       ]).to.deep.equal(Array(4).fill(`WRITE on the topic ${name}`))
       await deny(client.peerId, { operation: 'DESCRIBE', pattern: name })
       expect((await client.listStreams()).map(({ name }) => name)).not.to.include(checkpoints.name)
+    })
+  })
+
+  describe('past an ACL that could never match', () => {
+    async function refusalOf (acl: Partial<PlainAcl>): Promise<string | null | undefined> {
+      const creations = [creationOf({ user: 'someone', operation: 'READ', pattern: 'wide', isDenial: true, ...acl })]
+      const { results } = await site.admin.askAny('CreateAcls', 1, { creations })
+      const { errorCode, errorMessage } = results![0]!
+      expect(errorCode).to.be.oneOf([KAFKA.none, KAFKA.invalidRequest])
+      return errorMessage
+    }
+
+    it('finds none, because each is refused with a remedy', async () => {
+      const { peerId: key } = await keyWith(['read'])
+      await site.operator.createStream('wide', { partitions: 2 })
+      await site.operator.access.nameKey({ peer: key, name: 'billing' })
+      await site.operator.access.group({ name: '@team', peers: [key] })
+      const cases: Array<[Partial<PlainAcl>, string]> = [
+        [{ user: 'billing' }, `Use: User:${key}`],
+        [{ user: 'billing', isDenial: false }, 'Use: catenary grant billing'],
+        [{ user: '@team' }, "it can't name a key group"],
+        [{ user: '@users' }, "it can't name a key group"],
+        [{ user: 'team-*' }, "a user's name can't be a prefix"],
+        [{ user: userId('someone') }, "Use the user's name"],
+        [{ user: ANONYMOUS }, 'User:ANONYMOUS'],
+        [{ user: site.cluster.cellsOf(0)[0]!.peerId }, 'nodes are exempt'],
+        [{ user: key, pattern: 'wide/0' }, 'has the permissions of wide.'],
+        [{ user: key, pattern: 'wide/1' }, 'has the permissions of wide.'],
+        [{ user: key, pattern: 'wide/groups/workers' }, 'has the permissions of wide.'],
+        [{ user: key, pattern: 'wide/groups/*' }, 'has the permissions of wide.'],
+        [{ user: key, pattern: 'wide/compacted' }, 'has the permissions of wide.'],
+        [{ user: key, pattern: 'wide/1/pipelines/copy@1' }, 'has the permissions of wide/pipelines/copy.'],
+        [{ user: key, pattern: 'catalog' }, 'belongs to the whole cluster'],
+        [{ user: key, pattern: '/groups/kafka-1' }, 'belongs to the whole cluster'],
+        [{ user: key, pattern: 'wide, narrow' }, 'visible ASCII characters'],
+        [{ pattern: 'wide,narrow' }, 'users can only use topics'],
+        [{ type: 'cluster' }, 'no request needs READ on the cluster'],
+        [{ type: 'group', operation: 'WRITE' }, 'no request needs WRITE on a group'],
+        [{ host: '0.0.0.0' }, 'Use the host *']
+      ]
+
+      for (const [acl, remedy] of cases) {
+        expect(await refusalOf(acl), JSON.stringify(acl)).to.include(remedy)
+      }
+    })
+
+    it('is still stopped by the similar ACLs that can match', async () => {
+      const { peerId: key } = await keyWith(['read'])
+      const acls: Array<Partial<PlainAcl>> = [
+        { user: key, pattern: 'team/orders' },
+        { user: key, pattern: 'wide/*' },
+        { user: key, pattern: 'wide/pipelines/copy' },
+        { pattern: '.*' },
+        { pattern: 'catalog*' },
+        { user: 'CN=*.example.com' },
+        { host: '0.0.0.0/0' },
+        { type: 'group', operation: 'WRITE', isDenial: false }, // It implies DESCRIBE.
+        { type: 'cluster', operation: 'CLUSTER_ACTION', isDenial: false }
+      ]
+
+      for (const acl of acls) {
+        expect(await refusalOf(acl), JSON.stringify(acl)).to.equal(null)
+      }
     })
   })
 

@@ -6,6 +6,7 @@ import { groupBy } from '../../../base/group-by.js'
 import { isPeerId } from '../../../chain/index.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { Delegation } from './delegation.js'
+import { whyUnmatchable } from './unmatchable-acls.js'
 import type { StoredAcl } from '../../../access/acl-set.js'
 import type { Acl } from '../../../chain/pb/catalog.pb.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -82,6 +83,11 @@ export class AclAdmin {
       const refusal = checkAllow(acl)
       if (refusal != null) {
         throw new KafkaError(KAFKA.clusterAuthorizationFailed, refusal.message)
+      }
+      // Tools send all their ACLs again and again, including those that an earlier version has accepted.
+      const reason = catalog.rules.acls.has(acl) ? undefined : whyUnmatchable(acl, catalog)
+      if (reason != null) {
+        throw invalid(reason)
       }
       return acl
     }

@@ -7,10 +7,10 @@ import { CREDENTIAL_MS_MAX, isStreamName, kindOf } from '../chain/index.js'
 import { FairBoundedSet } from '../base/fair-bounded-set.js'
 import { lruCache } from '../base/lru-cache.js'
 import { BusyError, InvalidArgumentError, NotAllowedError } from '../base/errors.js'
-import { aclNeedOf, nativeRightsOf } from './acl-needs.js'
-import { RESOURCE_TYPES, scopeOf } from './acls.js'
+import { aclNeedOf, keyNeedOf, nativeRightsOf, operationsOf } from './acl-needs.js'
+import { operationInWords, RESOURCE_TYPES, scopeOf } from './acls.js'
 import { askedNameOf, GrantJudge, objectOf } from './grant-judge.js'
-import { findEscapedDenial, indirectOperationOf } from './indirect-denials.js'
+import { findEscapedDenial, indirectOperationOf, isEscapedByAllow, shareGroupIn } from './indirect-denials.js'
 import { Rates } from './quotas.js'
 import { refusalOf } from './refusal.js'
 import { ALL, covers, isPattern, rulesFor, findGrant, isOperator, grantedNameOf } from './rules.js'
@@ -19,6 +19,7 @@ import type { CatenaryError, StreamRemovedError } from '../base/errors.js'
 import type { Clock } from '../base/clock.js'
 import type { Credential, Height, PassedOn, StreamId, Timestamp } from '../chain/index.js'
 import type { Acl, AclOperation } from '../chain/pb/catalog.pb.js'
+import type { AclNeed } from './acl-needs.js'
 import type { ConnectedPeer, StoredAcl } from './acl-set.js'
 import type { Asked, Caller, Right } from './rights.js'
 import type { Rules } from './rules.js'
@@ -330,6 +331,20 @@ export class Access {
   }
 
   /**
+   * Checks a Kafka request that has the effect of a native call with this right. A key must not escape the call's DENYs
+   * by changing its protocol. A user only needs what Kafka asks for.
+   *
+   * @throws {NotAllowedError} naming the ACL
+   */
+  demandUndeniedToKey (caller: Caller, right: Right, asked: Asked): void {
+    if (!isUserId(caller.peer)) {
+      const client = this.#connected(caller)
+      const denial = this.#findDenial(client, right, asked) ?? this.#findIssuersDenial(client, right, asked)
+      this.#throwIfDenied(caller, right, asked, denial)
+    }
+  }
+
+  /**
    * Checks that no ACL denies a right to the author of a command. The catalog only checks the author's grants, because
    * it doesn't know from which address a command has come.
    *
@@ -357,19 +372,35 @@ export class Access {
 
   /**
    * Returns a check for the ACLs that a caller adds with one request. It returns the error for an ALLOW on a resource
-   * for which a DENY names the caller. As in Kafka, a DENY that the caller could delete is no obstacle.
+   * for which a DENY names the caller. As in Kafka, a DENY that a user could delete is no obstacle for that user.
    */
   allowCheckFor (caller: Caller | string): (acl: Acl) => NotAllowedError | undefined {
     const { acls } = this.#options.catalog.rules
     const { peer } = this.#connected(caller)
+    const isUser = isUserId(peer)
     const own = this.#isAboveDenials(peer) ? [] : acls.denials.find(acls.subjectOfPeer(peer))
-    const fixed = own.filter(denial => !this.may(caller, 'changeAccess', { name: scopeOf(denial) }))
+    const fixed = own.filter(denial => !isUser || !this.may(caller, 'changeAccess', { name: scopeOf(denial) }))
 
-    return ({ resourceType, pattern, isDenial }) => {
-      const denial = fixed.find(one => one.resourceType === resourceType && covers(one.pattern, pattern))
+    return acl => {
+      const { resourceType, pattern, isDenial } = acl
+      const denial = isUser
+        ? fixed.find(one => one.resourceType === resourceType && covers(one.pattern, pattern))
+        : fixed.find(one => isEscapedByAllow(one, acl))
       return denial == null || isDenial === true
         ? undefined
         : refusalOf({ caller, right: 'changeAccess', what: pattern, name: pattern, denial })
+    }
+  }
+
+  /**
+   * Checks that a key doesn't delete a DENY that names it. The DENY would otherwise protect nothing from a key that is
+   * an admin of its names.
+   *
+   * @throws {NotAllowedError} naming the ACL
+   */
+  demandMayDelete (peer: string, acl: Acl): void {
+    if (acl.isDenial === true && acl.user === peer && !this.#isAboveDenials(peer)) {
+      throw new NotAllowedError(peer, 'delete', `its own DENY of ${operationInWords(acl, acl.pattern)}`, 'operate')
     }
   }
 
@@ -412,7 +443,7 @@ export class Access {
   #decide (client: ConnectedPeer, right: Right, asked: Asked): boolean {
     const { acls } = this.#options.catalog.rules
     const { peer } = client
-    const { allowedBy = [], deniedBy = [] } = aclNeedOf(this.#rightForAcls(right, asked))
+    const { allowedBy = [], deniedBy = [] } = this.#needOf(peer, right, asked)
     const isDenied = (operation: AclOperation): boolean => this.#denialOf(client, operation, asked) != null
     if (deniedBy.some(isDenied)) {
       return false
@@ -449,9 +480,9 @@ export class Access {
 
   /** Returns a DENY that cancels the grants of a right. */
   #findDenial (client: ConnectedPeer, right: Right, asked: Asked): StoredAcl | undefined {
-    const { allowedBy = [], deniedBy = [] } = aclNeedOf(this.#rightForAcls(right, asked))
+    const operations = operationsOf(this.#needOf(client.peer, right, asked))
 
-    return [...deniedBy, ...allowedBy].map(operation => this.#denialOf(client, operation, asked)).find(Boolean)
+    return operations.map(operation => this.#denialOf(client, operation, asked)).find(Boolean)
   }
 
   /** Returns a DENY that takes a right from the issuer of a client's credential. */
@@ -488,9 +519,15 @@ export class Access {
     return members.has(peer) || isOperator(catalog.rules, peer, clock.nowMicros())
   }
 
-  /** Returns the right whose ACLs apply. Reading the catalog is a way to observe the cluster. */
-  #rightForAcls (right: Right, { stream }: Asked): Right {
-    return right === 'read' && stream === this.#options.cluster ? 'observe' : right
+  /** Returns the operations whose ACLs apply. Reading the catalog is a way to observe the cluster. */
+  #needOf (peer: string, given: Right, asked: Asked): AclNeed {
+    const { cluster, catalog: { rules } } = this.#options
+    const right = given === 'read' && asked.stream === cluster ? 'observe' : given
+    if (isUserId(peer) || rules.acls.denials.size === 0) {
+      return aclNeedOf(right)
+    }
+
+    return keyNeedOf(right, shareGroupIn(askedNameOf(rules, asked) ?? '') != null)
   }
 
   /** Returns the name that the pattern of an ACL has to cover; undefined if the request names nothing. */
@@ -526,7 +563,7 @@ export class Access {
     return what ?? name ?? stream ?? `cluster ${this.#options.cluster}`
   }
 
-  #throwIfDenied (caller: string, right: Right, asked: Asked, denial: StoredAcl | undefined): void {
+  #throwIfDenied (caller: Caller | string, right: Right, asked: Asked, denial: StoredAcl | undefined): void {
     if (denial != null) {
       throw refusalOf({ caller, right, what: this.#inWords(asked), name: asked.name, denial })
     }

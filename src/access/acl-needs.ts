@@ -19,6 +19,8 @@ interface KafkaNeed extends AclNeed {
   readonly words: string
   /** The grants for any of these rights give the right too. */
   readonly grantedAs: readonly [NativeRight, ...NativeRight[]]
+  /** the right of the native calls that have the same effect. Its DENYs also apply if the client is a key */
+  readonly sameAs?: NativeRight
 }
 
 const on = (resourceType: number) => (...names: OperationName[]): AclOperation[] =>
@@ -61,16 +63,27 @@ const KAFKA_NEEDS: Readonly<Record<KafkaRight, KafkaNeed>> = {
   lookUp: { words: 'look for', allowedBy: topic('DESCRIBE'), grantedAs: ['find', 'create'] },
   readConfigs: { words: 'read the configs of', allowedBy: topic('DESCRIBE_CONFIGS'), grantedAs: ['find'] },
   readNewConfigs: { words: 'read the configs of', allowedBy: topic('DESCRIBE_CONFIGS'), grantedAs: ['create'] },
-  configure: { words: 'change the configs of', allowedBy: topic('ALTER_CONFIGS'), grantedAs: ['manage'] },
-  grow: { words: 'add partitions to', allowedBy: topic('ALTER'), grantedAs: ['manage'] },
+  configure: {
+    words: 'change the configs of',
+    allowedBy: topic('ALTER_CONFIGS'),
+    grantedAs: ['manage'],
+    sameAs: 'alter'
+  },
+  grow: { words: 'add partitions to', allowedBy: topic('ALTER'), grantedAs: ['manage'], sameAs: 'alter' },
   remove: {
     words: 'delete',
     allowedBy: [...topic('DELETE'), ...cluster('DELETE')],
     deniedBy: topic('DELETE', 'DESCRIBE'),
     grantedAs: ['manage']
   },
-  removeRecords: { words: 'delete records of', allowedBy: topic('DELETE'), grantedAs: ['manage'] },
-  reassign: { words: 'reassign', allowedBy: cluster('ALTER'), deniedBy: topic('ALTER'), grantedAs: ['manage'] },
+  removeRecords: { words: 'delete records of', allowedBy: topic('DELETE'), grantedAs: ['manage'], sameAs: 'trim' },
+  reassign: {
+    words: 'reassign',
+    allowedBy: cluster('ALTER'),
+    deniedBy: topic('ALTER'),
+    grantedAs: ['manage'],
+    sameAs: 'alter'
+  },
   locate: { words: 'locate', allowedBy: cluster('DESCRIBE'), deniedBy: topic('DESCRIBE'), grantedAs: ['find'] },
   listConfigured: {
     words: 'list',
@@ -111,7 +124,8 @@ const KAFKA_NEEDS: Readonly<Record<KafkaRight, KafkaNeed>> = {
   listQuotas: {
     words: 'list the quotas of',
     allowedBy: cluster('DESCRIBE_CONFIGS'),
-    grantedAs: ['observe', 'delegate']
+    grantedAs: ['observe', 'delegate'],
+    sameAs: 'observe'
   },
   changeAccess: { words: 'change the users or ACLs of', allowedBy: cluster('ALTER'), grantedAs: ['delegate'] },
   changeQuotas: { words: 'change the quotas of', allowedBy: cluster('ALTER_CONFIGS'), grantedAs: ['delegate'] }
@@ -119,6 +133,32 @@ const KAFKA_NEEDS: Readonly<Record<KafkaRight, KafkaNeed>> = {
 
 export function aclNeedOf (right: Right): AclNeed & { readonly words?: string } {
   return isKafkaRight(right) ? KAFKA_NEEDS[right] : NATIVE_NEEDS[right]
+}
+
+/**
+ * Returns what a right needs if the client is a key. Unlike a user, a key can choose its protocol, so the DENYs of both
+ * protocols apply. A native client has to open a stream before it uses it, so a DENY of DESCRIBE stops every use.
+ *
+ * @param isOnShareGroup - true for the stream of a share group, whose Kafka requests also need READ on the topic
+ */
+export function keyNeedOf (right: Right, isOnShareGroup: boolean): AclNeed {
+  const { allowedBy = [], deniedBy = [] } = aclNeedOf(right)
+  const sameAs = isKafkaRight(right) ? KAFKA_NEEDS[right].sameAs : undefined
+  const native = sameAs == null ? [] : operationsOf(NATIVE_NEEDS[sameAs])
+  const denials = [...deniedBy, ...native]
+  if ([...allowedBy, ...denials].some(({ resourceType }) => resourceType === RESOURCE_TYPES.topic)) {
+    denials.push(...topic('DESCRIBE'))
+  }
+  if (isOnShareGroup && (right === 'alter' || right === 'remove')) {
+    denials.push(...topic('READ'))
+  }
+
+  return { allowedBy, deniedBy: denials }
+}
+
+/** Returns the operations whose DENY cancels the grants of a right. */
+export function operationsOf ({ allowedBy = [], deniedBy = [] }: AclNeed): AclOperation[] {
+  return [...deniedBy, ...allowedBy]
 }
 
 /** Returns the rights whose grants give a right. */

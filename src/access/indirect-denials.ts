@@ -95,6 +95,22 @@ export function findEscapedDenial (
   return acls.denials.find(subject).find(denial => isEscaped(denial, offered))
 }
 
+/** Returns true if a key could escape its DENY by giving an ALLOW to a user. */
+export function isEscapedByAllow (denial: Acl, allow: Acl): boolean {
+  const { topic, cluster } = RESOURCE_TYPES
+  if (allow.resourceType === cluster) {
+    return true // Such a user may be able to delete the DENY.
+  }
+  if (denial.resourceType === cluster) {
+    return [CREATE, DELETE].some(operation =>
+      isAbout(denial, { resourceType: cluster, operation }) && isAbout(allow, { resourceType: topic, operation })
+    )
+  }
+
+  return denial.resourceType === allow.resourceType &&
+    (covers(denial.pattern, allow.pattern) || covers(allow.pattern, denial.pattern))
+}
+
 function isEscaped (denial: Acl, offered: OfferedRights): boolean {
   const { pattern, isForOneStream } = offered
   const overlaps = (other: string): boolean => covers(other, pattern) || covers(pattern, other)
@@ -122,7 +138,7 @@ function offersAny (offered: OfferedRights, ...rights: GrantedRight[]): boolean 
 }
 
 /** Returns the id of the share group whose state a stream has; undefined for other streams. */
-function shareGroupIn (name: string): string | undefined {
+export function shareGroupIn (name: string): string | undefined {
   const prefix = groupStreamName(sourceOfGroupStream(name), SHARE_PREFIX)
 
   return name.startsWith(prefix) ? name.slice(prefix.length) : undefined

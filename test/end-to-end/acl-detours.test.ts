@@ -8,14 +8,15 @@ import { RESOURCE } from '../../src/features/kafka/topics/config-definitions.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { TRANSACTION } from '../../src/features/transactions/protocol/calls.js'
 import { coordinatorOf } from '../../src/features/transactions/rules/coordinator-streams.js'
+import { signerOf } from '../../src/transport/keys.js'
 import { aclOf } from '../access/open-access.js'
 import { failureOf } from '../cluster/eventually.js'
-import { creationOf, errorsIn, throwIfFailed } from '../features/kafka/acl-client.js'
+import { ANY_ACL, creationOf, errorsIn, throwIfFailed } from '../features/kafka/acl-client.js'
 import { ShareFixture, upTo } from '../features/kafka/share-fixture.js'
+import { KafkaClient } from '../sequences/kafka-client.js'
 import type { GrantedRight } from '../../src/access/rules.js'
 import type { Client } from '../../src/api/surface.js'
 import type { PlainAcl } from '../features/kafka/acl-client.js'
-import type { KafkaClient } from '../sequences/kafka-client.js'
 
 const ALLOWED = 'allowed'
 const SOME_ID = '1'.repeat(32)
@@ -255,7 +256,7 @@ describe('a client that looks for a detour', () => {
       expect(outcomes).to.deep.equal(cases.map(one => one[3]))
     })
 
-    it("can't add an ALLOW for what it is denied, unless it could delete the DENY", async () => {
+    it("can't add an ALLOW for what it is denied", async () => {
       const allow: PlainAcl = { user: 'friend', operation: 'READ', pattern: 'team-a' }
       const allowWith = async (streams: string): Promise<number[]> => {
         const { client, subject } = await site.login({ rights: ['admin'], streams })
@@ -271,7 +272,28 @@ describe('a client that looks for a detour', () => {
         await allowWith('team*'),
         await outcomeOf(context.submit({ aclsChanged: { added: [aclOf(allow)], removed: [] } }, signal)),
         await allowWith('*')
-      ]).to.deep.equal([[KAFKA.clusterAuthorizationFailed], 'READ on the topic *', []])
+      ]).to.deep.equal([[KAFKA.clusterAuthorizationFailed], 'READ on the topic *', [KAFKA.clusterAuthorizationFailed]])
+    })
+
+    it("can't delete a DENY that names its key, although it may delete those of others", async () => {
+      const privateKey = site.cluster.newKey()
+      const tenant = await site.cluster.connect(undefined, { privateKey })
+      const kafka = new KafkaClient(site.cluster, signerOf(privateKey))
+      await site.operator.access.grant({ subject: tenant.peerId, rights: ['admin'], streams: 'trail*' })
+      await site.operator.createStream('trail-a')
+      const { context } = await tenant.openPartition('trail-a')
+      const denial = { operation: 'DELETE', pattern: 'trail-a' } as const
+      const deleteFor = async (user: string, client: KafkaClient): Promise<number[]> =>
+        errorsIn(await client.askAny('DeleteAcls', 1, { filters: [{ ...ANY_ACL, principalFilter: `User:${user}` }] }))
+      await deny(tenant.peerId, denial)
+      await deny('colleague', denial)
+      const removed = [aclOf({ ...denial, user: tenant.peerId, isDenial: true })]
+      const { signal } = new AbortController()
+
+      expect(await deleteFor(tenant.peerId, kafka)).to.deep.equal([KAFKA.clusterAuthorizationFailed])
+      expect(await failureOf(context.submit({ aclsChanged: { added: [], removed } }, signal)))
+        .to.be.instanceOf(NotAllowedError)
+      expect([await deleteFor('colleague', kafka), await deleteFor(tenant.peerId, site.admin)]).to.deep.equal([[], []])
     })
   })
 })

@@ -132,8 +132,11 @@ describe('native calls with the users and ACLs of the comparison with Kafka', ()
     const taken = new Set<string>()
     for (const user of users) {
       const allowed = await allowedCalls(user, user.name, ALL_BUT_OPERATE)
+      const isDenied = (operation: Operation): boolean =>
+        matching(user, operation, true).length > 0 ||
+        (operation[0] === 'topic' && matching(user, ['topic', 'DESCRIBE'], true).length > 0)
       const denied = [...OPERATIONS_OF]
-        .filter(([, operations]) => operations.some(operation => matching(user, operation, true).length > 0))
+        .filter(([, operations]) => operations.some(isDenied))
         .map(([name]) => name)
       expect([...OPERATIONS_OF.keys()].filter(name => !allowed.includes(name)), user.name).to.deep.equal(denied)
       denied.forEach(name => taken.add(name))

@@ -64,6 +64,9 @@ export function demandUndenied (
     const rights = Object.entries(LISTED).filter(([, list]) => streamListed[list] != null).map(([right]) => right)
     access.demandMayPassOn(author, { stream: idOf(streamListed.streamId) }, rights)
   }
+  for (const acl of aclsChanged?.removed ?? []) {
+    access.demandMayDelete(author, acl)
+  }
   const refusal = aclsChanged?.added.map(access.allowCheckFor(author)).find(Boolean)
   if (refusal != null) {
     throw refusal

@@ -30,8 +30,12 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
     right: 'alter',
     does: 'change',
     charge: 'changes',
-    // A DENY can take `alter` from a key that may still trim.
-    need: ({ stream, change }) => [{ right: rightToChange(change), stream }, { right: 'alter', stream }]
+    // A DENY can take `alter` from a key that may still trim. Kafka's clients change the replication by reassigning.
+    need: ({ stream, change }) => [
+      { right: rightToChange(change), stream },
+      { right: 'alter', stream },
+      ...change.replication == null ? [] : [{ right: 'reassign', stream } as const]
+    ]
   },
   trimStream: { right: 'trim', does: 'change', charge: 'budget', need: ({ stream }) => ({ right: 'trim', stream }) },
   status: { right: 'describe', does: 'report', charge: 'budget' },

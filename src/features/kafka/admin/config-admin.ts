@@ -284,7 +284,7 @@ export class ConfigAdmin {
             await awaitTopic(this.#runtime, session, 'configure', resource.resourceName),
             configs,
             request,
-            session.peer
+            session
           )
           return resource
         } catch (err) {
@@ -342,9 +342,9 @@ export class ConfigAdmin {
     whole: NamedStream,
     changes: readonly Change[],
     { validateOnly, replacesAll }: AlterRequest,
-    peer: string
+    session: Session
   ): Promise<void> {
-    const { catalog, catalogStream, changeQuota, client } = this.#runtime
+    const { access, catalog, catalogStream, changeQuota, client } = this.#runtime
     demandNodeAdmin(this.#runtime, whole, KAFKA.policyViolation)
     const wanted = changed(replacesAll ? new Map() : (await this.#currentOf(whole)).configs, changes)
     const configs = checkConfigs([...wanted].map(([name, value]) => ({ name, value })))
@@ -361,6 +361,9 @@ export class ConfigAdmin {
     }
     const isNamed = (names: readonly string[]): boolean =>
       replacesAll || changes.some(({ name }) => names.includes(name))
+    if (isNamed(RETENTION_CONFIGS) || isNamed(COMPACT_CONFIGS)) {
+      access.demandUndeniedToKey(session, 'trim', { stream: whole.stream, name: whole.name })
+    }
     const { retention, segmentBytes, compact, compression } = settingsFor(configs)
     // A stream's limit for the size of blocks can never be lowered again. So the limit is only raised when necessary,
     // which is when the new `max.message.bytes` exceeds it.
@@ -382,7 +385,7 @@ export class ConfigAdmin {
     }
     const entries = differencesOf(stored, configs)
     if (entries.length > 0 || ARCHIVE_CONFIGS.some(name => named.includes(name))) {
-      changeQuota.count(peer, whole, whole.name, COMMAND_BYTES)
+      changeQuota.count(session.peer, whole, whole.name, COMMAND_BYTES)
     }
     await topic?.alter(settings)
     await setArchiveConfigs(this.#runtime, whole.stream, configs, [...named, ...entries.map(({ name }) => name)])

@@ -134,6 +134,7 @@ export class TopicAdmin {
     const settings = settingsOf(name, configs, replication, peer)
     const archiving = nonDefaultArchiveConfigs(configs)
     if (archiving.length > 0) {
+      access.demandUndeniedToKey(session, 'configure', { name })
       demandNodeAdmin(this.#runtime, { name }, KAFKA.invalidConfig)
     }
     if (!validateOnly) {

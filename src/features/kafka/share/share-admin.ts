@@ -155,6 +155,7 @@ export class ShareAdmin implements ShareGroupAdmin {
       return NO_OFFSET
     }
     const partition = this.#demandPartition(asked, 'find', session)
+    this.#demandUndenied(group, asked.topic, 'read', session)
     const own = catalog.byName(shareStreamName(partition.name, group))
     const first = catalog.byName(shareStreamName(asked.topic, group))
     const isAdded = first != null && partition.height > first.height
@@ -212,6 +213,7 @@ export class ShareAdmin implements ShareGroupAdmin {
   async #move (group: string, asked: TopicPartition, offset: number, session: Session): Promise<void> {
     const { natives, budget } = this.#options
     const partition = this.#demandPartition(asked, 'read', session)
+    this.#demandUndenied(group, asked.topic, 'alter', session)
     demandNodeAdmin(this.#runtime, { name: asked.topic, stream: partition.stream }, KAFKA.policyViolation)
     budget.charge(session, PARTITION_COST_BYTES)
     const source = await this.#runtime.client.openPartition(partition.stream)
@@ -269,6 +271,9 @@ export class ShareAdmin implements ShareGroupAdmin {
     session: Session
   ): Promise<void> {
     const { catalog } = this.#runtime
+    for (const topic of topics) {
+      this.#demandUndenied(group, topic, 'remove', session)
+    }
     if (shareSettingsOf(catalog, group).deadLetterTopic !== '') {
       const partitions = topics.flatMap(topic => partitionsOf(catalog, topic))
       await inParallel(partitions, PARTITIONS_AT_ONCE, async one => await this.#flushDeadLetters(group, one, session))
@@ -337,6 +342,15 @@ export class ShareAdmin implements ShareGroupAdmin {
     }
 
     return found
+  }
+
+  /** @throws {KafkaError} if the client is a key, and a DENY stops its native call to the group's own stream */
+  #demandUndenied (group: string, topic: string, right: 'read' | 'alter' | 'remove', session: Session): void {
+    try {
+      this.#runtime.access.demandUndeniedToKey(session, right, { name: shareStreamName(topic, group) })
+    } catch (err) {
+      throw new KafkaError(KAFKA.topicAuthorizationFailed, messageOf(err))
+    }
   }
 
   /** Returns a topic's name, and its id if the client may know of the topic. */

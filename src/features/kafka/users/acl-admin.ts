@@ -38,7 +38,7 @@ export class AclAdmin {
       CreateAcls: async (request, session) =>
         await this.#create(request, await Delegation.of(runtime, session, 'changeAccess'), session),
       DeleteAcls: async (request, session) =>
-        await this.#delete(request, await Delegation.of(runtime, session, 'changeAccess'))
+        await this.#delete(request, await Delegation.of(runtime, session, 'changeAccess'), session)
     }
   }
 
@@ -112,7 +112,11 @@ export class AclAdmin {
    * Deletes ACLs. A filter only matches ACLs that the client may change. Each deleted ACL is reported for the first
    * filter that matches it.
    */
-  async #delete ({ filters }: RequestOf<'DeleteAcls'>, delegation: Delegation): Promise<ResponseOf<'DeleteAcls'>> {
+  async #delete (
+    { filters }: RequestOf<'DeleteAcls'>,
+    delegation: Delegation,
+    session: Session
+  ): Promise<ResponseOf<'DeleteAcls'>> {
     const matched = delegation.may() ? await this.#matchEach(filters, delegation) : []
     const results = await delegation.apply([...filters.keys()], {
       check: index => {
@@ -123,6 +127,7 @@ export class AclAdmin {
         const found = matched[index] ?? []
         found.forEach(acl => {
           delegation.demand(scopeOf(acl))
+          this.#runtime.access.demandMayDelete(session.peer, acl)
         })
         return found
       },

@@ -116,7 +116,7 @@ export class Delegation {
       try {
         return { parts: check(item) }
       } catch (err) {
-        return { parts: [], failure: adminFailure(err, invalid) }
+        return { parts: [], failure: failureOf(err, invalid, this.#session) }
       }
     })
     const commandFor = (parts: Part[]): CatalogChange => commandOf(parts, this.#session.principal)
@@ -135,7 +135,7 @@ export class Delegation {
       this.#count(others.map(commandFor))
       await submit(others)
     } catch (err) {
-      result = failureOf(err, this.#session)
+      result = failureOf(err, KAFKA.invalidRequest, this.#session)
     }
 
     return checked.map(({ parts, failure }) => failure ?? (parts.some(part => pending.has(part)) ? result : {}))
@@ -184,11 +184,11 @@ export class Delegation {
 }
 
 /**
- * Returns the result for a command that has failed. The catalog checks the permissions again, and refuses the command
- * if a permission was revoked meanwhile.
+ * Returns the result for an item or a command that has failed. The catalog checks the permissions again, and refuses a
+ * command if a permission was revoked meanwhile.
  */
-function failureOf (err: unknown, session: Session): ItemResult {
-  const failure = adminFailure(err, KAFKA.invalidRequest, session)
+function failureOf (err: unknown, invalid: number, session: Session): ItemResult {
+  const failure = adminFailure(err, invalid, session)
 
   return err instanceof NotAllowedError ? { ...failure, errorCode: KAFKA.clusterAuthorizationFailed } : failure
 }

@@ -140,6 +140,11 @@ export function sourceOfGroupStream (name: string): string {
   return at < 0 ? name : name.slice(0, at)
 }
 
+/** Returns a group's name, which may have slashes, given the name of the group's own stream. */
+export function groupOfStream (name: string): string {
+  return name.slice(name.indexOf(GROUPS) + GROUPS.length)
+}
+
 /** Returns the name of the stream in which a pipeline keeps its checkpoints. */
 export function pipelineStreamName (target: string, pipeline: string): string {
   return `${target}${PIPELINES}${pipeline}`
@@ -150,6 +155,11 @@ export function targetOfPipelineStream (name: string): string | undefined {
   const at = name.lastIndexOf(PIPELINES)
 
   return at <= 0 ? undefined : name.slice(0, at)
+}
+
+/** Returns a pipeline's name, given the name of the pipeline's own stream. */
+export function pipelineOfStream (name: string): string {
+  return name.slice(name.lastIndexOf(PIPELINES) + PIPELINES.length)
 }
 
 /** Returns the name of the stream in which a partition's master saves the digests of ids. */

@@ -1,6 +1,7 @@
 import { expect } from 'chai'
 import { frameBytesMax } from '../../src/chain/index.js'
 import { blockBytesMax } from '../../src/client/write/frame-size.js'
+import { readGroup, readGroups } from '../../src/console-page/worker/groups.js'
 import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream, StreamBlock } from '../../src/api/surface.js'
@@ -26,9 +27,14 @@ describe('dead letters', function () {
     (await blocksOf(stream)).map(block => Number(headersOf(block)['catenary-height']))
 
   /** Fails each block that is named, and resolves once all are handled and copied. */
-  const consume = async (source: Stream, target: string, failing: readonly string[]): Promise<void> => {
+  const consume = async (
+    source: Stream,
+    target: string,
+    failing: readonly string[],
+    name = 'workers'
+  ): Promise<void> => {
     const stop = new AbortController()
-    const group = source.group('workers', { from: 'start', maxDeliveries: 1, deadLetters: target })
+    const group = source.group(name, { from: 'start', maxDeliveries: 1, deadLetters: target })
     const working = group.consume(async ({ block }) => {
       const text = Buffer.from(source.settings.content === 'records' ? block.record().value ?? [] : block.data)
         .toString()
@@ -82,6 +88,34 @@ describe('dead letters', function () {
     })
     expect(await dead.pipelines()).to.deep.equal(['orders.workers'])
     expect(await dead.pipeline('orders.workers').verify()).to.include({ blocks: 3 })
+  })
+
+  it('are copied for groups whose names look like those of internal streams, which the console lists', async () => {
+    const source = await client.createStream('teams', { content: 'records' })
+    await source.append({ value: 'bad' })
+    await source.append({ value: 'good' })
+    const groups = ['a/1', 'b/compacted', 'c/groups/d', 'e/pipelines/f', 'groups/g']
+    for (const group of groups) {
+      await consume(source, 'teams.dead', ['bad'], group)
+    }
+    const letters = await blocksOf(await client.openStream('teams.dead'))
+    const names = (await client.listStreams()).map(({ name }) => name).filter(name => name.startsWith('teams'))
+    const { signal } = new AbortController()
+
+    expect(letters.map(letter => headersOf(letter)['catenary-group'])).to.deep.equal(groups)
+    expect((await readGroups(client, names, signal)).rows.map(({ of, group }) => `${of} ${group}`))
+      .to.deep.equal(groups.map(group => `teams ${group}`))
+    for (const name of groups) {
+      expect((await readGroup(client, { stream: 'teams', name }, names, signal)).deadLetterStreams)
+        .to.deep.equal(['teams.dead'])
+    }
+  })
+
+  it("don't exist for a stream whose groups would be taken for those of another stream", async () => {
+    await client.createStream('clubs')
+    const stream = await client.createStream('clubs/groups')
+
+    expect((await failureOf(stream.group('workers').create())).message).to.contain("clubs/groups can't have groups")
   })
 
   it('are copied once by several members, in any order of their heights, and again after the group was moved back', async () => {

@@ -257,6 +257,34 @@ describe('a share group', () => {
       expect(site.cluster.filesWith('secret-3')).to.deep.equal([])
     })
 
+    for (const fate of ['has no members', 'uses another topic', 'was deleted'] as const) {
+      it(`erases the copy with its record if the group ${fate}`, async () => {
+        const secret = `secret of a group that ${fate}`
+        const dead = await site.deadLetterTopic(`jobs.${fate.replaceAll(' ', '-')}`)
+        const { name, stream, native } = await site.queue(1, {
+          [DEAD_LETTER_TOPIC]: dead.name,
+          [COPIES_RECORDS]: 'true'
+        })
+        await stream.append({ value: secret })
+        const member = await site.consumer(name)
+        await member.acknowledge('reject', offsetsOf(await member.fetch()))
+        await lettersIn(dead, 2)
+        member.kafka.close()
+        await eventually('the leader has left the group', async () => (await native.info()).members === 0, 600_000)
+        if (fate === 'uses another topic') {
+          await site.configure(name, { [DEAD_LETTER_TOPIC]: (await site.deadLetterTopic('jobs.next')).name })
+        } else if (fate === 'was deleted') {
+          await native.delete()
+        }
+        await stream.erase([1], { delayMs: 0 })
+        await eventually('the copy is erased', async () => (await dead.erasures.list()).length === 1)
+        await dead.erasures.gone()
+
+        expect(site.cluster.filesWith(secret)).to.deep.equal([])
+        expect((await lettersIn(dead, 1)).map(({ value }) => value)).to.deep.equal(['job-0'])
+      })
+    }
+
     it('copies no content of a record that DeleteRecords has hidden', async () => {
       const dead = await site.deadLetterTopic('jobs.hidden')
       const { name } = await site.queue(2)

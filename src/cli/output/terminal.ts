@@ -1,4 +1,5 @@
 import { CatenaryError, InvalidArgumentError, StreamNotFoundError } from '../../base/errors.js'
+import { kindOf, parentOf } from '../../chain/stream-kinds.js'
 import { withNodeNames } from '../../base/node-names.js'
 import { onOneLine, withVisibleControls } from '../../base/visible.js'
 import { AdvisedError, UnfinishedError } from './unfinished-error.js'
@@ -159,9 +160,10 @@ function adviceOn (err: unknown): string[] {
   if (!(err instanceof StreamNotFoundError)) {
     return []
   }
-  const [, owner, kind] = /^(.+)\/(group|pipeline)s\/[^/]+$/.exec(err.stream) ?? []
+  const kind = kindOf(err.stream).name
+  const owner = kind === 'group' || kind === 'pipeline' ? parentOf(err.stream) : undefined
 
-  return owner == null
+  return owner == null || owner === ''
     ? ['to list the streams that you can see: catenary stream list. To create one: catenary stream create']
     : [`to list the existing ones: catenary ${kind} list ${owner}`]
 }

@@ -4,7 +4,16 @@ import { inheritedState } from '../../cluster/catalog-snapshot.js'
 import { applyBlock, applySeal, decodeState, foundCatalog, partOf } from '../../cluster/state/catalog-state.js'
 import { ERASURE_DELAY_MS, erasures } from '../../cluster/state/erasures.js'
 import { streams } from '../../cluster/state/streams.js'
-import { decodeGenesis, hashToId, kindOf, parentOf, readCommand, streamIdOf } from '../../chain/index.js'
+import {
+  decodeGenesis,
+  hashToId,
+  groupOfStream,
+  parentOf,
+  pipelineOfStream,
+  kindOf,
+  readCommand,
+  streamIdOf
+} from '../../chain/index.js'
 import { GROUP_STREAMS } from '../../features/kafka/group-streams.js'
 import { counted, duration, heights } from '../view/format.js'
 import { batchesOf, markOf, rethrowUnlessUnconfirmed } from './confirmed-or-linked.js'
@@ -237,18 +246,18 @@ function erasureEventOf (
 }
 
 function created ({ descriptor: { settings: { name } } }: Genesis): string {
-  const [, target, kind, own] = /^(.+)\/(groups|pipelines)\/(.+)$/.exec(name) ?? []
-  if (kind === 'groups') {
-    return `created group ${own} on ${target}`
-  }
-  if (kind === 'pipelines') {
-    return `created pipeline or dead-letter writer ${own} to ${target}`
+  const kind = kindOf(name).name
+  if (kind === 'pipeline') {
+    return `created pipeline or dead-letter writer ${pipelineOfStream(name)} to ${parentOf(name)}`
   }
   if (GROUP_STREAMS.includes(name)) {
     return 'created a stream for the groups of Kafka clients'
   }
-  if (kindOf(name).name === 'coordinator') {
+  if (kind === 'coordinator') {
     return 'created a stream for transactions'
+  }
+  if (kind === 'group') {
+    return `created group ${groupOfStream(name)} on ${parentOf(name)}`
   }
 
   return `created stream ${name}`

@@ -1,6 +1,6 @@
 /** Reads the state of consumer groups for the page. */
-import { kindOf } from '../../chain/index.js'
-import { pipelineStreamName } from '../../chain/index.js'
+import { groupOfStream, kindOf, pipelineStreamName, sourceOfGroupStream } from '../../chain/index.js'
+import { deadLetterWriterName } from '../../features/groups/client/dead-letters.js'
 import { readEach } from './read-each.js'
 import { PartitionGroup } from '../../features/groups/client/partition-group.js'
 import type { Client } from '../../api/client.js'
@@ -13,8 +13,8 @@ export async function readGroups (
   signal: AbortSignal
 ): Promise<Listing<GroupRow>> {
   const found = names.toSorted().flatMap(name => {
-    const [, of, group] = /^(.+)\/groups\/(.+)$/.exec(name) ?? []
-    return of == null || group == null || kindOf(name).name !== 'group' ? [] : [{ of, group }]
+    const of = sourceOfGroupStream(name)
+    return kindOf(name).name === 'group' && of !== '' ? [{ of, group: groupOfStream(name) }] : []
   })
 
   return await readEach(found, signal, async ({ of, group }, signal) => [
@@ -38,7 +38,7 @@ export async function readGroup (
     group.members({ signal }),
     group.deadLetters({ signal })
   ])
-  const suffix = pipelineStreamName('', `${of}.${name}`)
+  const suffix = pipelineStreamName('', deadLetterWriterName(of, name))
   const deadLetterStreams = names.flatMap(other => other.endsWith(suffix) ? other.slice(0, -suffix.length) : [])
 
   return { info: { ...info, of, group: name }, members, deadLetters, deadLetterStreams }

@@ -1,4 +1,5 @@
 /** Reads the last checkpoints of pipelines for the page. */
+import { kindOf, parentOf, pipelineOfStream } from '../../chain/index.js'
 import { readEach } from './read-each.js'
 import { PartHandle } from '../../features/pipelines/client/pipeline-handle.js'
 import type { Client } from '../../api/client.js'
@@ -11,8 +12,8 @@ export async function readPipelines (
   signal: AbortSignal
 ): Promise<Listing<PipelineRow>> {
   const found = [...streams.values()].flatMap(name => {
-    const [, target, pipeline] = /^(.+)\/pipelines\/(.+)$/.exec(name) ?? []
-    return target == null || pipeline == null ? [] : [{ target, pipeline }]
+    const target = kindOf(name).name === 'pipeline' ? parentOf(name) : undefined
+    return target == null ? [] : [{ target, pipeline: pipelineOfStream(name) }]
   })
 
   return await readEach(found, signal, async ({ target, pipeline }, signal) => {

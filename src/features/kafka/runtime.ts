@@ -60,6 +60,7 @@ export interface GatewayRuntime {
     | 'kafkaDefaults'
     | 'kafkaGroupConfigs'
     | 'lastRecoveryOf'
+    | 'lastDue'
     | 'archive' |
     'archivedBelow'
   >

@@ -115,6 +115,21 @@ describe('the lag of groups', () => {
     ])
   })
 
+  it('is reported under the whole name of a group that has slashes', async () => {
+    states.set('other', stateAt(9))
+    mastered = [
+      { stream: 'idle', name: 'orders/groups/team-a/workers', end: 1 },
+      { stream: 'other', name: 'orders/groups/team-b/groups/workers', end: 1 }
+    ]
+    monitor.start()
+    await measured(' 1')
+
+    expect(await samples('catenary_group_lag_blocks')).to.deep.equal([
+      'catenary_group_lag_blocks{stream="orders",group="team-a/workers"} 6',
+      'catenary_group_lag_blocks{stream="orders",group="team-b/groups/workers"} 1'
+    ])
+  })
+
   it("causes a read of a group's state only after that has changed", async () => {
     monitor.start()
     await measured(' 6')

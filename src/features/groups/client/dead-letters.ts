@@ -11,7 +11,15 @@
  * All members come to the same result, because the target's master decides: it never accepts a sequence that a producer
  * has passed, and it reports whether that producer has written the same data with that sequence.
  */
-import { LARGE_BLOCK_BYTES_MAX, pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
+import {
+  kindOf,
+  LARGE_BLOCK_BYTES_MAX,
+  pipelineOfStream,
+  pipelineProducerId,
+  pipelineProducerName,
+  pipelineStreamName,
+  wholeNameOf
+} from '../../../chain/index.js'
 import PQueue from 'p-queue'
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
@@ -87,6 +95,17 @@ export interface DeadLettersOptions {
   readonly admit?: (copies: readonly Uint8Array[], signal: AbortSignal) => Promise<void>
 }
 
+/**
+ * Returns the name of the pipeline as which a group's dead letters are written. Its slashes are escaped if they would
+ * make the name of the pipeline's own stream look like that of another stream.
+ */
+export function deadLetterWriterName (source: string, group: string): string {
+  const name = `${source}.${group}`
+  const own = pipelineStreamName('target', name)
+
+  return kindOf(own).name === 'pipeline' && pipelineOfStream(own) === name ? name : name.replaceAll('/', '%2F')
+}
+
 /** Returns the calls that list and delete the dead letters of a group, given the group's own stream. */
 export function deadLetterCalls (
   { router, connector }: Partition['context'],
@@ -155,7 +174,7 @@ export class DeadLetters {
         `deadLetters: ${target.name} requires signatures, and the copies of dead letters have none. Use another stream`
       )
     }
-    const { name = `${source.name}.${group}` } = options
+    const { name = deadLetterWriterName(source.name, group) } = options
     await recordOrigin(
       await openPipelineStream({ target, name, streams }, signal),
       source.id,
@@ -179,7 +198,7 @@ export class DeadLetters {
       unwritten: async signal => runsOf((await list(signal)).map(({ height }) => height).sort((a, b) => a - b)),
       clock
     })
-    await Promise.all([this.#keepCopying(signal), erasures.run(signal)])
+    await Promise.all([this.keepCopying(signal), erasures.run(signal)])
   }
 
   /** Starts the next round of copying immediately. */
@@ -190,7 +209,7 @@ export class DeadLetters {
   /**
    * Copies new dead letters until the signal aborts. A letter that can't be copied stays in the group, and is retried.
    */
-  async #keepCopying (signal: AbortSignal): Promise<void> {
+  async keepCopying (signal: AbortSignal): Promise<void> {
     const { clock } = this.#options.context.options
     for (let hasWarned = false; !signal.aborted;) {
       this.#woken = new AbortController()

@@ -4,7 +4,7 @@
  * until its stream changes.
  */
 import { SHARE_LEVEL, SHARE_PREFIX } from '../../../chain/share-prefix.js'
-import { groupStreamName, kindOf, sourceOfGroupStream } from '../../../chain/index.js'
+import { groupOfStream, groupStreamName, kindOf, sourceOfGroupStream } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { Job } from '../../../actors/runtime/job.js'
 import { lagOf } from './group-lag.js'
@@ -176,7 +176,7 @@ export class GroupMonitor extends Job {
         continue
       }
       // A group gets its state in an added partition when it is next used, and then begins at the partition's start.
-      const name = nameOfGroup(own.name)
+      const name = groupOfStream(own.name)
       for (const partition of catalog.partitionsOf(first.stream)) {
         if (partition.height > own.height && catalog.byName(groupStreamName(partition.name, name)) == null) {
           yield { group: labels.group, stream: partition.stream, height: this.#startFor(name, partition.stream) }
@@ -223,7 +223,7 @@ export class GroupMonitor extends Job {
     const { onUnattended, services } = this.#options
     const state = await this.#stateOf(stream, end, signal)
     const { source } = state.settings
-    const group = nameOfGroup(name)
+    const group = groupOfStream(name)
     // A stored state may still list members, but no member is connected unless the coordinator is running.
     if (state.deadLetters.size > 0 && (services.group.liveState(stream)?.sessions.size ?? 0) === 0) {
       for (const notify of onUnattended) {
@@ -232,7 +232,7 @@ export class GroupMonitor extends Job {
     }
 
     return {
-      labels: { stream: sourceOfGroupStream(name), group: name.slice(name.lastIndexOf('/') + 1) },
+      labels: { stream: sourceOfGroupStream(name), group },
       ...await this.#lagOf(source, state, this.#startFor(group, source), sources, signal),
       isPaused: state.paused !== '',
       deadLetters: state.deadLetters.size
@@ -305,9 +305,4 @@ export class GroupMonitor extends Job {
         GROUPS_REPORTED_MAX
       )
   }
-}
-
-/** Returns a group's name, given the name of its own stream. */
-function nameOfGroup (streamName: string): string {
-  return streamName.slice(groupStreamName(sourceOfGroupStream(streamName), '').length)
 }

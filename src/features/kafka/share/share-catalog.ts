@@ -2,12 +2,22 @@
 import { UpgradeNeededError } from '../../../base/errors.js'
 import { groupBy } from '../../../base/group-by.js'
 import { demandLevel } from '../../../base/level.js'
-import { fromText, groupStreamName, isStreamName, sha256, toHex } from '../../../chain/index.js'
+import {
+  fromText,
+  groupStreamName,
+  isStreamName,
+  kindOf,
+  parentOf,
+  pipelineOfStream,
+  sha256,
+  toHex
+} from '../../../chain/index.js'
 import { SHARE_LEVEL, SHARE_PREFIX } from '../../../chain/share-prefix.js'
 import { isTopicName } from '../topics/topics.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import type { GatewayRuntime } from '../runtime.js'
 import type { StreamId } from '../../../chain/index.js'
+import type { NamedStream } from '../../../cluster/catalog.js'
 
 const NEED = { name: 'A share group', level: SHARE_LEVEL }
 /** With its prefix, the name of the native group has at most 100 characters, like that of any other. */
@@ -15,15 +25,26 @@ const ID_LENGTH_MAX = 100 - SHARE_PREFIX.length
 /** matches the parts by which the names of internal streams are recognized */
 const RESERVED = /\/(groups|pipelines|compacted)(\/|$)/
 const COPIER_HASH_BYTES = 12
+const COPIER_NAME = new RegExp(`^${SHARE_PREFIX}[0-9a-f]{${2 * COPIER_HASH_BYTES}}$`)
 const INFIX = groupStreamName('', SHARE_PREFIX)
 
 type Catalog = GatewayRuntime['catalog']
+
+/** The pipeline as which a share group writes the dead letters of one partition. It outlasts the group. */
+export interface DeadLetterCopier {
+  readonly name: string
+  /** the pipeline's own stream */
+  readonly stream: StreamId
+  /** partition 0 of the topic with the dead letters */
+  readonly target: NamedStream
+}
 
 interface ShareIndex {
   /** the catalog's end when the index was built */
   readonly end: number
   readonly byGroup: ReadonlyMap<string, ReadonlyArray<{ readonly topic: string }>>
   readonly byTopic: ReadonlyMap<string, ReadonlyArray<{ readonly group: string }>>
+  readonly copiers: readonly DeadLetterCopier[]
 }
 
 const indexes = new WeakMap<Catalog, ShareIndex>()
@@ -69,24 +90,34 @@ export function shareGroupsOn (catalog: Catalog, topic: string): string[] {
   return indexOf(catalog).byTopic.get(topic)?.map(({ group }) => group) ?? []
 }
 
+export function deadLetterCopiers (catalog: Catalog): readonly DeadLetterCopier[] {
+  return indexOf(catalog).copiers
+}
+
 function indexOf (catalog: Catalog): ShareIndex {
   const known = indexes.get(catalog)
   if (known != null && known.end === catalog.end) {
     return known
   }
   const pairs = []
+  const copiers = []
   if (catalog.level >= NEED.level) {
-    for (const { name } of catalog.streams) {
+    for (const { name, stream } of catalog.streams) {
       const at = name.indexOf(INFIX)
       if (at > 0 && isTopicName(name.slice(0, at))) {
         pairs.push({ topic: name.slice(0, at), group: name.slice(at + INFIX.length) })
+      }
+      const target = kindOf(name).name === 'pipeline' ? catalog.byName(parentOf(name)!) : undefined
+      if (target != null && COPIER_NAME.test(pipelineOfStream(name))) {
+        copiers.push({ name: pipelineOfStream(name), stream, target })
       }
     }
   }
   const index = {
     end: catalog.end,
     byGroup: groupBy(pairs, ({ group }) => group),
-    byTopic: groupBy(pairs, ({ topic }) => topic)
+    byTopic: groupBy(pairs, ({ topic }) => topic),
+    copiers
   }
   indexes.set(catalog, index)
 

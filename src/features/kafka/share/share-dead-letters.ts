@@ -20,7 +20,7 @@ import { firstRecords, splitByRuns } from './record-locks.js'
 import { shareSettingsOf } from './share-settings.js'
 import { COMMAND_BYTES } from '../admin/config-admin.js'
 import { mayUseTopic } from '../topics/topic-access.js'
-import { copierName } from './share-catalog.js'
+import { copierName, deadLetterCopiers } from './share-catalog.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
 import type { Part } from '../../groups/client/leased-blocks.js'
@@ -176,7 +176,7 @@ export class ShareDeadLetters {
         admit: async (copies, signal) => await this.#chargeAuthor(target, copies, signal)
       }, this.#signal)
       this.#copying = { key, letters, end: new AnySignal(this.#signal) }
-      void this.#orWarn(letters.run(this.#copying.end.signal))
+      void this.#orWarn(letters.keepCopying(this.#copying.end.signal))
     }
   }
 
@@ -204,8 +204,8 @@ export class ShareDeadLetters {
   }
 
   /**
-   * Returns true if there are dead letters to copy, or earlier copies for erasures to reach. A new copier creates a
-   * stream, which counts against the quota of the client that has chosen the topic.
+   * Returns true if the copier exists, or if there are dead letters to copy. A new copier creates a stream, which counts
+   * against the quota of the client that has chosen the topic.
    */
   async #needsCopier (topic: string, name: string): Promise<boolean> {
     const { catalog, changeQuota } = this.#runtime
@@ -215,8 +215,7 @@ export class ShareDeadLetters {
     if ((await this.#calls.list(this.#signal)).length === 0) {
       return false
     }
-    const prefix = pipelineStreamName(topic, SHARE_PREFIX)
-    if ([...catalog.streams].filter(stream => stream.name.startsWith(prefix)).length >= COPIERS_MAX) {
+    if (deadLetterCopiers(catalog).filter(({ target }) => target.name === topic).length >= COPIERS_MAX) {
       throw new KafkaError(
         KAFKA.invalidConfig,
         `Topic ${topic} has dead letters from ${COPIERS_MAX} partitions of groups, which is the limit. Use another topic`

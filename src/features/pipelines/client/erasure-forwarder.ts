@@ -25,7 +25,7 @@ export const LOOK_EVERY_MS = 10_000
  * The pause after a failure that an operator has to fix, in ms. It is long, because each attempt reads the whole
  * target.
  */
-const REFUSED_MS = 10 * 60_000
+export const REFUSED_MS = 10 * 60_000
 /**
  * the maximum number of blocks in one erasure request, well below the 10,000 per day that the permission `erase` allows
  */

@@ -1,6 +1,6 @@
 /** Finds the streams to which pipelines and groups have copied a stream, including those that the caller can't see. */
 import { InvalidArgumentError, StreamRemovedError, UpgradeNeededError } from '../../../base/errors.js'
-import { kindOf, parentOf } from '../../../chain/index.js'
+import { kindOf, parentOf, pipelineOfStream } from '../../../chain/index.js'
 import { decodePipelineCheckpoint } from '../client/checkpoint.js'
 import type { Clock } from '../../../base/clock.js'
 import type { StreamId } from '../../../chain/index.js'
@@ -64,7 +64,7 @@ export class CopyFinder {
       return []
     }
     this.#sources.set(own, source)
-    const name = own.name.slice(target.name.length + '/pipelines/'.length)
+    const name = pipelineOfStream(own.name)
 
     const written = target.genesis.partitionOf == null ? this.#options.catalog.partitionsOf(target.stream) : [target]
 

@@ -45,7 +45,7 @@ export function howToGet (flag: '--key-index' | '--compact', settings: Settings,
     return `It holds bytes, which have no keys. Create a stream for records: catenary stream create NEW ${flag}`
   }
   if (mayAlter == null) {
-    return `Copy it into a stream with the setting: ${copy}. Unless it has archived segments or added partitions, it can also get the setting itself: ${alter}`
+    return `Copy it into a stream with the setting: ${copy}. Unless it has archived segments, has added partitions or requires signatures, it can also get the setting itself: ${alter}`
   }
 
   return mayAlter

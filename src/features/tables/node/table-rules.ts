@@ -17,13 +17,14 @@ export interface KeyIndexObstacles {
 }
 
 /**
- * Returns true if a stream can still get a key index. It can't if it is locked, if partitions were added to it, or if
- * any of its partitions was ever archived.
+ * Returns true if a stream can still get a key index. It can't if it is locked, if it requires signatures, if
+ * partitions were added to it, or if any of its partitions was ever archived.
  */
 export function mayGetKeyIndex ({ catalog, shards }: KeyIndexObstacles, stream: StreamId): boolean {
   const named = catalog.byStream(stream)
 
-  return named != null && !shards.isLocked(stream) && !hasGrown(catalog.allStreams, named) &&
+  return named != null && !shards.isLocked(stream) && named.genesis.descriptor.settings.requireSignatures !== true &&
+    !hasGrown(catalog.allStreams, named) &&
     catalog.partitionsOf(named.genesis.partitionOf ?? stream).every(one => catalog.archivedBelow(one.stream) === 0)
 }
 
@@ -42,7 +43,15 @@ export async function checkTableSettings (
       }`
     )
   }
-  if (changedSettings(descriptor, change).compact != null && descriptor.settings.compact == null) {
+  const settings = changedSettings(descriptor, change)
+  if (settings.requireSignatures === true && settings.keyIndex === true && descriptor.settings.keyIndex !== true) {
+    throw new InvalidArgumentError(
+      `${settings.name} can't get a key index, because it requires signatures, and has accepted records that a Kafka producer could replay. ${
+        howToGet('--key-index', settings, false)
+      }`
+    )
+  }
+  if (settings.compact != null && descriptor.settings.compact == null) {
     const signal = clock.timeout(SEALS_TIMEOUT_MS)
     await checkCompactable(await client.openPartition(stream, { signal }), descriptor, descriptor.number, signal)
     if (descriptor.settings.erasable !== true && hasData(owner)) {

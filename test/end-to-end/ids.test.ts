@@ -421,6 +421,42 @@ describe('ids in a sequence of operations', () => {
     }
   })
 
+  for (const removal of ['an erasure', 'a trim', 'a retention'] as const) {
+    it(`outlast ${removal} after a restore whose backup had no id log`, async () => {
+      let cluster = await VirtualCluster.start(1, { hasArchive: true })
+      try {
+        const old = await cluster.operator()
+        await old.cluster.archive.enable()
+        const original = await old.createStream('orders', { content: 'records' })
+        const plain = await old.createStream('plain', { content: 'records' })
+        await plain.append({ value: 'without an id' })
+        let first: AppendResult[] = []
+        cluster = await restoredCluster(cluster, { hasArchive: true }, async () => {
+          first = await deliver(original, ['1'])
+          await old.cluster.archive.flush()
+        })
+        const client = await cluster.operator()
+        const orders = await client.openStream('orders')
+        for (const stream of [orders, await client.openStream('plain')]) {
+          if (removal === 'an erasure') {
+            await stream.erase([0], { delayMs: 0 })
+          } else if (removal === 'a trim') {
+            await stream.trim({ before: 'end' })
+          } else {
+            await stream.alter({ retention: { ageMs: 1_000 } })
+          }
+          await eventually('the record is gone', async () => (await valuesOf(stream)).length === 0)
+          await stream.erasures.gone()
+        }
+
+        expect(await deliver(orders, ['1'])).to.deep.equal(asRepeats(first))
+        expect((await client.listStreams()).map(({ name }) => name)).not.to.include(idLogName('plain'))
+      } finally {
+        await cluster.stop()
+      }
+    })
+  }
+
   it("don't stop a restore from repeating an erasure that only the archive has", async () => {
     const location = '/virtual/backup'
     const archive = '/virtual/archive'

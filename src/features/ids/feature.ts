@@ -4,10 +4,11 @@ import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { IdAppends } from './node/id-appends.js'
 import { IdIndexes, orBusy } from './node/id-indexes.js'
+import { RestoredIds } from './node/restored-ids.js'
 import { IDS } from './protocol/calls.js'
 import { DIGEST_BYTES } from './rules/id-entries.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
-import type { StreamId } from '../../chain/index.js'
+import type { Height, StreamId } from '../../chain/index.js'
 import type { Core, Feature } from '../../node/feature.js'
 import type { IdIndex } from './node/id-index.js'
 import type { FindIdsRequest, FoundId } from './protocol/ids.pb.js'
@@ -18,13 +19,25 @@ export const ids: Feature = {
   name: 'ids',
   create (core) {
     const indexes = new IdIndexes(core)
+    const restored = new RestoredIds(core, indexes)
+    const mayHaveIds = (stream: StreamId): boolean => hasIdLog(core, stream) || restored.mayHaveIds(stream)
+    const saveAnyIds = async (owner: SegmentOwner, before?: Height): Promise<void> => {
+      await restored.check(owner)
+      if (hasIdLog(core, owner.stream)) {
+        await saveIds(indexes, owner, before)
+      }
+    }
 
     return {
-      services: [indexes],
+      services: [indexes, restored],
       protocols: [
         served(IDS, {
           saveIds: async ({ stream }, caller) => {
-            await saveIds(indexes, await masteredOwner(core, stream, caller, 'asked for ids'))
+            const owner = await masteredOwner(core, stream, caller, 'asked for ids')
+            if (!hasIdLog(core, stream)) {
+              await core.catalogStream.catchUp() // The caller may know of an id log, or of a restore.
+            }
+            await saveAnyIds(owner)
           },
           findIds: async (request, caller) => {
             const owner = await masteredOwner(core, request.stream, caller, 'asked for ids')
@@ -39,17 +52,20 @@ export const ids: Feature = {
           if (asked.type === 'lock' && kindOf(name).name === 'ids') {
             throw new InvalidArgumentError(`${name} can't be locked, because its stream saves its ids there`)
           }
-          if (asked.type === 'trim' && hasIdLog(core, owner.stream)) {
-            await saveIds(indexes, owner, asked.before)
+          if (asked.type === 'trim' && mayHaveIds(owner.stream)) {
+            await saveAnyIds(owner, asked.before)
           }
           if (asked.type === 'settings' && asked.change.retention != null && hasIdLog(core, owner.stream)) {
             await saveIds(indexes, owner).catch(() => {/* `mayExpire` keeps the records whose ids aren't saved */})
           }
           return await apply()
         },
-        mayExpire: (owner, before) => !hasIdLog(core, owner.stream) || indexes.mayExpire(owner, before),
+        mayExpire: (owner, before) =>
+          hasIdLog(core, owner.stream)
+            ? indexes.mayExpire(owner, before)
+            : restored.mayExpire(owner, before.baseTimestamp),
         async beforeRemoval (stream, signal) {
-          if (hasIdLog(core, stream)) {
+          if (mayHaveIds(stream)) {
             await askToSave(core, stream, signal)
           }
         }

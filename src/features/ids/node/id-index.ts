@@ -23,6 +23,7 @@ import { BLOCK_ENTRIES_MAX, IdLog } from './id-log.js'
 import { IdRecords } from './id-records.js'
 import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Frame, Height, SegmentId, Settings, StreamId, Timestamp } from '../../../chain/index.js'
+import type { Partition } from '../../../client/partition.js'
 import type { Core } from '../../../node/feature.js'
 import type { FoundId } from '../protocol/ids.pb.js'
 import type { DigestOf, IdEntry } from '../rules/id-entries.js'
@@ -249,8 +250,7 @@ export class IdIndex {
 
     let from = log.end
     if (!isLogRecent && from < end) {
-      const start = await partition.heightAt(new Date(since / 1000), { signal }).catch(zeroIfTrimmed)
-      from = Math.max(from, start)
+      from = Math.max(from, await windowStartHeight(partition, since, signal))
     }
     from = recoveries.reduce((at, recovery) => recoveryThatLost([recovery], at)?.resumeAt ?? at, from)
     this.#scannedEnd = end
@@ -345,9 +345,14 @@ export class IdIndex {
   }
 }
 
-function zeroIfTrimmed (err: unknown): Height {
-  if (err instanceof TrimmedError) {
-    return 0
+/** Returns the height of the first record since a time; 0 if that record may be trimmed. */
+export async function windowStartHeight (partition: Partition, since: Timestamp, signal: AbortSignal): Promise<Height> {
+  try {
+    return await partition.heightAt(new Date(since / 1000), { signal })
+  } catch (err) {
+    if (err instanceof TrimmedError) {
+      return 0
+    }
+    throw err
   }
-  throw err
 }

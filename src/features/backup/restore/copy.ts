@@ -5,6 +5,7 @@ import {
   bytesEqual,
   decodeGenesis,
   fromBase64,
+  idWindowMsOf,
   kindOf,
   partitionCountOf,
   partitionName,
@@ -22,9 +23,10 @@ import { inParallel } from '../../../base/in-parallel.js'
 import { generationIn, survivorsOf } from '../backed-up-survivors.js'
 import { PipelineHandle } from '../../pipelines/client/pipeline-handle.js'
 import { openPipelineStream, producerOf, recordOrigin } from '../../pipelines/client/own-stream.js'
+import { copiedRecord } from '../../../client/write/copied-record.js'
 import { SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { Partitions } from '../../../client/partitions/partitions.js'
-import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
+import type { Height, HeightRange, StreamId, Timestamp } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
@@ -243,6 +245,10 @@ async function copyBlocks (
   )
   const writer = await SequenceWriter.open(target, producerOf(name, backedUp.id), signal)
   const next = writer.last
+  // A copy gets a new time. So it only keeps an id that is still in use, or else that id would be in use again.
+  const windowStart = target.context.options.clock.nowMicros() - 1000 * idWindowMsOf(target.settings)
+  const copyOf = (data: Uint8Array, timestamp: Timestamp): Uint8Array =>
+    target.settings.content === 'records' ? copiedRecord(data, { keepsId: timestamp >= windowStart }) : data
   try {
     if (next === 0 && (await target.tail({ signal })).token != null) {
       throw new InvalidArgumentError(
@@ -252,10 +258,10 @@ async function copyBlocks (
     const generation = await generationIn(folder, manifest, backedUp)
     if (generation != null) {
       for await (const survivors of survivorsOf(folder, generation)) {
-        for (const { height, data, bytes, codec } of survivors) {
+        for (const { height, timestamp, data, bytes, codec } of survivors) {
           if (height >= next && !isIn(erased, height)) {
             writer.switchCodec(codec)
-            writer.write(data, height + 1)
+            writer.write(copyOf(data, timestamp), height + 1)
             await writer.drained(IN_FLIGHT_BYTES, signal)
             await onRead(bytes.length)
           }
@@ -274,7 +280,7 @@ async function copyBlocks (
           writer.switchCodec(frame.codec)
           for (const cursor = frame.cursor(); cursor.next();) {
             if (cursor.height >= next && !cursor.isErased && !isIn(erased, cursor.height)) {
-              writer.write(cursor.data, cursor.height + 1)
+              writer.write(copyOf(cursor.data, frame.timestamp), cursor.height + 1)
             }
           }
           await writer.drained(IN_FLIGHT_BYTES, signal)

@@ -38,6 +38,7 @@ import { producerNameInSeries } from '../../pipelines/client/derived.js'
 import { ErasureForwarder } from '../../pipelines/client/erasure-forwarder.js'
 import { recordOrigin, openOrCreate, openPipelineStream } from '../../pipelines/client/own-stream.js'
 import { bytesFor } from '../../../client/write/block-data.js'
+import { copiedHeaders } from '../../../client/write/copied-record.js'
 import { DEADLINE_MS } from '../../../client/write/write-options.js'
 import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
 import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
@@ -87,7 +88,7 @@ export interface DeadLettersOptions {
   readonly name?: string
   /** returns further headers for a letter's copy, which must be the same for every member @default none */
   readonly headersOf?: (letter: DeadLetter) => Record<string, string | number>
-  /** if true, copies in a stream of records have only headers, and neither a key nor a value @default false */
+  /** if true, a copy in a stream of records has only the headers that describe its origin @default false */
   readonly omitsContent?: boolean
   /** returns true if the block at this height counts as deleted, although it can still be read @default never */
   readonly isHidden?: (height: Height) => boolean
@@ -425,10 +426,10 @@ export class DeadLetters {
       ...Object.entries(headersOf?.(block == null ? { ...letter, reason: '' } : letter) ?? {}),
       ...Object.entries(origin).map(([name, value]) => [`catenary-${name}`, value] as const)
     ].map(([name, value]) => ({ name, value: String(value).toWellFormed() }))
-    const headers = [...record?.headers ?? [], ...added]
+    const headers = [...copiedHeaders(record?.headers ?? []), ...added]
     const toBytes = bytesFor('records')
     const content = { key: record?.key, value: (record == null ? block?.data : record.value) ?? null }
-    const data = toBytes(omitsContent ? { headers } : { ...content, headers })
+    const data = toBytes(omitsContent ? { headers: added } : { ...content, headers })
 
     if (data.length > LARGE_BLOCK_BYTES_MAX) {
       // No stream accepts so much data, so the copy only has the headers that describe its origin. One of them has the

@@ -1,7 +1,9 @@
 /** Computes what a pipeline writes for a block, and to which partition. By default, it copies the block's content. */
 import { InvalidArgumentError } from '../../../base/errors.js'
+import { bytesEqual, idOfRecord } from '../../../chain/index.js'
 import { partitionOfRecord, partitionOfSequence } from '../../../chain/partitioner.js'
 import { bytesFor } from '../../../client/write/block-data.js'
+import { copiedRecord } from '../../../client/write/copied-record.js'
 import { changedCopyOf, untypedDataOf } from '../../../client/write/typed-values.js'
 import type { Settings } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/read/block.js'
@@ -43,6 +45,7 @@ export function routeInto (
   const mapBlock = map ?? copyBetween(source, target)
   const { content, placedKeys = false } = target.settings
   const toBytes = bytesFor(content)
+  const areRecords = content === 'records' && source.settings.content === 'records'
   const partitionOf = (data: Uint8Array, block: StreamBlock): number => {
     if (count === 1) {
       return 0
@@ -66,7 +69,8 @@ export function routeInto (
     } else if (schemas.target != null && block.valueBytes != null) {
       mapped = typedCopyOf(block, source, target, schemas.target) ?? mapped
     }
-    const data = toBytes(mapped)
+    const bytes = toBytes(mapped)
+    const data = areRecords ? copiedRecord(bytes, { keepsId: map != null && !hasSameId(bytes, block.data) }) : bytes
     const partition = partitionOf(data, block)
 
     return { data, partition }
@@ -76,6 +80,14 @@ export function routeInto (
     const mapped = mapBlock(block.withSchema(schemas.source))
     return isThenable(mapped) ? Promise.resolve(mapped).then(data => route(data, block)) : route(mapped, block)
   }
+}
+
+/** Returns true if a map's result has the id of its original. Any other id is one that the map has chosen. */
+function hasSameId (result: Uint8Array, original: Uint8Array): boolean {
+  const id = idOfRecord(result)
+  const originalId = id == null ? undefined : idOfRecord(original)
+
+  return id != null && originalId != null && bytesEqual(id, originalId)
 }
 
 /** Returns true for a promise of any realm or library. */

@@ -1,13 +1,13 @@
 import {
   BlockCursor,
   bytesEqual,
-  equalUnsigned,
   pipelineProducerId,
   pipelineProducerName,
   recoveryThatLost
 } from '../../../chain/index.js'
 import { BrokenChainError, TrimmedError } from '../../../base/errors.js'
 import { VerifiedBatch } from '../../../client/read/block.js'
+import { copiedRecord } from '../../../client/write/copied-record.js'
 import type { Height, Sequence } from '../../../chain/index.js'
 import type { StreamBlock } from '../../../client/read/block.js'
 import type { Partition } from '../../../client/partition.js'
@@ -140,8 +140,9 @@ function checkMade (
   block: StreamBlock,
   { name, target }: Pick<LineageOptions, 'name' | 'target'>
 ): void {
-  const isEqual = target.settings.content === 'records' ? equalUnsigned : bytesEqual
-  if (made == null || !isEqual(made, cursor.data)) {
+  // The pipeline may have signed its result, and earlier versions have kept the original's id and signature.
+  const comparable = (data: Uint8Array): Uint8Array => target.settings.content === 'records' ? copiedRecord(data) : data
+  if (made == null || !bytesEqual(comparable(made), comparable(cursor.data))) {
     throw new BrokenChainError(`pipeline ${name} has made something else of block ${block.token}`, cursor.height)
   }
 }

@@ -1,0 +1,148 @@
+/** No copy of a record keeps a header by which Catenary decides something. */
+import { expect } from 'chai'
+import { ID_HEADER, SIGNATURE_HEADER } from '../../src/chain/index.js'
+import { backup, restore } from '../../src/features/backup/index.js'
+import { producerOf } from '../../src/features/pipelines/client/own-stream.js'
+import { COPIES_RECORDS, DEAD_LETTER_TOPIC } from '../../src/features/kafka/share/share-settings.js'
+import { SequenceWriter } from '../../src/client/write/sequence-writer.js'
+import { eventually } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { offsetsOf, ShareFixture } from '../features/kafka/share-fixture.js'
+import type { Client, Stream, StreamBlock, StreamSettings } from '../../src/api/surface.js'
+
+const BACKUP = '/virtual/backup'
+const JOB = { key: 'ada', value: 'send the invoice', headers: { tenant: 'north' } }
+const COPIED = ['tenant=north', 'original-id=delivery-7']
+
+/** Returns a record's headers, except those that describe the origin of a dead letter. */
+function headersOf (block: StreamBlock): string[] {
+  const isOrigin = (name: string): boolean =>
+    /^(catenary-|__dlq\.)/.test(name) && name !== ID_HEADER && name !== SIGNATURE_HEADER
+
+  return block.record().headers.filter(({ name }) => !isOrigin(name))
+    .map(({ name, value }) => name === SIGNATURE_HEADER ? name : `${name}=${Buffer.from(value ?? []).toString()}`)
+}
+
+async function firstIn (stream: Stream): Promise<StreamBlock> {
+  return await eventually('the record is copied', async () => (await stream.poll())[0])
+}
+
+describe('a copy of a signed record with an id', () => {
+  let site: ShareFixture
+  let client: Client
+  let streams = 0
+
+  before(async () => {
+    site = await ShareFixture.start(1)
+    client = site.operator
+  })
+  after(async () => {
+    await site.cluster.stop()
+  })
+
+  async function create (settings: StreamSettings = {}): Promise<Stream> {
+    return await client.createStream(`copies-${streams++}`, { content: 'records', ...settings })
+  }
+
+  async function withJob (stream: Stream): Promise<Stream> {
+    await stream.append(JOB, { id: 'delivery-7', sign: true })
+    return stream
+  }
+
+  async function sharedDeadLetter (copiesRecords: boolean): Promise<{ jobs: Stream, letter: StreamBlock }> {
+    const dead = await site.deadLetterTopic(`jobs.dead-${streams++}`)
+    const { name, stream } = await site.queue(0, {
+      [DEAD_LETTER_TOPIC]: dead.name,
+      [COPIES_RECORDS]: `${copiesRecords}`
+    })
+    await withJob(stream)
+    const member = await site.consumer(name)
+    await member.acknowledge('reject', offsetsOf(await member.fetch()))
+
+    return { jobs: stream, letter: await firstIn(dead) }
+  }
+
+  it('is a new record if it is a dead letter that is sent back', async () => {
+    const jobs = await withJob(await create())
+    const dead = await create()
+    const stop = new AbortController()
+    const working = jobs.group('workers', { from: 'start', deadLetters: dead.name })
+      .consume(async delivery => await delivery.term('invalid'), { signal: stop.signal })
+    const letter = await firstIn(dead)
+    stop.abort()
+    await working
+
+    expect(headersOf(letter)).to.deep.equal(COPIED)
+    await jobs.append(letter.record())
+    expect(await jobs.poll()).to.have.length(2)
+  })
+
+  it("is a new record if it is a share group's dead letter that is sent back", async () => {
+    const { jobs, letter } = await sharedDeadLetter(true)
+
+    expect(headersOf(letter)).to.deep.equal(COPIED)
+    await jobs.append(letter.record())
+    expect(await jobs.poll()).to.have.length(2)
+  })
+
+  it("has none of the record's headers if a share group doesn't copy records", async () => {
+    const { letter } = await sharedDeadLetter(false)
+
+    expect(headersOf(letter)).to.deep.equal([])
+  })
+
+  for (
+    const [what, map, expected] of [
+      ['without a map', undefined, COPIED],
+      ['whose map passes the headers on', (block: StreamBlock) => ({ ...block.record(), value: 'other' }), COPIED],
+      ['whose map sets an id of its own', () => ({ value: 'other', headers: { [ID_HEADER]: 'own' } }), [
+        `${ID_HEADER}=own`
+      ]]
+    ] as const
+  ) {
+    it(`has the right headers after a pipeline ${what}`, async () => {
+      const source = await withJob(await create())
+      const target = await create()
+      await source.lock()
+      await source.pipe(target, { name: 'copy', ...map == null ? {} : { map } })
+
+      expect(headersOf(await firstIn(target))).to.deep.equal(expected)
+      expect(await target.pipeline('copy').verify({ map: map ?? (({ data }) => data) }))
+        .to.include({ blocks: 1, isMapChecked: true })
+    })
+  }
+
+  it('still verifies if a pipeline of an earlier version has kept its headers', async () => {
+    const source = await withJob(await create())
+    const target = await create()
+    await source.lock()
+    await source.pipe(target, { name: 'copy', map: () => null })
+    const writer = await SequenceWriter.open(target.parts.first, producerOf('copy', source.id))
+    writer.write((await firstIn(source)).data, 1)
+    await writer.drained()
+    writer.close()
+
+    expect(await target.pipeline('copy').verify({ map: ({ data }) => data })).to.include({ blocks: 1 })
+  })
+
+  it('keeps its id in a restored stream while that id is in use, even if it is erased', async () => {
+    const unmount = mountStore(BACKUP, site.cluster.world.bucket.newMemory())
+    try {
+      const original = await withJob(await create({ idWindowMs: 120_000 }))
+      await site.cluster.sleep(121_000)
+      await original.append({ value: 'recent' }, { id: 'delivery-8', sign: true })
+      await backup(client, BACKUP)
+      await restore(client, BACKUP, { streams: [original.name], prefix: 'old-' })
+      const copy = await client.openStream(`old-${original.name}`)
+      const blocks = await copy.poll()
+      expect(blocks.map(headersOf)).to.deep.equal([COPIED, [`${ID_HEADER}=delivery-8`]])
+      await copy.erase([blocks[1]!.token], { delayMs: 0 })
+      await copy.erasures.gone()
+
+      expect((await copy.append({ value: 'recent' }, { id: 'delivery-8' })).repeated).to.equal(true)
+      expect((await copy.append(JOB, { id: 'delivery-7' })).repeated).to.equal(false)
+    } finally {
+      unmount()
+    }
+  })
+})

@@ -1,6 +1,6 @@
 /** Reads the state of consumer groups for the page. */
 import { groupOfStream, kindOf, pipelineStreamName, sourceOfGroupStream } from '../../chain/index.js'
-import { deadLetterWriterName } from '../../features/groups/client/dead-letters.js'
+import { deadLetterWriterName } from '../../features/groups/client/dead-letter-writer-name.js'
 import { readEach } from './read-each.js'
 import { PartitionGroup } from '../../features/groups/client/partition-group.js'
 import type { Client } from '../../api/client.js'

@@ -11,15 +11,7 @@
  * All members come to the same result, because the target's master decides: it never accepts a sequence that a producer
  * has passed, and it reports whether that producer has written the same data with that sequence.
  */
-import {
-  kindOf,
-  LARGE_BLOCK_BYTES_MAX,
-  pipelineOfStream,
-  pipelineProducerId,
-  pipelineProducerName,
-  pipelineStreamName,
-  wholeNameOf
-} from '../../../chain/index.js'
+import { LARGE_BLOCK_BYTES_MAX, pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
 import PQueue from 'p-queue'
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
@@ -43,6 +35,7 @@ import { DEADLINE_MS } from '../../../client/write/write-options.js'
 import { blockBytesMaxOf } from '../../../client/write/frame-size.js'
 import { lastSequenceOf, SequenceWriter } from '../../../client/write/sequence-writer.js'
 import { GROUP } from '../protocol/calls.js'
+import { deadLetterWriterName } from './dead-letter-writer-name.js'
 import type { Height, Sequence, StreamId } from '../../../chain/index.js'
 import type { DeadLetter } from '../protocol/service.js'
 import type { ResolvedClientOptions } from '../../../client/options.js'
@@ -94,17 +87,6 @@ export interface DeadLettersOptions {
   readonly isHidden?: (height: Height) => boolean
   /** resolves once these copies may be written @default immediately */
   readonly admit?: (copies: readonly Uint8Array[], signal: AbortSignal) => Promise<void>
-}
-
-/**
- * Returns the name of the pipeline as which a group's dead letters are written. Its slashes are escaped if they would
- * make the name of the pipeline's own stream look like that of another stream.
- */
-export function deadLetterWriterName (source: string, group: string): string {
-  const name = `${source}.${group}`
-  const own = pipelineStreamName('target', name)
-
-  return kindOf(own).name === 'pipeline' && pipelineOfStream(own) === name ? name : name.replaceAll('/', '%2F')
 }
 
 /** Returns the calls that list and delete the dead letters of a group, given the group's own stream. */

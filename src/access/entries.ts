@@ -1,7 +1,7 @@
 /** Lists the individual rules that apply to a peer, to explain its permissions. */
 import { hostInWords, operationInWords } from './acls.js'
 import { ALL, covers, isMeant, rulesOfAcl } from './rules.js'
-import { isUserId, resolveSubject, USER_PREFIX, USERS } from './users.js'
+import { isUserId, resolveSubject, subjectOf, USER_PREFIX, USERS } from './users.js'
 import type { StoredAcl } from './acl-set.js'
 import type { Height, Quota, StreamId, Timestamp } from '../chain/index.js'
 import type { Rules } from './rules.js'
@@ -40,7 +40,7 @@ export function entriesOf (
   const granted = [...rules.rules.values()].map((
     { subject, user, right, pattern, until, by, height, quota }
   ): Entry => ({
-    subject: user == null ? subject : USER_PREFIX + user,
+    subject: subjectOf({ subject, user }),
     right,
     pattern,
     by,

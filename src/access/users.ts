@@ -39,6 +39,11 @@ export const ITERATIONS_MIN = 4096
 /** the maximum number of iterations of a password's hash that Kafka allows */
 export const ITERATIONS_MAX = 16_384
 
+/** Returns the subject of a rule as a grant names it. This undoes `resolveSubject`. */
+export function subjectOf ({ subject, user }: { readonly subject: string, readonly user?: string }): string {
+  return user == null ? subject : USER_PREFIX + user
+}
+
 /** Returns the peer id of the user with this name. */
 export function userId (name: string): string {
   return idOf(sha256(fromText(name)).subarray(0, HASH_PART_BYTES))

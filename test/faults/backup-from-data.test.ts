@@ -147,9 +147,9 @@ describe('a backup from the files of stopped nodes', () => {
     )
 
     expect(await backupFromData(folder, [old.data(0)], { signal })).to.deep.include({ holes })
-    expect(await verifyBackup(folder)).to.deep.include({ holes, errors: [] })
+    expect(await verifyBackup(folder)).to.deep.include({ holes }).and.have.property('errors').with.length(1)
     const again = await (await restored(old)).openStream('orders')
-    expect(await verifyBackup(folder)).to.deep.include({ run: 2, holes, errors: [] })
+    expect(await verifyBackup(folder)).to.deep.include({ run: 2, holes }).and.have.property('errors').with.length(1)
     expect((await collect(again.stream({ until: 1 }))).map(block => block.text())).to.deep.equal(['first'])
     await again.append('new')
     expect((await collect(again.stream({ from: height, fresh: true }))).map(block => block.text()))

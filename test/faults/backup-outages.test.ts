@@ -111,9 +111,10 @@ describe('a backup of a cluster in trouble', () => {
       await restore(client, folder, { prefix, run, streams: ['orders'] })
       return (await collect((await client.openStream(`${prefix}orders`)).stream())).map(block => block.text())
     }
-    expect(await backup(client, folder)).to.deep.include({ run: 2, holes })
-    expect(await backup(client, folder)).to.deep.include({ run: 3, holes })
-    expect(await verifyBackup(folder)).to.deep.include({ holes, errors: [] })
+    for (const run of [2, 3]) {
+      expect(await failureOf(backup(client, folder))).to.be.instanceOf(StreamUnavailableError)
+      expect(await verifyBackup(folder)).to.deep.include({ run, holes }).and.have.property('errors').with.length(1)
+    }
     expect(await textsOf('first/', 1)).to.deep.equal(['lost, but backed up', 'lost, and backed up in part'])
     expect(await textsOf('third/', 3)).to.deep.equal(['lost, but backed up', 'new'])
   })
@@ -133,7 +134,7 @@ describe('a backup of a cluster in trouble', () => {
     await Promise.all(files.map(async path => await rm(path)))
     await cluster.startNode(0)
     for (const run of [1, 2]) {
-      expect(await backup(await cluster.operator(), folder)).to.deep.include({ run, holes })
+      expect((await failureOf(backup(await cluster.operator(), folder))).message).to.include(`run ${run} lacks`)
     }
 
     const keyFile = join(root, OPERATOR_KEY_FILE)
@@ -141,8 +142,8 @@ describe('a backup of a cluster in trouble', () => {
     await cluster.stop()
     cluster = await LocalCluster.restore(folder, 1, { keyFile })
     const client = await cluster.operator()
-    expect(await restore(client, folder)).to.deep.include({ skipped: [], backup: { run: 3 } })
-    expect(await verifyBackup(folder)).to.deep.include({ holes, errors: [] })
+    expect(await restore(client, folder)).to.deep.include({ skipped: [], moment: undefined })
+    expect(await verifyBackup(folder)).to.deep.include({ run: 3, holes }).and.have.property('errors').with.length(1)
     const restored = await client.openStream('orders')
     expect((await collect(restored.stream({ until: 1 }))).map(block => block.text())).to.deep.equal(['kept'])
   })
@@ -181,13 +182,13 @@ describe('a backup of a cluster in trouble', () => {
     expect(await failureOf(backup(impatient, folder, { keep: 1 }))).to.be.instanceOf(StreamUnavailableError)
       .with.property('message').that.includes('run 2 has all streams except scratch')
     expect((await listBackupRuns(folder)).map(run => ({ ...run, moment: 0 }))).to.deep.equal([
-      { run: 1, moment: 0, streams: 2, groups: 0, missing: [] },
-      { run: 2, moment: 0, streams: 2, groups: 0, missing: ['scratch'] }
+      { run: 1, moment: 0, streams: 2, groups: 0, missing: [], holes: [] },
+      { run: 2, moment: 0, streams: 2, groups: 0, missing: ['scratch'], holes: [] }
     ])
     expect(await filesWith(folder, 'a secret')).to.deep.equal([])
 
     await cluster.startNode(holder)
-    const { streams, skipped } = await restore(client, folder, { prefix: 'new/' })
+    const { streams, skipped } = await restore(client, folder, { prefix: 'new/', run: 2 })
     expect([streams.length, skipped.map(({ name }) => name)]).to.deep.equal([2, ['scratch']])
     await restore(client, folder, { prefix: 'new/', streams: ['scratch'] })
     const textsOf = async (name: string): Promise<string[]> =>

@@ -11,7 +11,7 @@ import { openStore } from '../../src/features/archive/store/open-store.js'
 import { backup, listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { CommitPause } from '../../src/features/transactions/node/commit-pause.js'
 import { systemClock } from '../../src/base/clock.js'
-import { InvalidArgumentError, InvalidBackupError } from '../../src/base/errors.js'
+import { InvalidArgumentError, InvalidBackupError, StreamUnavailableError } from '../../src/base/errors.js'
 import { fromText, verifyProof } from '../../src/chain/index.js'
 import { partitionOfKey } from '../../src/chain/partitioner.js'
 import { OPERATOR_KEY_FILE } from '../../src/transport/keys.js'
@@ -98,7 +98,7 @@ describe('a cluster with an archive', () => {
     backedUp = await Promise.all(NAMES.map(blocksOf))
     expect(backedUp.map(({ length }) => length)).to.deep.equal([9, 9, 5])
 
-    expect((await backup(client, folder)).holes).to.deep.equal([])
+    await backup(client, folder)
     expect((await backup(client, folder)).bytes).to.be.lessThan(BLOCK_BYTES)
     expect(await verifyBackup(folder)).to.deep.include({ holes: [], errors: [] })
   })
@@ -129,7 +129,8 @@ describe('a cluster with an archive', () => {
     ])
     expect(code, stderr).to.equal(0)
     expect(stderr).to.contain('orders lacks the heights 0 to').and.contain('orders has segments in the archive')
-    expect((await verifyBackup(join(home, 'salvaged'))).errors).to.deep.equal([])
+    const { errors, holes } = await verifyBackup(join(home, 'salvaged'))
+    expect(errors).to.have.length(holes.length)
   })
 
   it('has a hole in a new backup while an object is missing, which an object of the old backup fills', async () => {
@@ -138,11 +139,12 @@ describe('a cluster with an archive', () => {
     await cluster.startNode(0)
     const { segments } = await locked.info()
 
-    expect((await backup(client, join(home, 'new'))).holes)
+    expect(await failureOf(backup(client, join(home, 'new')))).to.be.instanceOf(StreamUnavailableError)
+    expect((await verifyBackup(join(home, 'new'))).holes)
       .to.deep.equal([{ name: 'locked', from: segments[1]!.baseHeight, to: segments[2]!.baseHeight }])
     const copy = (await segmentFilesOf(folder, id))[1]!
     await copyFile(copy, join(archive, 'streams', id, basename(copy)))
-    await eventually('the hole is filled', async () => (await backup(client, join(home, 'new'))).holes.length === 0)
+    await eventually('the hole is filled', async () => await backup(client, join(home, 'new')).catch(() => false))
   })
 
   it('keeps its archive from a drill, which is told what to do', async () => {
@@ -161,7 +163,7 @@ describe('a cluster with an archive', () => {
   it('is restored from its backup alone, also a segment whose predecessor no one had', async () => {
     expect(await restore(client, folder)).to.deep.include({ skipped: [], damage: [] })
     expect(await Promise.all(NAMES.map(blocksOf))).to.deep.equal(backedUp)
-    expect((await backup(client, join(home, 'drill'))).holes).to.deep.equal([])
+    await backup(client, join(home, 'drill'))
   })
 
   it('is not restored with erased data, or with another archive than that of its nodes', async () => {

@@ -5,7 +5,13 @@ import { join } from 'node:path'
 import { expect } from 'chai'
 import { backup, listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
 import { systemClock } from '../../src/base/clock.js'
-import { DeadlineError, InvalidArgumentError, LostBlocksError, NotAllowedError } from '../../src/base/errors.js'
+import {
+  DeadlineError,
+  InvalidArgumentError,
+  LostBlocksError,
+  NotAllowedError,
+  StreamUnavailableError
+} from '../../src/base/errors.js'
 import { verifyProof } from '../../src/chain/index.js'
 import { loadKey, OPERATOR_KEY_FILE, signerOf } from '../../src/transport/keys.js'
 import { verifySignature } from '../../src/transport/signatures.js'
@@ -69,7 +75,7 @@ describe('a restore in a living cluster', () => {
     await cluster.stop()
   })
 
-  it('brings back a purged stream with its group, pipeline and later erasures, but not its lists', async () => {
+  it('brings back a purged stream with its group, pipeline, lists and later erasures', async () => {
     const reader = await cluster.connect()
     const source = await create('source', 2)
     const orders = await create('orders', 25, { readers: [reader.peerId] })
@@ -91,15 +97,14 @@ describe('a restore in a living cluster', () => {
     const [recovery, ...others] = await restored.recoveries()
     expect([restored.id, others]).to.deep.equal([orders.id, []])
     expect((await runCommand(cluster, ['stream', 'info', 'orders'])).stdout).to.include(recovery!.id)
-    expect(stderr).to.include(`orders has no readers of its own now. It had ${reader.peerId}`)
-      .and.include('restored 1 stream as').and.include('backed up the result as run 2')
+    expect(stderr).to.include('restored 1 stream as').and.include('backed up the result as run 2')
 
     expect(await blocksOf(restored)).to.deep.equal(kept.toSpliced(12, 1))
     expect(cluster.filesWith('orders 12 ')).to.deep.equal([])
     expect(await filesWith(folder, 'orders 12 ')).to.deep.equal([])
     const proof = await restored.prove(kept.at(-1)![2])
     expect(await verifyProof(proof, verifySignature, { stream: orders.id })).to.include({ stream: orders.id })
-    expect(await failureOf(reader.openStream('orders'))).to.be.instanceOf(Error)
+    expect(await blocksOf(await reader.openStream('orders'))).to.have.length(kept.length - 1)
     expect(await failureOf(orders.append('new'))).to.be.instanceOf(LostBlocksError)
     expect((await restored.append('new')).height).to.equal(recovery!.resumeAt)
     await source.pipe(restored, { name: 'import' })
@@ -264,13 +269,14 @@ describe('a restore in a living cluster', () => {
 
     // the nodes' incomplete copies don't count
     const other = join(folder, 'other')
-    expect((await backup(client, other)).holes).to.deep.equal([{ name: 'holed', ...report.streams[0]!.missing[0] }])
+    expect(await failureOf(backup(client, other))).to.be.instanceOf(StreamUnavailableError)
+    expect((await verifyBackup(other)).holes).to.deep.equal([{ name: 'holed', ...report.streams[0]!.missing[0] }])
 
     await damage(holed, 1)
     const again = await restore(client, folder, { streams: ['holed'], run: 2, recoveryKeys: [keyOf(1)] })
     expect(again.streams.map(({ missing }) => missing)).to.deep.equal([[]])
     expect(await blocksOf(await client.openStream('holed'))).to.deep.equal(kept)
-    expect((await backup(client, other)).holes).to.deep.equal([])
+    await backup(client, other)
     expect(await verifyBackup(other)).to.deep.include({ holes: [], errors: [] })
   })
 
@@ -296,7 +302,11 @@ describe('a restore in a living cluster', () => {
   it('removes a stream that no node has, because its restore did not complete', async () => {
     const ghost = await create('ghost', 1)
     await purge(ghost)
-    await client.recoverer.bringBack({ stream: ghost.id, genesisBytes: ghost.genesis! }, new AbortController().signal)
+    await client.recoverer.bringBack(
+      { stream: ghost.id, genesisBytes: ghost.genesis! },
+      undefined,
+      new AbortController().signal
+    )
 
     const { code, stderr } = await runCommand(cluster, ['stream', 'remove', 'ghost', '--grace', '0'], {
       connect: async () =>

@@ -19,7 +19,7 @@ import { runCommand, Sink } from '../cluster/run-command.js'
 import { RunningStandby } from '../cluster/running-standby.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import type { Client, Stream } from '../../src/api/surface.js'
-import type { FollowBackupOptions, StandbyStatus } from '../../src/features/backup/index.js'
+import type { FollowBackupOptions, StandbyRun, StandbyStatus } from '../../src/features/backup/index.js'
 import type { BackedUpStream } from '../../src/features/backup/manifest.js'
 import type { ShardStatus } from '../../src/protocols/admin/service.js'
 import type { MemoryStore } from '../features/archive/memory-store.js'
@@ -203,6 +203,22 @@ describe('a standby', () => {
       expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
     })
 
+    it('uses up none of its kept runs when it restarts', async () => {
+      const options = { fullEveryMs: 60_000, keep: 2 }
+      for (let start = 0; start < 4; start++) {
+        await follow(options)
+        await standby.abort()
+      }
+      expect((await runNumbers())[0]).to.equal(1)
+
+      await cluster.sleep(60_000)
+      await follow(options)
+      const [{ run }] = standby.statuses.flatMap(({ written }) => written?.isFull === true ? [written] : []) as [
+        StandbyRun
+      ]
+      expect(await runNumbers()).to.deep.equal([1, run])
+    })
+
     it('follows erasures, permissions, settings and removals of streams that get no records', async () => {
       const { token } = await orders.append({ value: 'a secret' })
       const other = await client.createStream('other')
@@ -245,7 +261,7 @@ describe('a standby', () => {
       expect((await standby.next(({ error }) => error)).moment).to.deep.equal(moment)
       await cluster.startNode(0)
       await caughtUp()
-      expect(await runNumbers()).to.deep.equal([1, 3])
+      expect(await runNumbers()).to.deep.equal([1, 2, 3])
       await promote()
       expect(await textsOf('orders')).to.deep.equal(['first', 'second'])
     })
@@ -518,7 +534,7 @@ describe('a standby', () => {
       expect((await failureOf(standby.finish())).message).to.contain('may lack records of lonely')
       await promote()
       expect(await textsOf('lonely')).to.deep.equal(['alone', 'later'])
-      expect(await textsOf('orders')).to.deep.equal(['first', 'second'])
+      expect(await textsOf('orders')).to.deep.equal(['first'])
     })
 
     it('writes no torn run', async () => {

@@ -268,7 +268,9 @@ async function restored (
   return {
     cluster,
     notes: [
-      `It continues cluster ${cluster.cluster} with the catalog of run ${run}, as of ${moment.toISOString()}. Later revocations and erasure requests are lost.`,
+      `It continues cluster ${cluster.cluster} with the catalog of run ${run}. Revocations and erasure requests from after ${
+        moment?.toISOString() ?? 'that run'
+      } may be lost.`,
       `recovery ${describeRecovery(recovery)}`,
       `${
         formatCount(former.length, 'former node')

@@ -17,6 +17,7 @@ import {
   decodeGenesis,
   nextCapacity,
   encodeCertificate,
+  idToHash,
   majority,
   namedBySeal,
   recoveryOf,
@@ -42,6 +43,7 @@ import type {
   Signer,
   StreamId
 } from '../../chain/index.js'
+import type { FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { ClientContext } from '../client-context.js'
@@ -451,17 +453,36 @@ export class Recoverer {
   /**
    * Adds a purged stream to the catalog again, so that it can be recovered. This also works for a partition that the
    * catalog lacks.
+   *
+   * @param former - what the catalog had for a purged stream
    */
   async bringBack (
     { stream, genesisBytes: genesis }: Pick<Survey, 'stream' | 'genesisBytes'>,
+    former: FormerEntry | undefined,
     signal: AbortSignal
   ): Promise<void> {
-    await this.#catalog.command({ streamReturned: { genesis } }, signal).catch((err: unknown) => {
+    await this.#catalog.command({ streamReturned: { genesis, former } }, signal).catch((err: unknown) => {
       // If the catalog already has this very stream, a concurrent restore has added it, which isn't an error.
       if (!(err instanceof StreamExistsError) || err.stream !== stream) {
         throw err
       }
     })
+  }
+
+  /** Gives a copy the Kafka configs and the options for the archive that its original has in a catalog. */
+  async configureCopy (
+    copy: StreamId,
+    { kafkaConfigs, archiving }: Pick<StreamRecord, 'kafkaConfigs' | 'archiving'>,
+    signal: AbortSignal
+  ): Promise<void> {
+    const { isOff = false, keepLocalMs, archiveAfterMs } = archiving ?? {}
+    if (isOff || keepLocalMs != null || archiveAfterMs != null) {
+      const streamArchiving = { streamId: copy, isOff, keepLocalMs, archiveAfterMs, resetsKeepLocal: false }
+      await this.#catalog.command({ streamArchiving }, signal)
+    }
+    if (kafkaConfigs != null) {
+      await this.#catalog.command({ kafkaConfigsSet: { streamId: idToHash(copy), ...kafkaConfigs } }, signal)
+    }
   }
 
   /**

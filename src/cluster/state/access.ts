@@ -83,26 +83,15 @@ export const access: CatalogModule<Rules> = {
 
   commands: {
     granted: (part, granted, standing) => {
-      const { pattern, until, quota } = granted
+      const { pattern, until } = granted
       const whom = resolveSubject(granted.subject)
       const wrong = checkGranted(part, { ...granted, subject: whom.subject }, standing)
       if (wrong != null) {
         return wrong
       }
 
-      const rules = (granted.rights as GrantedRight[]).map((right): Rule => ({
-        ...whom,
-        right,
-        pattern,
-        ...(until == null ? {} : { until }),
-        ...(quota == null ? {} : { quota }),
-        by: standing.author,
-        height: standing.height,
-        ...(isByRule(part, pattern, standing, until ?? Infinity)
-          ? {}
-          : { byList: holderOf(pattern, standing)! })
-      }))
-      const byList = rules[0]!.byList
+      const byList = isByRule(part, pattern, standing, until ?? Infinity) ? undefined : holderOf(pattern, standing)!
+      const rules = rulesOf(granted, byList, standing)
       if (
         byList != null &&
         [...part.rules.values()].filter(rule => rule.byList === byList).length + rules.length > LISTS_RULES_MAX
@@ -283,6 +272,32 @@ export const access: CatalogModule<Rules> = {
       )
     }
   }
+}
+
+/** Returns the rules of a grant. @param byList - the stream whose own list has allowed the grant, if no rule has */
+export function rulesOf (granted: Granted, byList: StreamId | undefined, { author, height }: ApplyContext): Rule[] {
+  const { subject, rights, pattern, until, quota } = granted
+
+  return (rights as GrantedRight[]).map(right => ({
+    ...resolveSubject(subject),
+    right,
+    pattern,
+    ...(until == null ? {} : { until }),
+    ...(quota == null ? {} : { quota }),
+    by: author,
+    height,
+    ...(byList == null ? {} : { byList })
+  }))
+}
+
+/** Checks the rules that return with a purged stream. */
+export function checkOwnRules (part: Rules, rules: readonly Rule[], context: ApplyContext): CatenaryError | undefined {
+  const rights = rules.map(({ right }) => right)
+  if (rules.length > LISTS_RULES_MAX || rights.includes('operate')) {
+    return new InvalidArgumentError(`A stream has at most ${LISTS_RULES_MAX} rules of its own, and none for operate`)
+  }
+
+  return checkRights(rights) ?? checkRoom(part, rules, context)
 }
 
 function checkGranted (

@@ -23,8 +23,8 @@ import {
   streamIdOf
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
-import { isOperator } from '../../access/rules.js'
-import { access, checkUntil, markGone, setLists } from './access.js'
+import { isOperator, ruleKey } from '../../access/rules.js'
+import { access, checkOwnRules, checkUntil, markGone, rulesOf, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
 import { erasures } from './erasures.js'
 import { changedConfigs, checkConfigsSize } from './kafka-configs.js'
@@ -56,7 +56,8 @@ import {
 } from './stream-checks.js'
 import { checkCellLimit, limitCells, members } from './members.js'
 import type { Height, StreamId } from '../../chain/index.js'
-import type { ArchivingRecord } from '../../chain/pb/catalog.pb.js'
+import type { Rule } from '../../access/rules.js'
+import type { ArchivingRecord, FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
@@ -392,10 +393,11 @@ export const streams: CatalogModule<Streams> = {
     },
 
     /**
-     * Names a purged stream again, or a partition that a restored catalog lacks. Its own lists are empty, because
-     * revocations since the purge didn't reach them. Its erasures still apply.
+     * Names a purged stream again, or a partition that a restored catalog lacks. The operator supplies what the catalog
+     * had for it. Its erasures still apply.
      */
-    streamReturned: (part, { genesis }, { author, cluster, height, timestamp, part: partOf }) => {
+    streamReturned: (part, { genesis, former }, standing) => {
+      const { author, cluster, height, timestamp, part: partOf } = standing
       if (!isOperator(partOf(access), author, timestamp)) {
         return new NotAllowedError(author, 'bring back streams of', `cluster ${cluster}`, 'operate')
       }
@@ -437,52 +439,25 @@ export const streams: CatalogModule<Streams> = {
       if (!isNext) {
         return new InvalidArgumentError(`${name} can only return after the partitions before it`)
       }
-      const reserved = checkNotReserved(part, made)
-      if (reserved != null) {
-        return reserved
+      const { writers = [], readers = [], admins = [], grants = [] } = former ?? {}
+      const rules = grants.flatMap(granted => rulesOf({ ...granted, pattern: name }, stream, standing))
+      const wrong = checkNotReserved(part, made) ?? (former && checkFormer(former, rules, standing))
+      if (wrong != null) {
+        return wrong
       }
 
       return () => {
         part.purged.delete(stream)
         addPartition(part, made)
-        add(part, { ...withPayer(part, made), hasReturned: true })
-        setLists(partOf(access), stream, { name, writers: [], readers: [], admins: [], partitionOf })
+        add(part, { ...former == null ? withPayer(part, made) : withFormer(made, former), hasReturned: true })
+        setLists(partOf(access), stream, { name, writers, readers, admins, partitionOf })
+        rules.forEach(rule => partOf(access).rules.set(ruleKey(rule), rule))
       }
     }
   },
 
   encode: ({ byId, purged }) => PbStreamsPart.encode({
-    streams: sorted(byId).map((
-      {
-        genesisBytes,
-        height,
-        purgeAt,
-        roomBytes,
-        quotaBytes,
-        payer = '',
-        hasReturned = false,
-        kafkaConfigs,
-        kafkaStart,
-        archiving,
-        allowedGrowth,
-        assigned,
-        isLockOrdered
-      }
-    ) => ({
-      payer,
-      hasReturned,
-      genesis: genesisBytes,
-      height,
-      purgeAt,
-      roomBytes,
-      quotaBytes,
-      kafkaConfigs,
-      kafkaStart,
-      archiving,
-      allowedGrowth,
-      assigned,
-      isLockOrdered
-    })),
+    streams: sorted(byId).map(recordOf),
     purged: [...purged].sort().map(id => idToHash(id))
   }),
 
@@ -494,31 +469,62 @@ export const streams: CatalogModule<Streams> = {
       purged: new Set(purged.map(hash => hashToId(hash))),
       laterPartitions: new Map()
     }
-    for (const { genesis, height, allowedGrowth, assigned, isLockOrdered, ...record } of streams) {
-      const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
-      const named = namedBy(genesis, height)
+    for (const record of streams) {
+      const named = namedBy(record.genesis, record.height)
       if (named instanceof CatenaryError) {
         throw named
       }
       addPartition(part, named)
-      replace(part, {
-        ...named,
-        ...(purgeAt == null ? {} : { purgeAt }),
-        ...(roomBytes == null ? {} : { roomBytes }),
-        ...(quotaBytes == null ? {} : { quotaBytes }),
-        ...(payer === '' ? {} : { payer }),
-        ...(hasReturned ? { hasReturned } : {}),
-        ...(kafkaConfigs == null ? {} : { kafkaConfigs }),
-        ...(kafkaStart == null ? {} : { kafkaStart }),
-        ...(archiving == null ? {} : { archiving }),
-        ...(allowedGrowth == null ? {} : { allowedGrowth }),
-        ...(assigned == null ? {} : { assigned }),
-        ...(isLockOrdered === true ? { isLockOrdered } : {})
-      })
+      replace(part, withRecord(named, record))
     }
 
     return part
   }
+}
+
+/** Returns all that the catalog has for a stream, other than permissions, in the form in which it is stored. */
+export function recordOf (named: NamedStream): StreamRecord {
+  const { stream: _, name: __, genesisBytes, payer = '', hasReturned = false, ...fields } = named
+
+  return { ...fields, genesis: genesisBytes, payer, hasReturned }
+}
+
+/** Adds what a record has beyond the genesis and the height. */
+function withRecord (named: NamedStream, record: StreamRecord): NamedStream {
+  const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
+  const { allowedGrowth, assigned, isLockOrdered } = record
+
+  return {
+    ...named,
+    ...(purgeAt == null ? {} : { purgeAt }),
+    ...(roomBytes == null ? {} : { roomBytes }),
+    ...(quotaBytes == null ? {} : { quotaBytes }),
+    ...(payer === '' ? {} : { payer }),
+    ...(hasReturned ? { hasReturned } : {}),
+    ...(kafkaConfigs == null ? {} : { kafkaConfigs }),
+    ...(kafkaStart == null ? {} : { kafkaStart }),
+    ...(archiving == null ? {} : { archiving }),
+    ...(allowedGrowth == null ? {} : { allowedGrowth }),
+    ...(assigned == null ? {} : { assigned }),
+    ...(isLockOrdered === true ? { isLockOrdered } : {})
+  }
+}
+
+/** Gives a returning stream its former record. Its archived segments were deleted, and no partitions are being added. */
+function withFormer (named: NamedStream, { record }: FormerEntry): NamedStream {
+  const archiving = record.archiving && { ...record.archiving, archivedBelow: 0, proposed: undefined }
+
+  return withRecord(named, { ...record, archiving, purgeAt: undefined, allowedGrowth: undefined })
+}
+
+function checkFormer (former: FormerEntry, rules: readonly Rule[], context: ApplyContext): CatenaryError | undefined {
+  const { record: { kafkaConfigs, kafkaStart = 0, roomBytes = 0 }, writers, readers, admins } = former
+  if (!Number.isSafeInteger(kafkaStart) || roomBytes > ROOM_BYTES_MAX) {
+    return new InvalidArgumentError(`No stream has the height ${kafkaStart}, or ${roomBytes} bytes of room`)
+  }
+
+  return checkConfigsSize(kafkaConfigs) ?? checkPeers({ peers: writers }, { peers: readers }, { peers: admins }) ??
+    checkOwnRules(context.part(access), rules, context)
 }
 
 /** Adds the cluster's own first stream, which no block names. */

@@ -15,7 +15,7 @@ import { inParallel } from '../../base/in-parallel.js'
 import { bytesEqual, concat, HASH_BYTES, hashToId, isHashId, sha256, trusting } from '../../chain/index.js'
 import { decodeOpenProof, encodeOpenProof } from '../../protocols/open/codec.js'
 import { verifySignature } from '../../transport/signatures.js'
-import { decodeManifest, encodeManifest, lastBlockOf, lastSegmentOf, timelineOf } from './manifest.js'
+import { countsAsKept, decodeManifest, encodeManifest, lastBlockOf, lastSegmentOf, timelineOf } from './manifest.js'
 import { StoredSeals } from './stored-seals.js'
 import { placePrefix, StreamFiles } from './stream-files.js'
 import type { SegmentObject } from '../archive/store/layout.js'
@@ -125,8 +125,8 @@ export class BackupFolder {
   }
 
   /**
-   * Deletes the runs before the newest `keep` full runs. It also deletes the files that only deleted or interrupted
-   * runs needed.
+   * Deletes the runs before the newest `keep` runs that are full and complete. It also deletes the files that only
+   * deleted or interrupted runs needed.
    */
   async prune (keep: number): Promise<void> {
     const older = await this.runs()
@@ -140,7 +140,7 @@ export class BackupFolder {
           return // Nothing is deleted, because it isn't known which files a damaged manifest needs.
         }
         manifests.unshift(manifest)
-        wanted -= Number(manifest.isLight !== true)
+        wanted -= Number(countsAsKept(manifest))
       }
     }
     await this.remove(older.map(run => ({ key: runKeyOf(run) })))

@@ -43,17 +43,17 @@ export async function backupToRead (folder: BackupFolder, stream: BackedUpStream
 }
 
 /**
- * Verifies the catalog of the newest run, and returns its state.
+ * Verifies the catalog of a run, and returns its state.
  *
- * @param newest - that run's manifest, if the caller has read it
+ * @param run - the run's manifest @default that of the newest run
  * @throws {InvalidBackupError} naming a damaged or missing file
  */
 export async function backedUpCatalog (
   folder: BackupFolder,
   signal: AbortSignal,
-  newest?: Manifest
+  run?: Manifest
 ): Promise<CatalogState> {
-  const { catalog } = newest ?? await folder.manifest()
+  const { catalog } = run ?? await folder.manifest()
   const state = foundCatalog(fromBase64(catalog.genesis))
   await replayCatalog(folder, catalog, state, signal)
 

@@ -28,8 +28,13 @@ import type { NamedStream } from '../../cluster/state/streams.js'
 import type { BackupFolder } from './backup-folder.js'
 import type { BackedUpStream } from './manifest.js'
 
-/** is called with each valid command after the command was applied */
-type OnApplied = (command: CatalogCommand) => void
+/** Watches a replay of the catalog. */
+interface ReplayObserver {
+  /** is called with each command before the command is checked */
+  before?(command: CatalogCommand): void
+  /** is called with each valid command after the command was applied */
+  applied(command: CatalogCommand): void
+}
 
 /**
  * Brings `state` up to the end of a backed-up catalog, by applying the blocks that `state` doesn't include yet.
@@ -41,7 +46,7 @@ export async function replayCatalog (
   catalog: BackedUpStream,
   state: CatalogState,
   signal: AbortSignal,
-  onApplied?: OnApplied
+  observer?: ReplayObserver
 ): Promise<void> {
   const files = await folder.files(catalog.id)
   for (const segment of await segmentsOf(folder, catalog)) {
@@ -50,7 +55,7 @@ export async function replayCatalog (
     }
     for await (const frame of framesOfSegment(folder, files, segment, catalog)) {
       signal.throwIfAborted()
-      await applyFrame(state, frame, onApplied)
+      await applyFrame(state, frame, observer)
     }
   }
 }
@@ -65,13 +70,13 @@ export async function applyNew (
   catalog: Partition,
   state: CatalogState,
   signal: AbortSignal,
-  onApplied?: OnApplied
+  observer?: ReplayObserver
 ): Promise<void> {
   const witnessed = await catalog.witnessedEnd(signal)
   let end = state.end
   for await (const batch of catalog.frames({ from: end, fresh: true, signal })) {
     for (const frame of batch.frames) {
-      await applyFrame(state, frame, onApplied)
+      await applyFrame(state, frame, observer)
     }
     end = batch.to
   }
@@ -97,15 +102,18 @@ export async function currentCatalog (
   return state
 }
 
-async function applyFrame (state: CatalogState, frame: Frame, onApplied: OnApplied | undefined): Promise<void> {
+async function applyFrame (state: CatalogState, frame: Frame, observer: ReplayObserver | undefined): Promise<void> {
   applySeal(state, frame)
   for (const cursor = frame.cursor(); frame.kind === BlockKind.data && cursor.next();) {
     const { height, data } = cursor
     if (height >= state.end) {
       const read = await commandOf(Uint8Array.from(data), state, verifySignature)
       const command = read instanceof InvalidDescriptorError ? undefined : read
+      if (command != null) {
+        observer?.before?.(command)
+      }
       if (applyBlock(state, { height, timestamp: frame.timestamp, command }) == null && command != null) {
-        onApplied?.(command)
+        observer?.applied(command)
       }
     }
   }
@@ -129,7 +137,7 @@ export async function wasRemoved (
     isRemoved ||= named == null || named.purgeAt != null
   }
   look()
-  await applyNew(catalog, state, signal, look)
+  await applyNew(catalog, state, signal, { applied: look })
 
   return isRemoved
 }

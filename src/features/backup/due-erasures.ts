@@ -57,9 +57,11 @@ export async function dueErasures (
   // The erasures are collected during the replay, because the catalog's state forgets those of a stream once it is
   // purged.
   const due = new Map(partOf(state, erasures).due)
-  await replayCatalog(folder, catalog, state, signal, ({ change }) => {
-    if (change.erasureRequested != null || change.erasuresDue != null) {
-      partOf(state, erasures).due.forEach((runs, stream) => due.set(stream, runs))
+  await replayCatalog(folder, catalog, state, signal, {
+    applied ({ change }) {
+      if (change.erasureRequested != null || change.erasuresDue != null) {
+        partOf(state, erasures).due.forEach((runs, stream) => due.set(stream, runs))
+      }
     }
   })
 

@@ -48,9 +48,10 @@ export interface FromDataOptions {
 export interface FromDataReport {
   readonly run: number
   /**
-   * the time of the newest block that this run has added; the previous run's `moment` if this run has added no block
+   * The time of the newest block that this run has added, or the previous run's time if it has added none. The run may
+   * lack earlier blocks that only other nodes had.
    */
-  readonly moment: Date
+  readonly newestBlockAt: Date
   readonly streams: number
   readonly groups: number
   /** bytes that were added to the backup */
@@ -187,6 +188,7 @@ async function addRun (
     finished: new Date(systemClock.nowMicros() / 1000).toISOString(),
     streams,
     catalog,
+    isFromData: true,
     ...missing.length === 0 ? {} : { missing: missing.map(({ name }) => name).sort() },
     ...hasCoordinators(erasures.state) ? { torn: 'it is from the files of stopped nodes' } : {}
   }
@@ -199,7 +201,7 @@ async function addRun (
 
   return {
     run: manifest.run,
-    moment: new Date(momentMs),
+    newestBlockAt: new Date(momentMs),
     ...countsOf(manifest),
     bytes,
     missing,

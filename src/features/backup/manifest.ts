@@ -65,7 +65,7 @@ export interface Manifest {
   /** number of the run, starting at 1 */
   readonly run: number
   readonly cluster: StreamId
-  /** everything that was acknowledged before this time is included, ISO 8601 */
+  /** ISO 8601. If the run is complete (see `isComplete`), it has everything that was acknowledged before this time */
   readonly moment: string
   readonly finished: string
   /** the backed-up streams, including those in which groups and pipelines keep their state */
@@ -78,6 +78,27 @@ export interface Manifest {
   readonly torn?: string
   /** set for a run of a standby that later runs replace, and that doesn't count among the kept runs */
   readonly isLight?: true
+  /** set for a run from the files of stopped nodes, which may lack the newest blocks of any stream */
+  readonly isFromData?: true
+}
+
+/** Returns true if a run has everything that was acknowledged before its `moment`. */
+export function isComplete ({ missing, streams, isFromData }: Manifest): boolean {
+  // Version 0.3.0 didn't set `isFromData`, but only its runs from stopped nodes have unsigned blocks.
+  return missing == null && isFromData == null &&
+    streams.every(({ holes, unsigned }) => holes == null && unsigned == null)
+}
+
+/** Returns true if a run counts among the runs that a backup keeps. */
+export function countsAsKept (manifest: Manifest): boolean {
+  return isComplete(manifest) && manifest.torn == null && manifest.isLight == null
+}
+
+/** Returns the names of the streams that a run lacks, and a description of each of its holes. */
+export function lackedBy (
+  { missing = [], holes }: { readonly missing?: readonly string[], readonly holes: readonly BackupHole[] }
+): string[] {
+  return [...missing, ...holes.map(({ name, from, to }) => `the heights ${from} to ${to - 1} of ${name}`)]
 }
 
 /**

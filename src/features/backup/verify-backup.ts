@@ -7,6 +7,7 @@ import { BackupFolder } from './backup-folder.js'
 import { backupSource } from './backup-source.js'
 import { countsOf, holesOf, timelineOf } from './manifest.js'
 import { generationIn, survivorsOf } from './backed-up-survivors.js'
+import { Runs } from './restore/runs.js'
 import type { OptionTable } from '../../base/options.js'
 import type { BackedUpStream, BackupHole } from './manifest.js'
 
@@ -41,15 +42,20 @@ const VERIFY_OPTIONS = new Options(
 
 export interface VerifiedBackup {
   readonly run: number
-  readonly moment: Date
+  /** the time up to which a restore of the run has everything, as in {@link BackupRun}; undefined after an error */
+  readonly moment: Date | undefined
   /** id of the cluster */
   readonly cluster: string
   readonly streams: number
   readonly groups: number
   readonly bytes: number
+  /** names of the streams that were unavailable, and aren't in the run */
+  readonly missing: readonly string[]
   /** the blocks that the run lacks, because no node had them */
   readonly holes: readonly BackupHole[]
-  /** the errors of all streams that can't be restored completely; empty if the backup is valid */
+  /** why the run may have only some records of a transaction; absent if it has each one completely or not at all */
+  readonly torn?: string | undefined
+  /** the errors of all streams that are damaged, are missing or have holes; empty if the run is valid and complete */
   readonly errors: readonly InvalidBackupError[]
 }
 
@@ -63,8 +69,10 @@ export interface VerifiedBackup {
 export async function verifyBackup (directory: string, options: VerifyBackupOptions = {}): Promise<VerifiedBackup> {
   const { run: chosen, recoveryKey, trustKeys, onProgress, signal } = VERIFY_OPTIONS.of(options)
   const folder = await BackupFolder.open(directory, trustKeys)
-  const manifest = await folder.manifest(chosen)
-  const { run, moment, cluster, streams, catalog } = manifest
+  const runs = await Runs.open(folder, chosen)
+  const manifest = runs.chosen
+  const { run, cluster, streams, catalog, missing = [], torn } = manifest
+  const holes = holesOf(streams)
   const errors: InvalidBackupError[] = []
   let bytes = 0
 
@@ -77,7 +85,21 @@ export async function verifyBackup (directory: string, options: VerifyBackupOpti
     })
   }
 
-  return { run, moment: new Date(moment), cluster, ...countsOf(manifest), bytes, holes: holesOf(streams), errors }
+  for (const name of missing) {
+    errors.push(new InvalidBackupError(`${name} isn't in run ${run}, because it was unavailable. Back up again`))
+  }
+  for (const { name, from, to } of holes) {
+    errors.push(
+      new InvalidBackupError(
+        `${name} lacks the heights ${from} to ${
+          to - 1
+        } in run ${run}, because no node had their segments. Back up again once they are back or trimmed`
+      )
+    )
+  }
+  const moment = errors.length === 0 ? await runs.moment() : undefined
+
+  return { run, moment, cluster, ...countsOf(manifest), bytes, missing, holes, torn, errors }
 
   async function verify (stream: BackedUpStream): Promise<void> {
     const files = await folder.files(stream.id)

@@ -1,6 +1,7 @@
 import { resolve } from 'node:path'
 import { resolveLocation } from '../../../features/archive/store/open-store.js'
 import { backup, listBackupRuns, verifyBackup } from '../../../features/backup/index.js'
+import { lackedBy } from '../../../features/backup/manifest.js'
 import { parseHttpAddress } from '../../../observe/http-address.js'
 import { peerIdOf } from '../../../transport/keys.js'
 import { durationOption, numberOption, sizeOption, textOption } from '../../syntax/arguments.js'
@@ -50,10 +51,10 @@ export const command = defineCommand(
               ? [run.run, { content: run.error, colSpan: 4 }]
               : [
                 run.torn == null ? run.run : `${run.run} (torn)`,
-                run.moment.toISOString(),
+                run.moment?.toISOString() ?? 'incomplete',
                 run.streams,
                 run.groups,
-                run.missing.join(', ')
+                lackedBy(run).join(', ')
               ]
           ))
           await output.result(runs, runs.length === 0 ? 'no completed runs' : table.toString())
@@ -68,7 +69,7 @@ export const command = defineCommand(
           runLocally: ({ directory, run: chosen }) => async ({ options: { key, trustKey }, terminal, output }) => {
             const recoveryKey = key == null ? undefined : peerIdOf(await keyOf(key, terminal.cwd))
             const progress = new Progress(terminal, output, 'verified {value} MiB', 0)
-            const { run, moment, cluster, streams, groups, bytes, holes, errors } = await verifyBackup(
+            const verified = await verifyBackup(
               resolveLocation(terminal.cwd, directory),
               onlyGiven({
                 run: chosen,
@@ -82,17 +83,18 @@ export const command = defineCommand(
             ).finally(() => {
               progress.stop()
             })
+            const { run, moment, streams, groups, bytes, torn, errors } = verified
             await output.summary(
-              { run, moment, cluster, streams, groups, bytes, holes, errors: errors.map(({ message }) => message) },
+              { ...verified, errors: errors.map(({ message }) => message) },
               [
-                ...holes.map(describeHole),
+                ...torn == null ? [] : [`run ${run} is torn: it may have parts of transactions, because ${torn}`],
                 ...errors.map(({ message }) => message),
-                `run ${run} of ${moment.toISOString()}: ${formatCount(streams, 'stream')}, ${
+                `run ${run}${moment == null ? '' : ` of ${moment.toISOString()}`}: ${formatCount(streams, 'stream')}, ${
                   formatCount(groups, 'group')
                 }, ${formatSize(bytes)}; ${
                   errors.length === 0
                     ? `everything is valid${key == null ? '' : `, and ${key} can restore it`}`
-                    : `${formatCount(errors.length, 'stream')} can't be restored`
+                    : `${formatCount(errors.length, 'problem')}, so it can't be restored completely`
                 }`
               ]
             )
@@ -172,7 +174,7 @@ export const command = defineCommand(
       ).finally(() => {
         progress.stop()
       })
-      const { run, moment, streams, groups, bytes, removed, holes, trimmed, recoveryKeys, outdated } = report
+      const { run, moment, streams, groups, bytes, removed, trimmed, recoveryKeys, outdated } = report
       if (run === 1) {
         output.note(
           `A restore needs one of these recovery keys: ${
@@ -191,7 +193,6 @@ export const command = defineCommand(
             runs.join(', ')
           }. To erase a key there as well, repeat the erasure with --backup ${directory}`
         ),
-        ...holes.map(hole => `${describeHole(hole)}. Restore them from another backup, or trim them`),
         ...removed.map(name => `${name} was removed during the backup, and isn't in it`),
         `backed up ${formatCount(streams, 'stream')} and ${
           formatCount(groups, 'group')
@@ -224,7 +225,7 @@ async function backUpData (
     trustKeys,
     signal
   })
-  const { run, moment, streams, groups, bytes, missing, holes, archived, isCatalogBehind, isTorn } = report
+  const { run, newestBlockAt, streams, groups, bytes, missing, holes, archived, isCatalogBehind, isTorn } = report
   await output.summary(report, [
     ...report.missingCells.map(path =>
       `${path} doesn't have its cell's data, so any stream may lack its newest records in this run. If you still have that directory, put it back and repeat this`
@@ -242,6 +243,14 @@ async function backUpData (
       : [],
     `backed up ${formatCount(streams, 'stream')} and ${
       formatCount(groups, 'group')
-    } with blocks up to ${moment.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
+    }, whose newest block is from ${newestBlockAt.toISOString()}: run ${run}, ${formatSize(bytes)} were new`
   ])
+  if (missing.length > 0) {
+    throw new Error(
+      `Run ${run} lacks streams, so a restore only uses it with --run ${run}. If another node is left, add its directory and repeat this`
+    )
+  }
+  if (report.missingCells.length > 0 || holes.some(({ name }) => !archived.includes(name))) {
+    throw new Error(`Run ${run} is incomplete. If another node is left, add its directory and repeat this`)
+  }
 }

@@ -26,7 +26,7 @@ export const command = defineCommand(
     example: 's3://bucket/backups --stream orders',
     options: cli =>
       directoryArgument(cli)
-        .option('run', runOption)
+        .option('run', { ...runOption, describe: 'number of the run [default: the newest one that has all streams]' })
         .option('stream', {
           type: 'string',
           array: true,
@@ -175,6 +175,7 @@ function isPartition ({ name }: StreamPart): boolean {
 function describePlan (plan: RestorePlan, archive: string | undefined): string[] {
   const { run, moment, streams, skipped, unknown, later } = plan
   const tearing = streams.filter(({ mayTear }) => mayTear).map(({ name, partOf }) => partOf === '' ? name : partOf)
+  const skipping = streams.filter(({ maySkip }) => maySkip).map(({ partOf }) => partOf)
   const line = ([name, parts]: [string, PlannedStream[]]): string => {
     const sum = (of: (part: PlannedStream) => number): number => parts.reduce((sum, part) => sum + of(part), 0)
     const archived = sum(({ archived }) => archived)
@@ -203,7 +204,9 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
   }
 
   return [
-    `The plan for run ${run}, which has everything from before ${moment.toISOString()}:`,
+    `The plan for run ${run}, which ${
+      moment == null ? 'may lack records of any age' : `restores everything from before ${moment.toISOString()}`
+    }:`,
     ...byStream(streams).map(line),
     ...skipped.map(({ name }) => `  ${name}: skip`),
     ...unknown.map(({ name, stream }) =>
@@ -223,10 +226,24 @@ function describePlan (plan: RestorePlan, archive: string | undefined): string[]
         [...new Set(tearing)].join(', ')
       }.`
     ],
+    ...skipping.length === 0 ? [] : [
+      `This may skip work, because groups and pipelines can continue from a later moment than ${
+        [...new Set(skipping)].join(', ')
+      }. The results and dead letters that they wrote there in between are lost, and they don't repeat that work.`
+    ],
     ...describeTorn(plan),
+    ...describeNewer(plan),
     ...later == null ? [] : [
       `These streams come first, because they were written last. Once they accept writes, another plan follows. Partitions and internal streams that are left: ${later}.`
     ]
+  ]
+}
+
+function describeNewer ({ newer }: Pick<RestorePlan, 'newer'>): string[] {
+  return newer == null ? [] : [
+    `Run ${newer.run} is newer, but lacks ${
+      newer.lacks.join(', ')
+    }. With --run ${newer.run}, you get later records of the other streams, but groups and pipelines may skip work.`
   ]
 }
 
@@ -244,7 +261,7 @@ function describeTorn ({ run, torn }: Pick<RestorePlan, 'run' | 'torn'>): string
  * @param planned - the streams that were already listed in the printed plan, and so get no line of their own here
  */
 function describeReport (
-  { run, moment, streams, backup, torn }: RestoreReport,
+  { run, moment, streams, backup, torn, newer }: RestoreReport,
   areCopies: boolean,
   planned: ReadonlySet<string>
 ): string[] {
@@ -255,18 +272,15 @@ function describeReport (
       ? [
         `${name} doesn't require signatures, and its records have no author, because they were signed for the original`
       ]
-      : [],
-    ...Object.entries<readonly string[]>(parts.find(part => part.name === name)?.formerLists ?? {})
-      .filter(([, peers]) => peers.length > 0)
-      .map(([list, peers]) => `${name} has no ${list} of its own now. It had ${peers.join(', ')}`)
+      : []
   ]
 
   return [
     ...all.flatMap(lines),
-    ...areCopies ? describeTorn({ run, torn }) : [],
-    `${areCopies ? 'copied' : 'restored'} ${
-      formatCount(all.length, 'stream')
-    } as of ${moment.toISOString()}, from run ${run}`,
+    ...areCopies ? [...describeTorn({ run, torn }), ...describeNewer({ newer })] : [],
+    `${areCopies ? 'copied' : 'restored'} ${formatCount(all.length, 'stream')}${
+      moment == null ? '' : ` as of ${moment.toISOString()},`
+    } from run ${run}`,
     ...streams.some(({ recovery }) => recovery != null)
       ? ['Verifiers of later proofs need one more value. To print it, run: catenary stream recoveries STREAM']
       : [],

@@ -70,16 +70,15 @@ function describeStatus ({ moment, written, error }: StandbyStatus): string[] {
   if (written == null) {
     return [`the backup ${contents}${error == null ? '' : `. Trying again, because a run failed: ${error.message}`}`]
   }
-  const { run, isFull, missing, disputed, holes } = written
+  const { run, missing, disputed, holes } = written
   const lacked = [
     ...missing.map(name => `${name}, which doesn't answer`),
-    ...disputed.map(({ name, peerId }) => `blocks of ${name} that ${peerId} reports`)
+    ...disputed.map(({ name, peerId }) => `blocks of ${name} that ${peerId} reports`),
+    ...holes.map(({ name, from, to }) => `the heights ${from} to ${to - 1} of ${name}, which no node has`)
   ]
   const more = lacked.length > NAMED_MAX ? `; and ${lacked.length - NAMED_MAX} more` : ''
-  const lost = holes.map(({ name, from, to }) => `${name} lacks the heights ${from} to ${to - 1}, which no node has`)
 
   return [
-    ...isFull ? lost : [],
     lacked.length === 0
       ? `run ${run} ${contents}`
       : `run ${run} lacks ${lacked.slice(0, NAMED_MAX).join('; ')}${more}. The backup ${contents}`

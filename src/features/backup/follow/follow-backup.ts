@@ -17,6 +17,7 @@ import { RUN_OPTIONS } from '../backup.js'
 import { CachingStore } from '../caching-store.js'
 import { clusterWithRights } from '../check-rights.js'
 import { lockFolder } from '../folder-lock.js'
+import { isComplete } from '../manifest.js'
 import { PauseBudget } from './pause-budget.js'
 import { Standby } from './standby.js'
 import type { OptionTable } from '../../../base/options.js'
@@ -139,10 +140,10 @@ class StandbyLoop {
     const { signal = new AbortController().signal } = this.#options
     signal.throwIfAborted()
     let last = await this.#run(signal)
-    if (lackedBy(last).length > 0) {
+    if (incompleteIn(last).length > 0) {
       last = await this.#run(signal)
     }
-    const lacked = lackedBy(last)
+    const lacked = incompleteIn(last)
     if (lacked.length > 0) {
       throw new StreamUnavailableError(
         lacked[0]!,
@@ -193,15 +194,16 @@ class StandbyLoop {
   }
 }
 
-function lackedBy ({ missing, disputed }: StandbyRun): string[] {
-  return [...missing, ...disputed.map(({ name }) => name)]
+/** Returns the names of the streams of which a run may lack records. */
+function incompleteIn ({ missing, disputed, holes }: StandbyRun): string[] {
+  return [...new Set([...missing, ...[...disputed, ...holes].map(({ name }) => name)])]
 }
 
-/** Returns the moment of the newest run that has all streams and isn't torn. */
+/** Returns the moment of the newest run that is complete and isn't torn. */
 async function consistentMomentOf (folder: BackupFolder): Promise<Date | undefined> {
   for (const run of (await folder.runs()).reverse()) {
     const manifest = await folder.manifestIfKept(run)
-    if (manifest != null && manifest.missing == null && manifest.torn == null) {
+    if (manifest != null && isComplete(manifest) && manifest.torn == null) {
       return new Date(manifest.moment)
     }
   }

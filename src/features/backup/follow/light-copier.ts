@@ -5,7 +5,7 @@ import { partOf } from '../../../cluster/state/catalog-state.js'
 import { members } from '../../../cluster/state/members.js'
 import { applyNew, namedStreams } from '../catalog-replay.js'
 import { inCutOrder } from '../cut-order.js'
-import { lastBlockOf } from '../manifest.js'
+import { holesOf, lastBlockOf } from '../manifest.js'
 import { AFTER_REHEARSAL_MS, RunCopier } from '../run-copier.js'
 import { endCut, startIn } from '../stream-cut.js'
 import { LIGHT_PATIENCE_MS, ShardReports } from './shard-reports.js'
@@ -131,11 +131,11 @@ export class LightCopier extends RunCopier {
     return reports
   }
 
-  /** Returns a stream as it was last copied; undefined unless it still ends there. */
+  /** Returns a stream as it was last copied; undefined unless it still ends there, and the copy has no holes. */
   async #unchanged (id: StreamId): Promise<FollowedStream | undefined> {
     const reports = await this.#currentReports()
     const followed = this.#options.followed.get(id)
-    if (followed == null) {
+    if (followed == null || holesOf(followed.entries).length > 0) {
       return undefined
     }
     const { isLocked, end } = followed.entries[0]!

@@ -1,7 +1,8 @@
+import { isComplete } from '../manifest.js'
 import type { BackupFolder } from '../backup-folder.js'
 import type { Manifest } from '../manifest.js'
 
-type LightRun = Pick<Manifest, 'run' | 'missing'>
+type LightRun = Pick<Manifest, 'run' | 'missing'> & { readonly isComplete: boolean }
 
 /** Numbers and writes the manifests of a standby, and deletes the light runs that later runs have replaced. */
 export class LightRuns {
@@ -24,11 +25,11 @@ export class LightRuns {
     const numbers = await folder.runs()
     const runs: LightRun[] = []
     for (const run of numbers.toReversed()) {
-      const { isLight, missing } = await folder.manifest(run)
-      if (isLight !== true) {
+      const manifest = await folder.manifest(run)
+      if (manifest.isLight !== true) {
         break
       }
-      runs.push({ run, missing })
+      runs.push(lightRunOf(manifest))
     }
 
     return new LightRuns(folder, (numbers.at(-1) ?? 0) + 1, runs)
@@ -53,20 +54,20 @@ export class LightRuns {
   }
 
   /**
-   * Deletes the light runs that no restore needs. The last two runs stay. So do the newest complete run, and for each
-   * missing stream the newest run that has it.
+   * Deletes the light runs that no restore needs. The last two runs stay. So do the newest complete run, the newest
+   * run with all streams, and for each missing stream the newest run that has it.
    */
   async removeReplaced (): Promise<void> {
     /** the streams that all later runs lack */
     let lacked: readonly string[] | undefined
-    let hasComplete = false
+    const complete = this.#runs.find(({ isComplete }) => isComplete)
+    const whole = this.#runs.find(({ missing }) => missing == null)
     for (const { run, missing = [] } of this.#runs) {
       const names = new Set(missing)
       const stillLacked = lacked?.filter(name => names.has(name)) ?? missing
-      const isComplete = missing.length === 0
-      const isNeeded = run >= this.next - 2 || stillLacked.length !== lacked?.length || (isComplete && !hasComplete)
+      const isNeeded = run >= this.next - 2 || run === complete?.run || run === whole?.run ||
+        stillLacked.length !== lacked?.length
       lacked = stillLacked
-      hasComplete ||= isComplete
       if (!isNeeded) {
         await this.#remove(run)
       }
@@ -80,10 +81,10 @@ export class LightRuns {
     }
   }
 
-  #add ({ run, isLight, missing }: Manifest): void {
-    this.next = run + 1
-    if (isLight === true) {
-      this.#runs.unshift({ run, missing })
+  #add (manifest: Manifest): void {
+    this.next = manifest.run + 1
+    if (manifest.isLight === true) {
+      this.#runs.unshift(lightRunOf(manifest))
     }
   }
 
@@ -91,4 +92,8 @@ export class LightRuns {
     await this.#folder.removeRun(run)
     this.#runs = this.#runs.filter(other => other.run !== run)
   }
+}
+
+function lightRunOf (manifest: Manifest): LightRun {
+  return { run: manifest.run, missing: manifest.missing, isComplete: isComplete(manifest) }
 }

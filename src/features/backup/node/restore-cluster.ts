@@ -8,6 +8,7 @@ import { backedUpCatalog, backupSource } from '../backup-source.js'
 import { BackupFolder } from '../backup-folder.js'
 import { CachingStore } from '../caching-store.js'
 import { checkUnlocked } from '../folder-lock.js'
+import { Runs } from '../restore/runs.js'
 import { openStore } from '../../archive/store/open-store.js'
 import { systemClock } from '../../../base/clock.js'
 import { TimeLimit } from '../../../base/deadline.js'
@@ -69,12 +70,10 @@ export interface RestoredCluster {
   readonly cluster: ClusterFile
   /** the recovery of the catalog */
   readonly recovery: Recovery
-  /**
-   * the number of the run whose catalog was restored, which is always the newest run, and the time at which that run
-   * began
-   */
+  /** the number of the run whose catalog was restored, which is always the newest run */
   readonly run: number
-  readonly moment: Date
+  /** the time up to which that run has everything, together with earlier runs; undefined if none is known */
+  readonly moment: Date | undefined
   /** the nodes of the original cluster, which count as removed from now on */
   readonly former: ReadonlyArray<Pick<MemberRecord, 'peerId' | 'name'>>
   /** true if the cluster has used an archive, which the restored cluster can take over */
@@ -95,6 +94,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
   await checkUnlocked(folder.store)
   const catalog = await readCatalogToRestore(folder, signal)
   const { manifest, state, cut } = catalog
+  const moment = await (await Runs.open(folder, manifest.run)).moment()
   const former = nodesOf(partOf(state, members).members.values())
   // This is read before the recovery, because the recovery's seal removes the archive's claims from the catalog's
   // state.
@@ -120,7 +120,7 @@ export async function restoreCluster (dir: string, options: RestoreClusterOption
     cluster,
     recovery: recovery!,
     run: manifest.run,
-    moment: new Date(manifest.moment),
+    moment,
     former: former.map(({ peerId, name }) => ({ peerId, name })),
     hadArchive
   }

@@ -16,6 +16,8 @@ import {
 import { isIn, joined } from '../../../chain/heights.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures, erasuresOf } from '../../../cluster/state/erasures.js'
+import { streams } from '../../../cluster/state/streams.js'
+import { groupBy } from '../../../base/group-by.js'
 import { framesOfSegment, segmentsOf } from '../backed-up-frames.js'
 import { backedUpCatalog } from '../backup-source.js'
 import { currentCatalog, isGone } from '../catalog-replay.js'
@@ -30,6 +32,7 @@ import type { Height, HeightRange, StreamId, Timestamp } from '../../../chain/in
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Partition } from '../../../client/partition.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { NamedStream } from '../../../cluster/state/streams.js'
 import type { BackedUpStream, Manifest } from '../manifest.js'
 import type { Found, Runs } from './runs.js'
 import type { RestoreReport, Restoring } from './types.js'
@@ -50,7 +53,7 @@ export async function copyStreams (
   restoring: Restoring,
   prefix: string,
   cluster: StreamId
-): Promise<Pick<RestoreReport, 'streams' | 'skipped'>> {
+): Promise<Pick<RestoreReport, 'streams' | 'skipped' | 'moment'>> {
   const { client, runs, options, signal, onDone } = restoring
   const { streams: all, missing = [] } = runs.chosen
   const internal = options.streams?.find(name => kindOf(name).backup !== 'copy')
@@ -70,6 +73,7 @@ export async function copyStreams (
   const state = cluster === runs.folder.cluster
     ? await currentCatalog(client, cluster, signal)
     : await backedUpCatalog(runs.folder, signal)
+  const originals = await entriesInRuns(restoring, chosen)
 
   let done = 0
   const copies = (await inParallel(wholes, STREAMS_AT_ONCE, async partitions => {
@@ -81,6 +85,7 @@ export async function copyStreams (
       partitions: counts[0]!,
       exists: targets.has(partitions[0]!.backedUp.id)
     }, signal)
+    await client.recoverer.configureCopy(whole.id, originals.get(partitions[0]!.backedUp.id) ?? {}, signal)
     for (const count of counts.filter(count => count >= whole.parts.count)) {
       // `grow` is called even if the copy already has `count` partitions, because an interrupted restore may have added
       // the partitions without sealing the open segments of the older partitions.
@@ -89,7 +94,8 @@ export async function copyStreams (
       }
       await inParallel(whole.parts.all, STREAMS_AT_ONCE, async target => {
         const found = partitions[target.settings.partition ?? 0]!
-        await copyBlocks(restoring, found, { target, count }, erasedOf(found.backedUp, state))
+        const { kafkaStart } = originals.get(found.backedUp.id) ?? {}
+        await copyBlocks(restoring, found, { target, count }, erasedOf(found.backedUp, state, kafkaStart))
         if (count === counts.at(-1)) {
           onDone(++done, chosen.length)
         }
@@ -103,6 +109,7 @@ export async function copyStreams (
   }
 
   return {
+    moment: await runs.moment(chosen),
     streams: copies.map(({ target: { name, id, settings }, backedUp: { holes = [], settings: original } }) => ({
       name,
       stream: id,
@@ -118,14 +125,32 @@ export async function copyStreams (
   }
 }
 
+/** Returns what the catalog had for each stream in the run from which that stream is copied. */
+async function entriesInRuns ({ runs, signal }: Restoring, all: readonly Found[]): Promise<Map<StreamId, NamedStream>> {
+  const entries = new Map<StreamId, NamedStream>()
+  for (const [manifest, found] of groupBy(all, ({ manifest }) => manifest)) {
+    const { byId } = partOf(await backedUpCatalog(runs.folder, signal, manifest), streams)
+    for (const named of found.flatMap(({ backedUp }) => byId.get(backedUp.id) ?? [])) {
+      entries.set(named.stream, named)
+    }
+  }
+
+  return entries
+}
+
 /**
  * Returns the heights of a stream's erased blocks, which a copy leaves out. They include the blocks of erasures that
  * aren't due yet, because these erasures would never reach the copy.
+ *
+ * @param kafkaStart - the height below which Kafka's clients have deleted the records, which are left out too
  */
-function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState): HeightRange[] {
+function erasedOf ({ id, erased }: BackedUpStream, state: CatalogState, kafkaStart = 0): HeightRange[] {
+  const deleted = kafkaStart === 0 ? [] : [{ from: 0, to: kafkaStart }]
   const requested = erasuresOf(partOf(state, erasures), id).flatMap(({ runs }) => runs)
 
-  return joined([...requested, ...erased.map(([from, to]) => ({ from, to }))].sort((a, b) => a.from - b.from))
+  return joined(
+    [...deleted, ...requested, ...erased.map(([from, to]) => ({ from, to }))].sort((a, b) => a.from - b.from)
+  )
 }
 
 /**
@@ -234,10 +259,10 @@ async function copyBlocks (
     return
   }
   // The blocks are written like those of a pipeline, so that erasures of the original find them.
-  const { streams, connector: { signer } } = target.context
+  const { streams: opener, connector: { signer } } = target.context
   const name = copierOf(manifest)
   await recordOrigin(
-    await openPipelineStream({ target, name, streams }, signal),
+    await openPipelineStream({ target, name, streams: opener }, signal),
     backedUp.id,
     target.id,
     signer,

@@ -19,7 +19,7 @@ import { partitionCount } from '../../../cluster/state/partitions.js'
 import { streams } from '../../../cluster/state/streams.js'
 import { segmentsOf, verifySegment } from '../backed-up-frames.js'
 import { backupSource } from '../backup-source.js'
-import { currentCatalog, hasCoordinators, namedStreams } from '../catalog-replay.js'
+import { hasCoordinators, namedStreams } from '../catalog-replay.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { ArchiveSource } from '../archive-source.js'
 import { awaitsRestore, findAdditions } from './added-partitions.js'
@@ -30,8 +30,9 @@ import type { RecoveryPlan, Survey } from '../../../client/admin/recover.js'
 import type { RecoverySource } from '../../../client/admin/stream-source.js'
 import type { CatalogState } from '../../../cluster/state/catalog-state.js'
 import type { ArchiveSourceOptions } from '../archive-source.js'
+import type { Manifest } from '../manifest.js'
 import type { Additions, Unnamed } from './added-partitions.js'
-import type { Found } from './runs.js'
+import type { Found, Runs } from './runs.js'
 import type { PlannedStream, RestoredStream, Restoring, SkippedStream, StreamPart } from './types.js'
 import type { NamedStream } from '../../../cluster/state/streams.js'
 
@@ -94,9 +95,11 @@ export interface StagePlan extends Additions {
  *
  * @throws {InvalidArgumentError} if the backup lacks a named stream, or no key may sign one of the recoveries
  */
-export async function* planRestore (restoring: Restoring): AsyncGenerator<StagePlan, void, undefined> {
-  const { client, runs, options: { streams: names, acceptTorn = [] }, signal } = restoring
-  const state = await currentCatalog(client, runs.folder.cluster, signal)
+export async function* planRestore (
+  restoring: Restoring,
+  state: CatalogState
+): AsyncGenerator<StagePlan, void, undefined> {
+  const { runs, options: { streams: names, acceptTorn = [] } } = restoring
   const { byName, byId } = partOf(state, streams)
   const wrong = acceptTorn.find(name => !byName.has(name) && !byId.has(name))
   if (wrong != null) {
@@ -141,7 +144,7 @@ async function planStage (
   // streams form one family.
   const familyNames = names == null ? [undefined] : [...new Set(names)]
   for (const name of familyNames) {
-    const family = name == null ? await candidates(restoring, listed) : familyOf(await runs.named(name), state)
+    const family = name == null ? await candidates(restoring, listed) : await familyOf(runs, name, state)
     if (typeof family === 'string') {
       skipped.push({ name: name!, reason: family })
       continue
@@ -231,7 +234,9 @@ async function candidates ({ runs }: Restoring, listed: readonly NamedStream[]):
 }
 
 /** Returns a stream of the backup with its partitions, groups and pipelines, or why it can't be restored. */
-function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogState): Candidate[] | string {
+async function familyOf (runs: Runs, nameOrId: string, state: CatalogState): Promise<Candidate[] | string> {
+  const { manifest, backedUp: { name, id } } = await runs.named(nameOrId)
+  const all = await streamsOf(runs, manifest)
   const { byName, byId, purged } = partOf(state, streams)
   const named = byId.get(id)
   const holder = byName.get(name)
@@ -242,14 +247,14 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
     return `it is removed, and not yet purged. Undo that: catenary stream undelete ${id}`
   }
   const later = [
-    ...manifest.streams,
+    ...all.map(({ backedUp }) => backedUp),
     ...namedStreams(state).map(({ name, genesis }) => ({ name, ...genesis.descriptor }))
   ]
     .filter(other => other.name === partitionName(name, other.settings.partition ?? 0))
   const partitions = new Set([name, ...later.map(other => other.name)])
   const isOfFamily = (other: { readonly name: string }): boolean =>
     other.name === name || partitions.has(parentOf(other.name) ?? other.name)
-  const inRun = new Map(manifest.streams.filter(isOfFamily).map(backedUp => [backedUp.id, { manifest, backedUp }]))
+  const inRun = new Map(all.filter(({ backedUp }) => isOfFamily(backedUp)).map(found => [found.backedUp.id, found]))
   // Deleted groups and pipelines are only restored if their stream was purged and is restored too. A group that was
   // deleted without its stream stays deleted.
   const returning = named == null || named.hasReturned === true
@@ -261,6 +266,14 @@ function familyOf ({ manifest, backedUp: { name, id } }: Found, state: CatalogSt
       .map(({ name, stream }) => ({ name, stream, found: inRun.get(stream), isPurged: false })),
     ...returning.map(found => ({ name: found.backedUp.name, stream: found.backedUp.id, found, isPurged: true }))
   ]
+}
+
+/** Returns the streams of a run, together with those that it lacks and an earlier run has. */
+async function streamsOf (runs: Runs, manifest: Manifest): Promise<Found[]> {
+  const earlier = runs.choose(manifest)
+  const lacked = await inParallel(manifest.missing ?? [], 1, async name => await earlier.newest(name))
+
+  return [...manifest.streams.map(backedUp => ({ manifest, backedUp })), ...lacked.filter(found => found != null)]
 }
 
 async function stepOf (
@@ -309,8 +322,8 @@ async function stepOf (
   const others = partitions > partitionCountOf(own) ? { ...plain, partitions } : own
   const isKept = retention == null || (keepAll && plan.needs === 'signing' && kindOf(name).backup === 'copy')
   const action = actionOf(candidate, plan)
-  const isOfOtherMoment = !isRolledBack || options.streams != null || chosen.missing?.includes(name) === true ||
-    (found != null && found.manifest.run !== chosen.run)
+  const isOfOtherRun = chosen.missing?.includes(name) === true || (found != null && found.manifest.run !== chosen.run)
+  const isOfOtherMoment = !isRolledBack || options.streams != null || isOfOtherRun
   const archived = archive && await archivedPartOf(plan, archive.source, archive.backupHas)
   const erased = archive == null ? [] : await erasedSince(plan, archive.source)
   const isNeeded = action !== 'complete' || erased.length > 0 || await lacksSegments(restoring, plan)
@@ -330,6 +343,8 @@ async function stepOf (
       archived: archived?.segments ?? 0,
       cutOff: Math.max(0, (archive?.source.cutOffEnd ?? 0) - plan.cut.height),
       mayTear: action !== 'complete' && (keepsTorn || (isOfOtherMoment && hasCoordinators(state))),
+      maySkip: action !== 'complete' && kindOf(name).holds === 'data' &&
+        (!isRolledBack || isOfOtherRun || chosen.isFromData === true),
       erased
     },
     plan,

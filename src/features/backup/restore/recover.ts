@@ -5,6 +5,7 @@ import { ArchiveDamagedError, InvalidBackupError } from '../../../base/errors.js
 import { kindOf } from '../../../chain/index.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { archivedPartOf, eraseAgain } from './attach-archive.js'
+import { formerEntries } from './former-entries.js'
 import { skippedBy, STREAMS_AT_ONCE } from './plan.js'
 import type { HeightRange, SegmentId } from '../../../chain/index.js'
 import type { StreamSource } from '../../../client/admin/stream-source.js'
@@ -37,11 +38,13 @@ export class StageRecoverer {
     this.#later = later
     this.#reportProgress()
 
+    const returning = steps.filter(({ planned }) => planned.action === 'return')
+    const entries = returning.length === 0 ? undefined : await formerEntries(restoring, returning)
     // Streams are added to the catalog one at a time, in order, so that a stream returns before its partitions, groups
     // and pipelines.
     const named = await this.#forEach(steps, 1, async step => {
       if (step.planned.action === 'return') {
-        await recoverer.bringBack(step.plan, signal)
+        await recoverer.bringBack(step.plan, entries!.get(step.planned.stream), signal)
       }
       // The nodes are asked about an added partition again, because they didn't know it when the plan was made.
       return step.planned.action === 'add'
@@ -110,7 +113,7 @@ async function completeStream (
   damage: Set<string>
 ): Promise<RestoredStream> {
   const { recoverer } = client
-  const { planned: { name, stream, partOf, action, erased }, plan, found, backups, archive, lost, recovery } = step
+  const { planned: { name, stream, partOf, erased }, plan, found, backups, archive, lost, recovery } = step
   const { number, firstKept } = plan.cut.segment.descriptor
   const sources = backups.map(source =>
     servedFrom(source === archive?.source ? withoutErased(archive.source, damage) : source, onRead, damage)
@@ -130,13 +133,8 @@ async function completeStream (
   }
   await eraseAgain(opened, erased, signal)
   const missing = [...lost, ...await surveyor.missing(opened, signal)]
-  const restored: RestoredStream = { name, stream, partOf, recovery, missing }
-  if (action !== 'return') {
-    return restored
-  }
-  const { writers, readers, admins } = found!.backedUp.settings
 
-  return { ...restored, formerLists: { writers, readers, admins } }
+  return { name, stream, partOf, recovery, missing }
 }
 
 /**

@@ -6,10 +6,12 @@ import { STREAM_NAME_BYTES_MAX } from '../../../chain/index.js'
 import { BackupFolder } from '../backup-folder.js'
 import { backup } from '../backup.js'
 import { CachingStore } from '../caching-store.js'
+import { currentCatalog } from '../catalog-replay.js'
 import { clusterWithRights } from '../check-rights.js'
-import { timelineOf } from '../manifest.js'
+import { holesOf, lackedBy, timelineOf } from '../manifest.js'
 import { Pace } from '../pace.js'
 import { checkNotDrill, takeOver } from './attach-archive.js'
+import { runToCopy, runToRecover } from './choose-run.js'
 import { copyStreams } from './copy.js'
 import { planRestore } from './plan.js'
 import { StageRecoverer } from './recover.js'
@@ -17,7 +19,10 @@ import { Runs } from './runs.js'
 import type { OptionTable } from '../../../base/options.js'
 import type { Signer } from '../../../chain/index.js'
 import type { CoreClient } from '../../../client/core-client.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { Manifest } from '../manifest.js'
 import type { StagePlan } from './plan.js'
+import type { Found } from './runs.js'
 import type { RestoreOptions, RestorePlan, RestoreProgress, RestoreReport, Restoring } from './types.js'
 
 const LOCATION_LENGTH_MAX = 4096
@@ -48,6 +53,9 @@ const RESTORE_OPTIONS = new Options(
  * once its last segment is back, and older segments follow. Finally the cluster is backed up to the same location.
  * Repeat the call to finish an interrupted restore.
  *
+ * All streams come from one run: by default the newest one that has all of them. The plan names a newer run that was
+ * passed over (`newer`), and the streams whose groups and pipelines may skip work (`maySkip`).
+ *
  * If a whole cluster is restored, it gets each transaction either completely or not at all. That includes the
  * acknowledgements that the transaction has made for consumer groups. The plan names the exceptions: see `torn` and
  * `mayTear`.
@@ -60,7 +68,8 @@ const RESTORE_OPTIONS = new Options(
  * @throws {InvalidArgumentError} before anything changes, if the backup is of another cluster and there is no `prefix`,
  *   it lacks a named stream, a stream accepts none of the given recovery keys, a copy's name is taken, the archive
  *   lacks erased data without `acceptErased`, or a test of the restore would take the archive over without `takeOver`
- * @throws {InvalidArgumentError} without `run`, if the former nodes were backed up after the catalog was restored
+ * @throws {InvalidArgumentError} without `run`, if no run has all streams, an interrupted restore has used another
+ *   run, or the former nodes were backed up after the catalog was restored
  * @throws {InvalidBackupError} if the manifest, or a file that is to be copied, is damaged
  * @throws {NotAllowedError} unless the client's key has the right `operate`
  */
@@ -78,18 +87,14 @@ export async function restore (
   }
   const archive = options.archive == null ? undefined : openStore(options.archive)
   const store = new CachingStore(openStore(directory))
-  const runs = await Runs.open(await BackupFolder.open(store, client.trustKeys), chosen)
+  const opened = await Runs.open(await BackupFolder.open(store, client.trustKeys), chosen)
   const cluster = await clusterWithRights(client, ['operate'], 'restore a backup to', signal)
-  const { run, moment, torn: reason } = runs.chosen
-  const torn = reason == null ? {} : { torn: { reason, consistentRun: await runs.newestConsistent() } }
-  const known = { run, moment: new Date(moment), ...torn }
 
   const pace = new Pace(bytesPerSecond)
   let progress: RestoreProgress = { streams: 0, of: 0, bytes: 0 }
-  const restoring: Restoring = {
+  const restoring: Omit<Restoring, 'runs'> = {
     client,
     surveyor: client.recoverer,
-    runs,
     archive,
     options,
     signal,
@@ -104,18 +109,45 @@ export async function restore (
     }
   }
   if (prefix != null) {
-    return { ...known, ...await copyStreams(restoring, prefix, cluster), damage: [] }
+    const runs = chosen == null ? await runToCopy(opened, options.streams) : opened
+    const copied = await copyStreams({ ...restoring, runs }, prefix, cluster)
+    return withTrueMoment({ ...await describeRun(runs, opened.chosen), ...copied, maySkip: [], damage: [] })
   }
-  if (cluster !== runs.folder.cluster) {
+  if (cluster !== opened.folder.cluster) {
     throw new InvalidArgumentError(
-      `The backup is of cluster ${runs.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its streams to this one, pass a prefix`
+      `The backup is of cluster ${opened.folder.cluster}, and this is ${cluster}. To continue that cluster, create its nodes with: catenary cluster init DIRECTORY --restore ${directory}. To copy its streams to this one, pass a prefix`
     )
   }
   if (chosen == null) {
-    await checkNotOvertaken(restoring)
+    await checkNotOvertaken({ ...restoring, runs: opened })
   }
+  const state = await currentCatalog(client, cluster, signal)
+  const runs = chosen == null ? await runToRecover(opened, state, options.streams) : opened
+  const known = await describeRun(runs, opened.chosen)
 
-  return await restoreInPlace(restoring, known, directory)
+  return withTrueMoment(await restoreInPlace({ ...restoring, runs }, state, known, directory))
+}
+
+type RunDescription = Pick<RestorePlan, 'run' | 'torn' | 'newer'>
+
+/** Describes the chosen run. @param newest - the run that the caller has named, or else the newest one */
+async function describeRun (runs: Runs, newest: Manifest): Promise<RunDescription> {
+  const { run, torn: reason } = runs.chosen
+  const lacks = run === newest.run ? [] : lackedBy({ ...newest, holes: holesOf(newest.streams) })
+  const consistent = reason == null ? undefined : await runs.find(one => one.torn == null && one.missing == null)
+
+  return {
+    run,
+    ...reason == null ? {} : { torn: { reason, consistentRun: consistent?.run } },
+    ...lacks.length === 0 ? {} : { newer: { run: newest.run, lacks } }
+  }
+}
+
+/** Removes the moment from the report of a restore that lacks something. */
+function withTrueMoment (report: RestoreReport): RestoreReport {
+  const isComplete = report.skipped.length === 0 && report.streams.every(({ missing }) => missing.length === 0)
+
+  return isComplete ? report : { ...report, moment: undefined }
 }
 
 /**
@@ -140,10 +172,12 @@ async function checkNotOvertaken ({ client, runs: { folder, chosen }, signal }: 
 /** Restores the streams of the backup's own cluster, with their ids. @param known - describes the chosen run */
 async function restoreInPlace (
   restoring: Restoring,
-  known: Pick<RestorePlan, 'run' | 'moment' | 'torn'>,
+  state: CatalogState,
+  known: RunDescription,
   directory: string
 ): Promise<RestoreReport> {
-  const { client, runs: { folder: { cluster } }, archive, options, signal } = restoring
+  const { client, runs, archive, options, signal } = restoring
+  const { cluster } = runs.folder
   const { onPlan } = options
 
   if (archive != null) {
@@ -155,11 +189,12 @@ async function restoreInPlace (
   const recoverer = new StageRecoverer(restoring)
   const stages: StagePlan[] = []
   try {
-    for await (const stage of planRestore(restoring)) {
+    for await (const stage of planRestore(restoring, state)) {
       const { steps, skipped, added, unknown, later } = stage
       if (steps.length > 0) {
         await onPlan?.({
           ...known,
+          moment: skipped.length === 0 ? await runs.moment(sourcesOf([...stages, stage])) : undefined,
           streams: steps.map(({ planned }) => planned),
           skipped,
           unknown: unknown.map(({ name, stream }) => ({ name, stream })),
@@ -175,7 +210,7 @@ async function restoreInPlace (
       // Added partitions enter the catalog before any recovery, because the recoveries' seals state the new number of
       // partitions.
       for (const partition of added) {
-        await client.recoverer.bringBack(partition, signal)
+        await client.recoverer.bringBack(partition, undefined, signal)
       }
       await recoverer.recover(stage)
     }
@@ -187,6 +222,8 @@ async function restoreInPlace (
   const purged = new Set(stages.flatMap(stage => [...stage.purged]))
   const report = {
     ...known,
+    moment: await runs.moment(sourcesOf(stages)),
+    maySkip: stages.flatMap(({ steps }) => steps).filter(step => step.planned.maySkip).map(step => step.planned.name),
     streams: [...done.streams, ...stages.flatMap(({ repeated }) => repeated)].sort((a, b) => a.name < b.name ? -1 : 1),
     skipped: [...stages, done].flatMap(({ skipped }) => skipped),
     damage: done.damage
@@ -202,6 +239,10 @@ async function restoreInPlace (
   }
 
   return { ...report, backup: await backUpAgain(restoring, directory) }
+}
+
+function sourcesOf (stages: readonly StagePlan[]): Array<Found | undefined> {
+  return stages.flatMap(({ steps }) => steps.map(({ found }) => found))
 }
 
 /**

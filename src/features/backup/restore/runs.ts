@@ -1,5 +1,6 @@
 /** Finds streams in the runs of a backup. */
 import { InvalidArgumentError, InvalidBackupError } from '../../../base/errors.js'
+import { holesOf, isComplete } from '../manifest.js'
 import type { StreamId } from '../../../chain/index.js'
 import type { BackupFolder } from '../backup-folder.js'
 import type { BackedUpStream, Manifest } from '../manifest.js'
@@ -12,24 +13,53 @@ export interface Found {
 
 /** The runs of a backup. A stream is taken from the chosen run or, if that run lacks it, from an earlier run. */
 export class Runs {
-  readonly #earlier = new Map<number, Promise<Manifest | undefined>>()
+  private constructor (
+    readonly folder: BackupFolder,
+    readonly chosen: Manifest,
+    readonly numbers: readonly number[],
+    private readonly loaded = new Map<number, Promise<Manifest | undefined>>()
+  ) {
+    loaded.set(chosen.run, Promise.resolve(chosen))
+  }
 
-  private constructor (readonly folder: BackupFolder, readonly chosen: Manifest, readonly numbers: readonly number[]) {}
-
-  /** @throws {InvalidBackupError} if there is no such run, or its manifest is damaged */
-  static async open (folder: BackupFolder, run: number | undefined): Promise<Runs> {
+  /**
+   * Chooses a run by its number, by default the newest one.
+   *
+   * @throws {InvalidBackupError} if there is no such run, or its manifest is damaged
+   */
+  static async open (folder: BackupFolder, run?: number): Promise<Runs> {
     const numbers = await folder.runs()
 
     return new Runs(folder, await folder.manifest(run ?? numbers.at(-1)), numbers)
   }
 
+  /** Like `open`, but returns undefined for a backup without runs. */
+  static async ifAny (folder: BackupFolder): Promise<Runs | undefined> {
+    return (await folder.runs()).length === 0 ? undefined : await Runs.open(folder)
+  }
+
+  /** Returns the same runs, with another one chosen. */
+  choose (manifest: Manifest): Runs {
+    return new Runs(this.folder, manifest, this.numbers, this.loaded)
+  }
+
+  /** Returns the newest run up to the number `last` that fulfills a condition. It skips damaged manifests. */
+  async find (isWanted: (manifest: Manifest) => boolean, last = Infinity): Promise<Manifest | undefined> {
+    for await (const manifest of this.#backwards(last)) {
+      if (isWanted(manifest)) {
+        return manifest
+      }
+    }
+
+    return undefined
+  }
+
   /** Yields the stream with this name or id from each run that has one, from the chosen run backwards. */
   async *with (nameOrId: string): AsyncGenerator<Found, void, undefined> {
-    for (const run of this.numbers.filter(run => run <= this.chosen.run).reverse()) {
-      const manifest = run === this.chosen.run ? this.chosen : await this.#manifest(run)
-      const backedUp = manifest?.streams.find(({ name, id }) => name === nameOrId || id === nameOrId)
+    for await (const manifest of this.#backwards(this.chosen.run)) {
+      const backedUp = streamIn(manifest, nameOrId)
       if (backedUp != null) {
-        yield { manifest: manifest!, backedUp }
+        yield { manifest, backedUp }
       }
     }
   }
@@ -50,22 +80,32 @@ export class Runs {
     return found
   }
 
-  /** Returns the number of the newest run that has all streams, and has each transaction completely or not at all. */
-  async newestConsistent (): Promise<number | undefined> {
-    for (const run of this.numbers.toReversed()) {
+  /**
+   * Returns the time up to which a restore has everything, if it takes its streams from the chosen run and from
+   * `others`. That is the moment of the newest complete run that is no newer than any of these. It is undefined if
+   * there is no such run, or if a later run has a hole, because a hole may have blocks of any age.
+   */
+  async moment (others: ReadonlyArray<Found | undefined> = []): Promise<Date | undefined> {
+    const oldest = others.reduce((run, found) => Math.min(run, found?.manifest.run ?? run), this.chosen.run)
+    const hasHoles = ({ streams }: Manifest): boolean => holesOf(streams).length > 0
+    const last = await this.find(one => hasHoles(one) || (one.run <= oldest && isComplete(one)), this.chosen.run)
+
+    return last == null || hasHoles(last) ? undefined : new Date(last.moment)
+  }
+
+  async *#backwards (last: number): AsyncGenerator<Manifest, void, undefined> {
+    for (const run of this.numbers.filter(run => run <= last).reverse()) {
       const manifest = await this.#manifest(run)
-      if (manifest != null && manifest.torn == null && manifest.missing == null) {
-        return run
+      if (manifest != null) {
+        yield manifest
       }
     }
-
-    return undefined
   }
 
   /** Returns the manifest of a run; undefined if that manifest is damaged or gone. */
   async #manifest (run: number): Promise<Manifest | undefined> {
-    if (!this.#earlier.has(run)) {
-      this.#earlier.set(
+    if (!this.loaded.has(run)) {
+      this.loaded.set(
         run,
         this.folder.manifestIfKept(run).catch((err: unknown) => {
           if (!(err instanceof InvalidBackupError)) {
@@ -76,6 +116,10 @@ export class Runs {
       )
     }
 
-    return await this.#earlier.get(run)
+    return await this.loaded.get(run)
   }
+}
+
+export function streamIn ({ streams }: Manifest, nameOrId: string): BackedUpStream | undefined {
+  return streams.find(({ name, id }) => name === nameOrId || id === nameOrId)
 }

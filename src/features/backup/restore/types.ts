@@ -1,11 +1,17 @@
 import type { ObjectStore } from '../../archive/store/object-store.js'
-import type { Height, HeightRange, Recovery, Settings, Signer, StreamId } from '../../../chain/index.js'
+import type { Height, HeightRange, Recovery, Signer, StreamId } from '../../../chain/index.js'
 import type { Recoverer } from '../../../client/admin/recover.js'
 import type { CoreClient } from '../../../client/core-client.js'
 import type { Runs } from './runs.js'
 
 export interface RestoreOptions {
-  /** The number of the run. A stream that this run lacks is taken from an earlier run. @default the newest run */
+  /**
+   * The number of the run. A stream that this run lacks is taken from an earlier run, so groups and pipelines may skip
+   * work: see `maySkip`.
+   *
+   * @default the newest run that has all streams, or all that `streams` names. A running cluster's damaged streams each
+   *   come from the newest run that has them
+   */
   readonly run?: number
   /**
    * names or ids of the streams to restore, with their groups and pipelines. A purged stream is only restored if it is
@@ -118,6 +124,11 @@ export interface PlannedStream extends StreamPart {
    * the streams are restored to different moments.
    */
   readonly mayTear: boolean
+  /**
+   * True if this stream may be set back further than the groups and pipelines that write to it. They don't repeat that
+   * work, so its results and dead letters are lost.
+   */
+  readonly maySkip: boolean
   /** the blocks whose erasure is requested again, because the archive lacks their data */
   readonly erased: readonly HeightRange[]
 }
@@ -130,8 +141,13 @@ export interface SkippedStream {
 
 export interface RestorePlan {
   readonly run: number
-  /** everything that was acknowledged before this time is in the run */
-  readonly moment: Date
+  /**
+   * The restored streams have everything that was acknowledged before this time. It is undefined if no such time is
+   * known: if a run has a hole, a stream is in no run or is skipped, or only stopped nodes were backed up.
+   */
+  readonly moment: Date | undefined
+  /** Is set if the restore has passed over the newest run: its number, and the streams and heights that it lacks. */
+  readonly newer?: { readonly run: number, readonly lacks: readonly string[] } | undefined
   readonly streams: readonly PlannedStream[]
   readonly skipped: readonly SkippedStream[]
   /**
@@ -158,11 +174,6 @@ export interface RestoredStream extends StreamPart {
   readonly recovery: Recovery | undefined
   /** the heights of segments that neither a node, the archive nor the backup has intact. Reads of them fail */
   readonly missing: readonly HeightRange[]
-  /**
-   * The lists of permissions that a purged stream had in the backup. The restored stream's lists are empty, because
-   * permissions may have been revoked after the backup.
-   */
-  readonly formerLists?: Pick<Settings, 'writers' | 'readers' | 'admins'>
   /** true for a copy whose original requires signatures. The copy doesn't, and its records have no author */
   readonly hasLostSignatures?: boolean
 }
@@ -173,6 +184,8 @@ export interface RestoreReport extends Omit<RestorePlan, 'streams' | 'unknown' |
    * restored
    */
   readonly streams: readonly RestoredStream[]
+  /** the names of the streams that this call has restored, and for which {@link PlannedStream.maySkip} is true */
+  readonly maySkip: readonly string[]
   /** why files of the backup could not be used */
   readonly damage: readonly string[]
   /** the backup that was made after the recoveries: the number of its run, or why none was made */

@@ -1,0 +1,112 @@
+/**
+ * Chooses the run for a restore whose caller has named none. All restored streams should come from one run. If a stream
+ * came from an earlier run than a group that writes to it, the group wouldn't repeat the work that the stream lacks.
+ */
+import { InvalidArgumentError } from '../../../base/errors.js'
+import { kindOf, parentOf } from '../../../chain/index.js'
+import { partOf } from '../../../cluster/state/catalog-state.js'
+import { members } from '../../../cluster/state/members.js'
+import { recoveries } from '../../../cluster/state/recoveries.js'
+import { namedStreams } from '../catalog-replay.js'
+import { holesOf } from '../manifest.js'
+import { awaitsRestore } from './added-partitions.js'
+import { streamIn } from './runs.js'
+import type { CatalogState } from '../../../cluster/state/catalog-state.js'
+import type { Manifest } from '../manifest.js'
+import type { Runs } from './runs.js'
+
+/**
+ * Chooses the run for streams that keep their ids.
+ *
+ * @param runs - with the newest run chosen
+ * @param names - the streams that the caller has named
+ * @throws {InvalidArgumentError} if no run has all streams, or an interrupted restore has used another run
+ */
+export async function runToRecover (
+  runs: Runs,
+  state: CatalogState,
+  names: readonly string[] | undefined
+): Promise<Runs> {
+  const { catalog, missing = [] } = runs.chosen
+  // A restore that skips some streams ends with a run of the new nodes, which lacks those streams.
+  const isOfWholeCluster = catalog.end <= (partOf(state, members).restoredAt ?? 0) ||
+    namedStreams(state).some(named => missing.includes(named.name) && awaitsRestore(state, named))
+  if (isOfWholeCluster) {
+    const chosen = await runOfAll(runs)
+    await checkContinued(chosen, state)
+    return chosen
+  }
+
+  // The intact streams of a running cluster stay in the present, so an earlier run for all streams would only lose more.
+  return names == null ? runs : await runOfNamed(runs, names)
+}
+
+/** Like `runToRecover`, for copies. */
+export async function runToCopy (runs: Runs, names: readonly string[] | undefined): Promise<Runs> {
+  return names == null ? await runOfAll(runs) : await runOfNamed(runs, names)
+}
+
+async function runOfAll (runs: Runs): Promise<Runs> {
+  const hasAllStreams = ({ missing }: Manifest): boolean => missing == null
+  // A run from stopped nodes was added for this very restore, and its holes are often in the archive.
+  const hasAllBlocks = ({ streams, isFromData }: Manifest): boolean =>
+    isFromData === true || holesOf(streams).length === 0
+  const manifest = await runs.find(one => hasAllStreams(one) && hasAllBlocks(one)) ?? await runs.find(hasAllStreams)
+  if (manifest == null) {
+    throw noWholeRun(runs.chosen.run, runs.chosen.missing!)
+  }
+
+  return runs.choose(manifest)
+}
+
+async function runOfNamed (runs: Runs, names: readonly string[]): Promise<Runs> {
+  const found = await Promise.all(names.map(async name => await runs.named(name)))
+  const wholes = found.map(({ backedUp }) => backedUp.name)
+  const lackedBy = ({ missing = [] }: Manifest): string[] =>
+    missing.filter(name => wholes.some(whole => isPartOf(name, whole)))
+  const hasOne = (one: Manifest): boolean => found.some(({ backedUp }) => streamIn(one, backedUp.id) != null)
+  const manifest = await runs.find(one => hasOne(one) && lackedBy(one).length === 0)
+  if (manifest == null && found.length > 0) {
+    const newest = (await runs.find(hasOne))!
+    throw noWholeRun(newest.run, lackedBy(newest))
+  }
+
+  return runs.choose(manifest ?? runs.chosen)
+}
+
+/** Returns true for the name of a stream itself, of its partitions, and of their internal streams. */
+function isPartOf (name: string, whole: string): boolean {
+  const partition = parentOf(name) ?? name
+
+  return name === whole || partition === whole || partition.replace(/\/[1-9]\d*$/, '') === whole
+}
+
+function noWholeRun (run: number, missing: readonly string[]): InvalidArgumentError {
+  const names = missing.join(', ')
+
+  return new InvalidArgumentError(
+    `Nothing was restored, because no run of the backup has all streams: run ${run} lacks ${names}. To restore it anyway, pass --run ${run}. What it lacks then comes from an earlier run or stays empty, and groups and pipelines don't repeat the work that is lost there`
+  )
+}
+
+/** Refuses to finish a cluster's restore with another run than the one that it began with. */
+async function checkContinued (runs: Runs, state: CatalogState): Promise<void> {
+  const { restoredAt = 0 } = partOf(state, members)
+  if (runs.chosen.catalog.end > restoredAt) {
+    return // The restore was finished, and the new nodes were backed up.
+  }
+  const ends = new Map(runs.chosen.streams.map(({ id, end }) => [id, end]))
+  for (const { name, stream } of namedStreams(state)) {
+    const { all, last } = partOf(state, recoveries).get(stream) ?? {}
+    const cut = last != null && all!.at(-1)!.height > restoredAt ? last.recovery.cut : undefined
+    if (cut == null || cut === (ends.get(stream) ?? 0) || kindOf(name).backup === 'omit') {
+      continue
+    }
+    const used = await runs.find(one => one.catalog.end <= restoredAt && streamIn(one, stream)?.end === cut)
+    if (used != null) {
+      throw new InvalidArgumentError(
+        `Nothing more was restored, because an earlier restore has taken ${name} from run ${used.run}, and this one would use run ${runs.chosen.run}. Pass the --run with which the restore began`
+      )
+    }
+  }
+}

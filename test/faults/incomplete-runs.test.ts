@@ -1,0 +1,244 @@
+/** What backups, standbys and restores do and report if a run lacks a stream or a segment. */
+import { expect } from 'chai'
+import { InvalidArgumentError, StreamUnavailableError } from '../../src/base/errors.js'
+import { backup, listBackupRuns, restore, verifyBackup } from '../../src/features/backup/index.js'
+import { collect } from '../client/support.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { runCommand } from '../cluster/run-command.js'
+import { RunningStandby } from '../cluster/running-standby.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { VirtualOptions } from '../cluster/virtual-cluster.js'
+import type { MemoryStore } from '../features/archive/memory-store.js'
+
+const BACKUP = '/virtual/incomplete'
+
+describe('a backup', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let store: MemoryStore
+  let unmount: () => void
+
+  async function start (nodes: number, options: VirtualOptions = {}): Promise<void> {
+    cluster = await VirtualCluster.start(nodes, { closed: true, ...options })
+    client = await cluster.operator()
+    store = cluster.world.bucket.newMemory()
+    unmount = mountStore(BACKUP, store)
+  }
+
+  async function replaceCluster (): Promise<void> {
+    cluster = await cluster.replace(store)
+    client = await cluster.operator()
+  }
+
+  async function textsOf (name: string): Promise<string[]> {
+    const stream = await client.openStream(name)
+    return (await collect(stream.stream({ fresh: true }))).map(block => block.text().trimEnd())
+  }
+
+  const runNumbers = async (): Promise<number[]> => (await listBackupRuns(BACKUP)).map(({ run }) => run)
+
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  describe('whose newest run lacks a stream', () => {
+    let results: Stream
+    let node: number
+    /** the moment of the last complete run */
+    let moment: Date
+
+    /** Lets a group do all jobs that it hasn't done, and write their results. */
+    async function work (): Promise<void> {
+      const group = (await client.openStream('jobs')).group('workers', { from: 'start' })
+      const target = await client.openStream('results')
+      for (const delivery of await group.fetch(10, { waitMs: 20_000 })) {
+        await target.append(delivery.block.text())
+        await delivery.ack()
+      }
+      await group.close()
+    }
+
+    async function backUpWithout (keep?: number): Promise<void> {
+      expect(await failureOf(backup(client, BACKUP, { keep }))).to.be.instanceOf(StreamUnavailableError)
+    }
+
+    beforeEach(async () => {
+      await start(3)
+      const jobs = await client.createStream('jobs')
+      results = await client.createStream('results', { replication: 1 })
+      node = cluster.indexOf((await cluster.masterOf(client, results)).peerId)
+      await jobs.append('one')
+      await work()
+      await jobs.append('two')
+      moment = (await backup(client, BACKUP)).moment
+      await work()
+      await jobs.append('three')
+      await cluster.stopNode(node)
+      await backUpWithout()
+    })
+
+    it('is restored from the newest run that has all streams, so that no work is skipped', async () => {
+      await replaceCluster()
+      const report = await restore(client, BACKUP)
+
+      expect(report).to.deep.include({ run: 1, moment, newer: { run: 2, lacks: ['results'] }, maySkip: [] })
+      await work()
+      expect(await textsOf('results')).to.deep.equal(['one', 'two'])
+    })
+
+    it('says what may be skipped if that run is chosen, and names the moment of the earlier run', async () => {
+      await replaceCluster()
+      const { code, stderr } = await runCommand(cluster, ['restore', BACKUP, '--run', '2'])
+
+      expect(code, stderr).to.equal(0)
+      expect(stderr).to.include(
+        'may skip work, because groups and pipelines can continue from a later moment than results.'
+      )
+      expect(new Set(stderr.match(/\d{4}-\S+Z/g))).to.deep.equal(new Set([moment.toISOString()]))
+      expect(await textsOf('jobs')).to.deep.equal(['one', 'two', 'three'])
+    })
+
+    it('lists that run with the moment of the earlier run, and fails its verification', async () => {
+      expect(await listBackupRuns(BACKUP)).to.deep.equal([
+        { run: 1, moment, streams: 2, groups: 1, missing: [], holes: [] },
+        { run: 2, moment, streams: 1, groups: 1, missing: ['results'], holes: [] }
+      ])
+      expect(await verifyBackup(BACKUP)).to.deep.include({ moment: undefined, missing: ['results'] })
+      expect((await runCommand(cluster, ['backup', 'verify', BACKUP])).code).to.equal(1)
+      expect(await verifyBackup(BACKUP, { run: 1 })).to.deep.include({ moment, errors: [] })
+    })
+
+    it('is not restored without a choice if no run has all streams', async () => {
+      store.objects.delete('runs/000001.json')
+      await replaceCluster()
+
+      expect(await failureOf(restore(client, BACKUP))).to.be.instanceOf(InvalidArgumentError)
+        .with.property('message').that.includes('pass --run 2')
+      expect(await restore(client, BACKUP, { run: 2 })).to.deep.include({ moment: undefined, maySkip: ['results'] })
+    })
+
+    it('does not finish an interrupted restore with another run', async () => {
+      await replaceCluster()
+      await restore(client, BACKUP, { run: 2, streams: ['jobs'] })
+
+      expect(await failureOf(restore(client, BACKUP))).to.be.instanceOf(InvalidArgumentError)
+        .with.property('message').that.includes('has taken jobs from run 2')
+    })
+
+    it('takes copies from one run', async () => {
+      await cluster.startNode(node)
+
+      expect(await restore(client, BACKUP, { prefix: 'all/' })).to.deep.include({ run: 1, moment, skipped: [] })
+      expect(await restore(client, BACKUP, { prefix: 'both/', streams: ['jobs', 'results'] })).to.include({ run: 1 })
+      expect(await restore(client, BACKUP, { prefix: 'one/', streams: ['jobs'] })).to.include({ run: 2 })
+      expect(await textsOf('both/jobs')).to.deep.equal(['one', 'two'])
+    })
+
+    it('does not count incomplete runs among those that it keeps', async () => {
+      await backUpWithout(2)
+      await cluster.startNode(node)
+      await backup(client, BACKUP, { keep: 2 })
+
+      expect(await runNumbers()).to.deep.equal([1, 2, 3, 4])
+    })
+  })
+
+  it('brings back all partitions of a purged stream, although its last run lacks one', async () => {
+    await start(3)
+    const wide = await client.createStream('wide', { partitions: 2, replication: 1 })
+    for (const partition of [0, 1]) {
+      await wide.append(`in ${partition}`, { partition })
+    }
+    const { moment } = await backup(client, BACKUP)
+    const node = cluster.indexOf((await cluster.masterOf(client, wide.partitions[1]!)).peerId)
+    await cluster.stopNode(node)
+    await failureOf(backup(client, BACKUP))
+    await cluster.startNode(node)
+
+    for (const run of [undefined, 2]) {
+      await (await client.openStream('wide')).remove({ graceMs: 0 })
+      await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+      expect(await restore(client, BACKUP, { streams: ['wide'], ...run == null ? {} : { run } })).to.deep.include({
+        moment,
+        skipped: []
+      })
+      client = await cluster.operator()
+      expect(await textsOf('wide')).to.have.members(['in 0', 'in 1'])
+    }
+  })
+
+  describe('that lacks a segment', () => {
+    let standby: RunningStandby | undefined
+    let orders: Stream
+
+    /** Fills a segment, and takes it away once only the archive has it. Returns the function that puts it back. */
+    async function loseSegment (): Promise<() => void> {
+      for (let count = 0; count < 20; count++) {
+        await orders.append('order'.padEnd(7_500))
+      }
+      await eventually('only the archive has it', async () => (await cluster.dataFiles(0, orders.id, 1)).size === 0)
+      const { objects } = cluster.world.bucket.memory
+      const [key, object] = [...objects].find(([key]) =>
+        key.includes(`${orders.id}/0000000000-`) && key.endsWith('.segment')
+      )!
+      objects.delete(key)
+      await cluster.stopNode(0)
+      await cluster.startNode(0)
+
+      return () => objects.set(key, object)
+    }
+
+    beforeEach(async () => {
+      await start(1, { hasArchive: true })
+      await client.cluster.archive.enable({ keepLocalMs: 0 })
+      orders = await client.createStream('orders', { segmentBytes: 64 * 1024 })
+      await orders.append('first')
+    })
+    afterEach(async () => {
+      await standby?.abort()
+    })
+
+    it('fails, deletes no run, and does not count as a backup of the cluster', async () => {
+      const { moment } = await backup(client, BACKUP)
+      await loseSegment()
+
+      expect((await runCommand(cluster, ['backup', BACKUP, '--keep', '1'])).code).to.equal(1)
+      expect((await runCommand(cluster, ['backup', 'verify', BACKUP])).code).to.equal(1)
+      expect((await listBackupRuns(BACKUP)).map(run => 'moment' in run && run.moment)).to.deep.equal([
+        moment,
+        undefined
+      ])
+      await replaceCluster()
+      expect(await restore(client, BACKUP)).to.deep.include({ run: 1, moment })
+      expect(await textsOf('orders')).to.deep.equal(['first'])
+    })
+
+    it('lets the age of a standby grow, and fails its last run', async () => {
+      const { moment } = await backup(client, BACKUP)
+      await loseSegment()
+      for (let start = 0; start < 2; start++) {
+        standby = new RunningStandby(client, BACKUP)
+        await standby.next()
+        const status = await standby.next()
+
+        expect(status.written!.holes.map(({ name, from }) => [name, from])).to.deep.equal([['orders', 0]])
+        expect(standby.statuses.map(one => one.moment)).to.deep.equal([moment, moment, moment])
+        expect(await failureOf(standby.finish())).to.be.instanceOf(StreamUnavailableError)
+      }
+    })
+
+    it('is completed by a later run of the standby, although the stream has not changed', async () => {
+      const putBack = await loseSegment()
+      standby = new RunningStandby(client, BACKUP)
+      expect(await standby.next()).to.deep.include({ moment: undefined })
+      putBack()
+      await standby.next(({ moment }) => moment)
+
+      expect((await standby.finish()).holes).to.deep.equal([])
+      expect((await verifyBackup(BACKUP)).errors).to.deep.equal([])
+    })
+  })
+})

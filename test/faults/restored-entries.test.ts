@@ -1,0 +1,119 @@
+/** A stream that is restored alone gets back what the catalog had for it. */
+import { expect } from 'chai'
+import { idToHash } from '../../src/chain/index.js'
+import { CatalogClient } from '../../src/client/admin/catalog-client.js'
+import { partOf } from '../../src/cluster/state/catalog-state.js'
+import { recordOf, streams } from '../../src/cluster/state/streams.js'
+import { currentCatalog } from '../../src/features/backup/catalog-replay.js'
+import { backup, restore } from '../../src/features/backup/index.js'
+import { collect } from '../client/support.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { mountStore } from '../cluster/memory-directory.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream } from '../../src/api/surface.js'
+import type { StreamRecord } from '../../src/chain/pb/catalog.pb.js'
+
+const BACKUP = '/virtual/entries'
+const CONFIGS = [{ name: 'message.timestamp.type', value: 'LogAppendTime' }]
+
+describe('a stream that is restored alone', () => {
+  let cluster: VirtualCluster
+  let client: Client
+  let owner: Client
+  let orders: Stream
+  let unmount: () => void
+
+  async function recordNamed (name: string): Promise<StreamRecord> {
+    const state = await currentCatalog(client, cluster.file.cluster, new AbortController().signal)
+    return recordOf(partOf(state, streams).byName.get(name)!)
+  }
+
+  async function purge (): Promise<void> {
+    await orders.remove({ graceMs: 0 })
+    await eventually('it is purged', async () => (await client.listRemoved()).length === 0)
+  }
+
+  async function deleteBelow (height: number): Promise<void> {
+    const starts = [{ streamId: idToHash(orders.id), height }]
+    await new CatalogClient(client.context).command({ kafkaStartsMoved: { starts } })
+  }
+
+  beforeEach(async () => {
+    cluster = await VirtualCluster.start(3, { closed: true })
+    client = await cluster.operator()
+    owner = await cluster.connect()
+    unmount = mountStore(BACKUP, cluster.world.bucket.newMemory())
+    await client.access.grant({
+      subject: owner.peerId,
+      rights: ['create'],
+      streams: '*',
+      quota: { roomBytes: 2 ** 30 }
+    })
+    orders = await owner.createStream('orders', { content: 'records' })
+    for (const value of ['deleted', 'deleted later', 'kept']) {
+      await orders.append({ value })
+    }
+    const catalog = new CatalogClient(client.context)
+    const streamId = idToHash(orders.id)
+    await catalog.command({ kafkaConfigsSet: { streamId, entries: CONFIGS } })
+    await catalog.command({ shardsAssigned: { streamId, peers: cluster.file.nodes.map(({ peerId }) => peerId) } })
+    await catalog.command({ streamArchiving: { streamId: orders.id, isOff: true, resetsKeepLocal: false } })
+    await deleteBelow(1)
+    await backup(client, BACKUP)
+  })
+  afterEach(async () => {
+    unmount()
+    await cluster.stop()
+  })
+
+  it('has its configs, deleted records, assignment, quota and options for the archive as at its removal', async () => {
+    await deleteBelow(2)
+    const before = await recordNamed('orders')
+    expect(before).to.include({ kafkaStart: 2, quotaBytes: 2 ** 30 })
+    await purge()
+    await restore(client, BACKUP, { streams: ['orders'] })
+
+    const after = await recordNamed('orders')
+    expect(JSON.parse(JSON.stringify(after))).to.deep.equal(
+      JSON.parse(JSON.stringify({ ...before, height: after.height, roomBytes: after.roomBytes, hasReturned: true }))
+    )
+  })
+
+  it('has its lists and the grants of its admins, except for those that were revoked before or after the purge', async () => {
+    const [listed, granted, early, late, lateListed] = await Promise.all(
+      [1, 2, 3, 4, 5].map(async () => await cluster.connect())
+    )
+    await orders.alter({ readers: [listed!.peerId, early!.peerId, lateListed!.peerId] })
+    for (const { peerId: subject } of [granted!, late!]) {
+      await owner.access.grant({ subject, rights: ['read'], streams: 'orders' })
+    }
+    await backup(client, BACKUP)
+    await client.access.revoke({ subject: early!.peerId, streams: '*' })
+    await purge()
+    for (const { peerId: subject } of [late!, lateListed!]) {
+      await client.access.grant({ subject, rights: ['read'], streams: 'others' })
+      await client.access.revoke({ subject, streams: '*' })
+    }
+    await restore(client, BACKUP, { streams: ['orders'] })
+
+    const read = async (reader: Client): Promise<number> => (await (await reader.openStream('orders')).poll()).length
+    expect([await read(listed!), await read(granted!)]).to.deep.equal([3, 3])
+    for (const revoked of [early!, late!, lateListed!]) {
+      await failureOf(read(revoked))
+    }
+    // The grant still ends with the stream.
+    orders = await owner.openStream('orders')
+    await purge()
+    await client.createStream('orders')
+    await failureOf(read(granted!))
+  })
+
+  it('is copied with its configs and options for the archive, and without its deleted records', async () => {
+    await restore(client, BACKUP, { streams: ['orders'], prefix: 'old/' })
+
+    const { kafkaConfigs, archiving } = await recordNamed('old/orders')
+    expect([kafkaConfigs?.entries, archiving?.isOff]).to.deep.equal([CONFIGS, true])
+    const blocks = await collect((await client.openStream('old/orders')).stream())
+    expect(blocks.map(block => block.text())).to.deep.equal(['deleted later', 'kept'])
+  })
+})

@@ -15,6 +15,7 @@ import type { Signer } from './certificate.js'
 import type { StreamId } from './ids.js'
 import type { Timestamp } from './numbers.js'
 import type { RecordHeader } from './records.js'
+import type { Frame } from './frame.js'
 
 export const SIGNATURE_HEADER = 'catenary-signature'
 /** A block's time may be this much before the time of its signature, in ms, because clocks differ. */
@@ -108,10 +109,52 @@ export function authorOf (data: Uint8Array, partition: StreamId): string | undef
 }
 
 /** Returns true if a block with this timestamp may have this signature. */
-export function isTimely ({ signedAtMs }: RecordSignature, timestamp: Timestamp): boolean {
+export function isTimely ({ signedAtMs }: Pick<RecordSignature, 'signedAtMs'>, timestamp: Timestamp): boolean {
   const agoMs = Math.floor(timestamp / 1000) - signedAtMs
 
   return agoMs >= -SIGNED_AHEAD_MS_MAX && agoMs <= SIGNED_AGO_MS_MAX
+}
+
+/** When the oldest and the newest of several records were signed, in ms since 1970. */
+export type SigningTimes = readonly [oldestMs: number, newestMs: number]
+
+/**
+ * Returns when the records of a frame were signed. Returns undefined unless its first record has a valid signature for
+ * the partition, so that a frame of unsigned records costs almost nothing.
+ */
+export function signingTimesOf (frame: Frame, partition: StreamId): SigningTimes | undefined {
+  const [first] = frame.data()
+  if (first == null || authorOf(first, partition) == null) {
+    return undefined
+  }
+  let oldestMs = Infinity
+  let newestMs = -Infinity
+  for (const data of frame.data()) {
+    const signature = signatureOfRecord(data)
+    if (signature != null) {
+      oldestMs = Math.min(oldestMs, signature.signedAtMs)
+      newestMs = Math.max(newestMs, signature.signedAtMs)
+    }
+  }
+
+  return [oldestMs, newestMs]
+}
+
+/** Returns the error for signed records that readers would reject in blocks with this timestamp; otherwise undefined. */
+export function whyUntimely (times: SigningTimes | undefined, timestamp: Timestamp): MalformedRecordError | undefined {
+  const signedAtMs = times?.find(signedAtMs => !isTimely({ signedAtMs }, timestamp))
+  if (signedAtMs == null) {
+    return undefined
+  }
+  const signed = new Date(signedAtMs).toISOString()
+  const written = new Date(timestamp / 1000).toISOString()
+
+  return new MalformedRecordError(
+    `it was signed at ${signed}, but its block would get the time ${written}, so readers would reject it. ` +
+      'The block may be at most an hour later, or a minute earlier. Check the clocks, and sign the record again. ' +
+      "If a node's clock was ahead, the stream keeps that time until the clocks have caught up",
+    0
+  )
 }
 
 /** Returns a short hash of a signed record. Its nonce keeps anyone from guessing an erased record from the hash. */

@@ -67,7 +67,8 @@ describe('a malicious master', () => {
 
   before(async () => {
     SegmentOwner.prototype.append = async function (request) {
-      const result = await (honest.value as SegmentOwner['append']).call(this, request)
+      // It doesn't refuse a signed record that gets a wrong time.
+      const result = await (honest.value as SegmentOwner['append']).call(this, { ...request, signingTimes: undefined })
       masters.set(this.stream, this)
       return result
     }
@@ -245,9 +246,10 @@ describe('a malicious master', () => {
                 : { type: 'end', reason: 'timeout' }
             }
           },
-        'claims a trim': () => () => {
-          throw new TrimmedError(stream.id, copy.height, copy.segment)
-        }
+        'claims a trim': () =>
+          async function* () {
+            yield await Promise.reject(new TrimmedError(stream.id, copy.height, copy.segment))
+          }
       }
       for (const [name, lie] of Object.entries(lies)) {
         const told = new Set<string>()

@@ -51,6 +51,34 @@ describe('signed records', () => {
     return blocks.map(block => block.text())
   }
 
+  /** Sends the batches on one connection without waiting for answers, and returns their error codes. */
+  async function produceAll (stream: Stream, batches: readonly Uint8Array[][]): Promise<Array<number | undefined>> {
+    const { peerId } = await cluster.masterOf(client, stream)
+    const kafka = new RawClient(await connectToGateway(cluster.newPeer(), peerId))
+    const produce = async (records: readonly Uint8Array[]): Promise<number | undefined> => {
+      const builder = new FrameBuilder()
+      records.forEach(data => builder.add(data))
+      const topicData = [{
+        name: stream.name,
+        partitionData: [{ index: 0, records: [batchOfFrame(builder.finish())] }]
+      }]
+      const { responses } = await kafka.ask('Produce', 7, { acks: -1, timeoutMs: 30_000, topicData })
+      return responses![0]!.partitionResponses![0]!.errorCode
+    }
+    const codes = await Promise.all(batches.map(produce))
+    kafka.close()
+
+    return codes
+  }
+
+  /** Puts the clocks of all nodes ahead of the clients' clocks, and waits until the nodes have agreed on that time. */
+  async function setClocks (aheadMs: number): Promise<void> {
+    for (const { wall } of cluster.world.machines) {
+      wall.offsetMicros = 1000 * aheadMs
+    }
+    await cluster.sleep(10_000)
+  }
+
   function signedFor ({ id }: Stream, value: string, offsetMs = 0): Uint8Array {
     const clock = { ...systemClock, nowMicros: () => 1000 * (cluster.now() + offsetMs) }
     const record = encodeRecord({ headers: [], value: Buffer.from(value), time: cluster.now() })
@@ -208,6 +236,29 @@ describe('signed records', () => {
     }
   })
 
+  for (const requireSignatures of [true, false]) {
+    it(`are refused while their stream's time is ahead, with requireSignatures: ${requireSignatures}`, async () => {
+      const stream = await create({ requireSignatures })
+      await client.transaction(tx => tx.append(stream, { value: 'before' }, { sign: true }))
+      // The seal gets a time that is two hours ahead, and the clocks are corrected afterwards.
+      await setClocks(7_200_000)
+      await stream.alter({ segmentBytes: 2 * 65_536 })
+      await setClocks(0)
+      const writes = [
+        async () => await stream.append({ value: 'appended' }, { sign: true }),
+        async () => await stream.append({ value: 'with an id' }, { sign: true, id: 'one' }),
+        async () => await stream.writer({ sign: true }).append({ value: 'written' }),
+        async () => await client.transaction(tx => tx.append(stream, { value: 'committed' }, { sign: true }))
+      ]
+      for (const write of writes) {
+        expect((await failureOf(write())).message).to.contain('so readers would reject it')
+      }
+
+      expect(await produceAll(stream, [[signedFor(stream, 'produced')]])).to.deep.equal([KAFKA.invalidRecord])
+      expect(await signedValuesOf(stream)).to.deep.equal(['before'])
+    })
+  }
+
   describe('in a stream that requires them', () => {
     it("can't be replayed by another native client", async () => {
       const stream = await create({ requireSignatures: true })
@@ -270,26 +321,6 @@ describe('signed records', () => {
 
       expect((await failureOf(group.consume(() => {}))).message).to.contain('requires signatures')
     })
-
-    /** Sends the batches on one connection without waiting for answers, and returns their error codes. */
-    async function produceAll (stream: Stream, batches: readonly Uint8Array[][]): Promise<Array<number | undefined>> {
-      const { peerId } = await cluster.masterOf(client, stream)
-      const kafka = new RawClient(await connectToGateway(cluster.newPeer(), peerId))
-      const produce = async (records: readonly Uint8Array[]): Promise<number | undefined> => {
-        const builder = new FrameBuilder()
-        records.forEach(data => builder.add(data))
-        const topicData = [{
-          name: stream.name,
-          partitionData: [{ index: 0, records: [batchOfFrame(builder.finish())] }]
-        }]
-        const { responses } = await kafka.ask('Produce', 7, { acks: -1, timeoutMs: 30_000, topicData })
-        return responses![0]!.partitionResponses![0]!.errorCode
-      }
-      const codes = await Promise.all(batches.map(produce))
-      kafka.close()
-
-      return codes
-    }
 
     for (
       const [what, options, idWindowMs, code] of [

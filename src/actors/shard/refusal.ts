@@ -3,6 +3,7 @@ import {
   BusyError,
   InvalidArgumentError,
   KeyConflictError,
+  MalformedRecordError,
   MasterReplacedError,
   NotMasterError,
   PartitionsChangedError,
@@ -12,6 +13,7 @@ import {
   TailMismatchError,
   TooLargeError
 } from '../../base/errors.js'
+import { whyUntimely } from '../../chain/record-signature.js'
 import type { Descriptor, SegmentId, StreamId } from '../../chain/index.js'
 import type { OpenProof } from '../../protocols/open/service.js'
 import type { AppendRequest } from '../../protocols/append/service.js'
@@ -53,6 +55,8 @@ export function refusalError (refusal: Refusal, shard: RefusingShard, request?: 
       return new TailMismatchError(tailToken(shard, request?.expectTail), tailToken(shard, refusal.tail))
     case 'keyConflict':
       return new KeyConflictError(refusal.expected, refusal.height, refusal.index)
+    case 'untimely':
+      return whyUntimely(request?.signingTimes, refusal.timestamp) ?? new MalformedRecordError('it has a wrong time', 0)
     case 'tooLarge':
       return new TooLargeError('A frame', request?.frame.length ?? 0, refusal.limit)
     case 'invalid':

@@ -1,4 +1,4 @@
-/** Verifies the records for a stream with `requireSignatures`. */
+/** Refuses signed records that readers would reject, and unsigned ones in a stream with `requireSignatures`. */
 import { nextTurn } from '../../base/clock.js'
 import { MalformedRecordError } from '../../base/errors.js'
 import {
@@ -6,20 +6,20 @@ import {
   ID_HEADER,
   idOfRecord,
   idWindowMsOf,
-  isTimely,
   SIGNATURE_HEADER,
   SIGNATURE_VALID_MS,
   signatureOfRecord
 } from '../../chain/index.js'
+import { signingTimesOf, whyUntimely } from '../../chain/record-signature.js'
 import type { Clock } from '../../base/clock.js'
-import type { Frame, Settings, StreamId } from '../../chain/index.js'
+import type { Frame, Settings, StreamId, Timestamp } from '../../chain/index.js'
 
 /** After so many records, which take a few milliseconds to verify, the node does its other work. */
 const RECORDS_PER_TURN = 16
 
 /**
  * @param sender - a native client's peer id. It must be the author, so that it can't replay another writer's record
- * @throws {MalformedRecordError} for the first record that has no valid and recent signature for the partition
+ * @throws {MalformedRecordError} for the first record that has no valid signature for the partition
  */
 export async function checkSignatures (
   frames: readonly Frame[],
@@ -30,7 +30,7 @@ export async function checkSignatures (
   let index = 0
   for (const frame of frames) {
     for (const data of frame.data()) {
-      const problem = signatureProblemOf(data, partition, clock, sender)
+      const problem = signatureProblemOf(data, partition, sender)
       if (problem != null) {
         throw new MalformedRecordError(`the stream requires signatures, and record ${index} ${problem}`, 0)
       }
@@ -38,6 +38,22 @@ export async function checkSignatures (
       if (index % RECORDS_PER_TURN === 0) {
         await nextTurn(clock)
       }
+    }
+  }
+}
+
+/**
+ * Checks the times of signatures in advance, for frames that must be written together or that can't be refused later.
+ * The master checks each other frame when it gives the frame its time.
+ *
+ * @param timestamp - the time that the partition's next block would get
+ * @throws {MalformedRecordError}
+ */
+export function checkSigningTimes (frames: readonly Frame[], partition: StreamId, timestamp: Timestamp): void {
+  for (const frame of frames) {
+    const refusal = whyUntimely(signingTimesOf(frame, partition), timestamp)
+    if (refusal != null) {
+      throw refusal
     }
   }
 }
@@ -65,17 +81,13 @@ export function checkReplayProtection (frames: readonly Frame[], settings: Setti
   }
 }
 
-function signatureProblemOf (data: Uint8Array, partition: StreamId, clock: Clock, sender?: string): string | undefined {
+function signatureProblemOf (data: Uint8Array, partition: StreamId, sender?: string): string | undefined {
   const signature = signatureOfRecord(data)
   if (signature == null) {
     return `has none. Write it with sign: true, or give it a well-formed ${SIGNATURE_HEADER} as its last header`
   }
   if (sender != null && signature.author !== sender) {
     return `names the author ${signature.author}, but was sent by ${sender}. Write it with sign: true`
-  }
-  if (!isTimely(signature, clock.nowMicros())) {
-    const time = new Date(signature.signedAtMs).toISOString()
-    return `was signed at ${time}, over an hour ago or over a minute ahead. Check the clocks, and sign it again`
   }
   if (authorOf(data, partition) == null) {
     return `has an invalid one. Sign its time, key, headers and value for the partition ${partition}`

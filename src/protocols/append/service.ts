@@ -13,6 +13,7 @@ import type {
 import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { Ack } from '../../chain/ack.js'
 import type { KeyCondition } from './append.pb.js'
+import type { SigningTimes } from '../../chain/record-signature.js'
 
 export type { KeyCondition }
 
@@ -60,6 +61,8 @@ export interface AppendRequest {
   readonly hasIds?: boolean | undefined
   /** the caller has just checked the records by the stream's rules, and found no id; only in this process */
   readonly isChecked?: boolean
+  /** set by the node for signed records, which the master refuses if readers would reject their time */
+  readonly signingTimes?: SigningTimes | undefined
   /** time limit for `ack: 'all'` */
   readonly ackTimeoutMs: number
   /** how long the request may wait for its turn at an overloaded node, in ms @default Infinity */

@@ -28,7 +28,7 @@ import { allowedPartition, awaitPartitions, knowsGrants, topicAsked, startOf } f
 import { nameOfId } from '../topics/topic-ids.js'
 import { checkLargeRecords, checkRecords, policyOf, RecordError } from '../topics/topic-policy.js'
 import { partitionOf } from '../topics/topics.js'
-import { checkReplayProtection, checkSignatures } from '../../../node/services/signature-checks.js'
+import { checkReplayProtection, checkSignatures, checkSigningTimes } from '../../../node/services/signature-checks.js'
 import { Turns } from '../../../base/turns.js'
 import type { Demand, Lane } from '../../../protocols/wire/admission.js'
 import type { AppendRequest } from '../../../protocols/append/service.js'
@@ -479,6 +479,7 @@ export class Produce {
       checkLargeRecords(frames, records.length, policy, settings)
       checkFitsSegment(batch, frames, batchBytes, owner)
       checkRecords(settings.content === 'records' ? frames : [], policy, nowMs)
+      checkSigningTimes(settings.content === 'records' ? frames : [], stream, owner.timeOfNextBlock(1000 * nowMs))
       hasIds = checkKeysAndIds(batch, frames, settings)
     } catch (err) {
       this.#options.budget.charge(request.session, batchBytes) // because no quota counts a rejected batch

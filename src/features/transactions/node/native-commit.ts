@@ -24,7 +24,8 @@ import { coordinatorOf, TRANSACTION_STREAMS } from '../rules/coordinator-streams
 import { COMMIT_BYTES_MAX, commitBytesOf, stagedFrameBytesMax } from '../rules/limits.js'
 import { Refusal } from '../rules/refusal.js'
 import { idOfKey, nativeKey } from '../rules/transaction-state.js'
-import { checkSignatures } from '../../../node/services/signature-checks.js'
+import { checkSignatures, checkSigningTimes } from '../../../node/services/signature-checks.js'
+import { signingTimesOf } from '../../../chain/record-signature.js'
 import type { Access } from '../../../access/access.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
@@ -260,12 +261,20 @@ async function framesOf (
       }
     }
   }
-  if (genesis.descriptor.settings.requireSignatures === true) {
-    await checkSignatures(frames, target, clock, peer).catch((err: unknown) => {
-      const bytes = frames.reduce((sum, { length }) => sum + length, 0)
-      access.rates.count(peer, 'append', target, { bytes, blocks: records.length })
-      throw err
-    })
+  try {
+    if (genesis.descriptor.settings.requireSignatures === true) {
+      await checkSignatures(frames, target, clock, peer)
+    }
+    if (genesis.descriptor.settings.content === 'records' && frames.some(frame => signingTimesOf(frame, target))) {
+      // The master is asked again, because its time may have jumped since its last answer.
+      coordinator.targets.forget(target)
+      const { timestamp = clock.nowMicros() } = await coordinator.targets.admit(target)
+      checkSigningTimes(frames, target, timestamp)
+    }
+  } catch (err) {
+    const bytes = frames.reduce((sum, { length }) => sum + length, 0)
+    access.rates.count(peer, 'append', target, { bytes, blocks: records.length })
+    throw err
   }
 
   return frames.map(({ count, bytes }) => ({ target, count, bytes }))

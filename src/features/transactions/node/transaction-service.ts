@@ -342,6 +342,7 @@ export class NodeTransactionService implements TransactionService {
     return {
       frameBytesMax: frameBytesMax(descriptor),
       largeBytesMax: largeBytesMaxOf(settings),
+      timestamp: owner.timeOfNextBlock(this.#options.clock.nowMicros()),
       ...recordRulesOf(settings)
     }
   }

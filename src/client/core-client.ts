@@ -53,6 +53,7 @@ import { CoreStream } from './core-stream.js'
 import { askAnyNode } from './ask-any-node.js'
 import { Partitions } from './partitions/partitions.js'
 import { onlyGiven } from '../base/undefined-options.js'
+import { mayErase } from './authors/erasers.js'
 import type { SegmentId, Recovery, Settings, StreamId } from '../chain/index.js'
 import type { ListPage, RemovedStream, StreamCreated, StreamSummary } from '../protocols/admin/service.js'
 import type { LookupAnswer, LookupKey, PeerAddresses } from '../protocols/directory/service.js'
@@ -808,6 +809,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
         }
       },
       submit: async (order, signal, options) => this.#catalog.command(order, signal, options),
+      mayErase: async (peer, signal) => await mayErase(this.#context, this.#catalog, { stream, peer }, signal),
       streams: this
     }, settings)
     this.#partitions.set(stream, handle)

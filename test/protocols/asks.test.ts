@@ -398,6 +398,7 @@ describe('unary calls', () => {
       addPartitions: async () => [],
       kafkaDefaults: async () => ({ partitions: 1, autoCreateTopics: true }),
       listErasures: async () => [],
+      mayErase: async () => false,
       confirmPartition: async () => ({ peerId: '', incarnation: '', signature: new Uint8Array(0) }),
       stateErased: async ({ nonce }) => Buffer.from(nonce),
       askHeld: async ({ peer }) => [{

@@ -8,6 +8,8 @@ import { hasKey } from '../../chain/index.js'
 import { recordKey } from '../validators.js'
 import { ERASE_TABLE } from './erasures.js'
 import { onlyGiven } from '../../base/undefined-options.js'
+import { ERASURE_HEADER } from '../../chain/erasure-tombstone.js'
+import { canSign } from '../authors/signing.js'
 import type { OptionTable } from '../../base/options.js'
 import type { Height } from '../../chain/index.js'
 import type { Partition } from '../partition.js'
@@ -15,6 +17,8 @@ import type { Partitions } from '../partitions/partitions.js'
 import type { StreamErasure } from '../partitions/stream-erasures.js'
 import type { BlockToErase } from '../validators.js'
 import type { EraseOptions } from './erasures.js'
+import type { AppendOptions } from '../write/write-options.js'
+import type { AppendResult } from '../write/acked-frame.js'
 
 /**
  * the maximum number of blocks in one erasure request. This many fit into a request even if no two of them have
@@ -106,13 +110,24 @@ export async function deleteKey (
   signal: AbortSignal | undefined
 ): Promise<Height | undefined> {
   try {
-    return partition.settings.keyIndex === true ? (await partition.append({ key }, { signal })).height : undefined
+    return partition.settings.keyIndex === true ? (await writeTombstone(partition, key, { signal })).height : undefined
   } catch (err) {
     if (!(err instanceof StreamLockedError)) {
       throw err
     }
     return undefined
   }
+}
+
+/** Writes the tombstone of an erasure. It is signed, so that readers with the option `authors` accept it. */
+export async function writeTombstone (
+  partition: Partition,
+  key: Uint8Array,
+  options: Pick<AppendOptions, 'ifHeight' | 'signal'>
+): Promise<AppendResult> {
+  const sign = canSign(partition.context.connector.signer)
+
+  return await partition.append({ key, headers: { [ERASURE_HEADER]: '' } }, { ...options, sign })
 }
 
 /** Splits blocks into lists that each fit into one request. */

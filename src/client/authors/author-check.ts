@@ -4,7 +4,7 @@ import { nextTurn } from '../../base/clock.js'
 import { RejectedRecordError } from '../../base/errors.js'
 import { warn } from '../../base/warn.js'
 import { authorOf, fingerprintOfRecord, isTimely, ownNameOf, signatureOfRecord } from '../../chain/index.js'
-import { RepeatFinder } from './repeat-finder.js'
+import { mayCount, RepeatFinder } from './repeat-finder.js'
 import { needsRecords } from './signing.js'
 import type { RejectionReason } from '../../base/errors.js'
 import type { Run } from '../../chain/heights.js'
@@ -33,16 +33,22 @@ export interface Divisible<B> extends Run {
   first(count: number): B
 }
 
+/** The partition whose records are checked. */
+export interface CheckedRecords extends PastRecords {
+  /** Returns true if a peer may erase in this partition. */
+  readonly mayErase: (peer: string, signal: AbortSignal) => Promise<boolean>
+}
+
 type Reporting = Pick<AuthorOptions, 'onRejected'>
 
 /** Decides which records of a partition a reader with the option `authors` accepts. Its calls must not overlap. */
 export class AuthorCheck {
-  readonly #past: PastRecords
+  readonly #past: CheckedRecords
   readonly #authors: ReadonlySet<string>
   readonly #repeats: RepeatFinder
 
   /** @throws {InvalidArgumentError} for a stream of bytes */
-  constructor (past: PastRecords, authors: readonly string[]) {
+  constructor (past: CheckedRecords, authors: readonly string[]) {
     if (past.settings.content !== 'records') {
       throw needsRecords('authors', past.settings.name)
     }
@@ -55,12 +61,15 @@ export class AuthorCheck {
   async rejectedAmong (blocks: readonly StreamBlock[], range: Run, signal: AbortSignal): Promise<RejectedBlock[]> {
     const reasons = new Map<Height, RejectionReason>()
     const signed: Sighting[] = []
+    const erasers = new Map<string, boolean>()
     for (const [index, block] of blocks.entries()) {
       const verdict = this.#judge(block)
       if (typeof verdict === 'string') {
         reasons.set(block.height, verdict)
-      } else {
+      } else if (this.#authors.has(verdict.author) || await this.#mayErase(verdict.author, erasers, signal)) {
         signed.push(verdict)
+      } else {
+        reasons.set(block.height, 'author')
       }
       if ((index + 1) % RECORDS_PER_TURN === 0) {
         await nextTurn(this.#past.clock)
@@ -152,12 +161,21 @@ export class AuthorCheck {
     return new RejectedRecordError(ownNameOf(this.#past.settings), block.height, reason)
   }
 
-  #judge ({ data, height, timestamp }: StreamBlock): Sighting | RejectionReason {
+  /** @param known - the answers for this batch. They aren't kept longer, because permissions change */
+  async #mayErase (peer: string, known: Map<string, boolean>, signal: AbortSignal): Promise<boolean> {
+    const mayErase = known.get(peer) ?? await this.#past.mayErase(peer, signal)
+    known.set(peer, mayErase)
+
+    return mayErase
+  }
+
+  /** The tombstone of an erasure passes with any author, whose permission the caller still has to check. */
+  #judge ({ data, height, timestamp }: StreamBlock): Sighting & { readonly author: string } | RejectionReason {
     const signature = signatureOfRecord(data)
     if (signature == null) {
       return 'unsigned'
     }
-    if (!this.#authors.has(signature.author)) {
+    if (!mayCount(data, signature, this.#authors)) {
       return 'author'
     }
     if (authorOf(data, this.#past.id) == null) {
@@ -167,6 +185,11 @@ export class AuthorCheck {
       return 'time'
     }
 
-    return { height, fingerprint: fingerprintOfRecord(data), signedAtMs: signature.signedAtMs }
+    return {
+      height,
+      fingerprint: fingerprintOfRecord(data),
+      signedAtMs: signature.signedAtMs,
+      author: signature.author
+    }
   }
 }

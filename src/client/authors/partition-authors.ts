@@ -9,12 +9,13 @@ import type { PollPlan, StreamReads } from '../read/stream-reads.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
 import type { Trust } from '../validators.js'
 import type { AuthorOptions } from './author-options.js'
-import type { PastRecords } from './repeat-finder.js'
+import type { CheckedRecords } from './author-check.js'
 
 /** What the checks need of their partition. */
 export interface AuthoredPartition {
   readonly id: StreamId
   readonly settings: Settings
+  readonly context: Pick<CheckedRecords, 'mayErase'>
   stream(options: StreamOptions): AsyncIterable<StreamBlock>
 }
 
@@ -46,11 +47,12 @@ export class PartitionAuthors {
 
   /** Returns a new check for one read. @throws {InvalidArgumentError} for a stream of bytes */
   checkFor (plan: AuthorPlan): AuthorCheck {
-    const { id, settings } = this.#partition
+    const { id, settings, context: { mayErase } } = this.#partition
     const reads = this.#readsWith(plan.trust)
-    const past: PastRecords = {
+    const past: CheckedRecords = {
       id,
       settings,
+      mayErase,
       clock: this.#clock,
       heightAt: async (time, signal) => await reads.heightAt(1000 * time.getTime(), signal),
       read: (...range) => plan.key == null ? this.#readAll(reads, ...range) : this.#readKey(plan, ...range)

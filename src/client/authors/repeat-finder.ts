@@ -13,10 +13,12 @@ import {
   signatureOfRecord,
   SIGNED_AHEAD_MS_MAX
 } from '../../chain/index.js'
+import { isErasureTombstone } from '../../chain/erasure-tombstone.js'
 import type { Clock } from '../../base/clock.js'
 import type { Run } from '../../chain/heights.js'
 import type { Height, Settings, StreamId } from '../../chain/index.js'
 import type { StreamBlock } from '../read/block.js'
+import type { RecordSignature } from '../../chain/record-signature.js'
 
 /** the most fingerprints that one read keeps for all partitions of a stream together */
 const FINGERPRINTS_MAX = 500_000
@@ -41,6 +43,11 @@ export interface Sighting {
   readonly height: Height
   readonly fingerprint: string
   readonly signedAtMs: number
+}
+
+/** Returns true if a signed record names one of the authors, or is the tombstone of an erasure by another key. */
+export function mayCount (data: Uint8Array, { author }: RecordSignature, authors: ReadonlySet<string>): boolean {
+  return authors.has(author) || isErasureTombstone(data)
 }
 
 /** Half of a finder's memory. */
@@ -112,7 +119,7 @@ export class RepeatFinder {
         for await (const batch of this.#past.read(this.#end, until, signal)) {
           for (const { data, height, timestamp } of batch.blocks()) {
             const signature = signatureOfRecord(data)
-            if (signature != null && this.#authors.has(signature.author) && isTimely(signature, timestamp)) {
+            if (signature != null && mayCount(data, signature, this.#authors) && isTimely(signature, timestamp)) {
               see({ height, fingerprint: fingerprintOfRecord(data), signedAtMs: signature.signedAtMs })
             }
           }

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, RejectedRecordError } from '../../base/errors.js'
 import { BlockCursor, isTimely, signatureOfRecord, stampRecord } from '../../chain/index.js'
 import type { Clock } from '../../base/clock.js'
-import type { Frame, Height, Settings, Timestamp } from '../../chain/index.js'
+import type { Frame, Height, Settings, Signer, Timestamp } from '../../chain/index.js'
 
 export interface SignOption {
   /**
@@ -26,6 +26,11 @@ export function mustSign ({ sign }: SignOption, { name, content, requireSignatur
   }
 
   return sign ?? requireSignatures
+}
+
+/** Returns false for a key that only signs asynchronously, as in a browser. */
+export function canSign (signer: Signer): boolean {
+  return ArrayBuffer.isView(signer.sign(new Uint8Array()))
 }
 
 export function needsRecords (option: string, stream: string): InvalidArgumentError {

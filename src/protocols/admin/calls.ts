@@ -67,6 +67,7 @@ export const ADMIN = defineCalls('/catenary/admin/1', {
     charge: 'budget',
     need: ({ stream }) => ({ right: 'audit', stream })
   },
+  mayErase: { right: 'audit', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'audit', stream }) },
   stateErased: { right: 'audit', does: 'report', charge: 'budget', need: ({ stream }) => ({ right: 'audit', stream }) }
 })
 

@@ -14,6 +14,7 @@ import { derivedFrom } from '../../../features/pipelines/client/derived.js'
 import { isIn, joined, runsOf } from '../../../chain/heights.js'
 import { formatCount } from '../../syntax/sizes.js'
 import { openPartitionById } from '../../options/open-stream.js'
+import { writeTombstone } from '../../../client/admin/key-erasure.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Client, Stream } from '../../../api/surface.js'
 import type { NamedBlocks } from '../../../client/admin/key-erasure.js'
@@ -127,7 +128,7 @@ export async function deleteCopiedKeys ({ stream, blocks }: FoundBlocks, signal:
     try {
       const { key, value } = (await partition.fetch(token!, { signal })).record()
       if (key != null && value != null) {
-        await partition.append({ key }, { ifHeight: height, signal })
+        await writeTombstone(partition, key, { ifHeight: height, signal })
         deleted++
       }
     } catch (err) {

@@ -347,9 +347,14 @@ export class Table<T = unknown, In = InputOf<T>> {
   async #find (part: Part, key: Uint8Array, options: CheckedGet): Promise<StreamBlock<T> | undefined> {
     const { fresh, proof, authors, signal, trust = fresh ? this.#context.options.trust : 'node' } = options
     const { context } = part.stream
-    const finder = new KeyFinder(context, { key, from: 0, limit: 1, newestFirst: true, fresh, trust })
-    const { blocks: [block] } = await context.calls.run(signal, async signal => await finder.find(signal))
-    if (block != null && authors != null) {
+    const seeksPrevious = authors != null && part.stream.settings.compact == null
+    const limit = seeksPrevious ? 2 : 1
+    const finder = new KeyFinder(context, { key, from: 0, limit, newestFirst: true, fresh, trust })
+    const { blocks: [block, previous] } = await context.calls.run(signal, async signal => await finder.find(signal))
+    // If a tombstone is all that is left of a key, the key is absent whether the tombstone's author is accepted or not.
+    // That doesn't hold in a compacted stream, where a forged tombstone may have displaced the key's value.
+    const isAbsent = seeksPrevious && block?.record().value == null && previous == null
+    if (block != null && authors != null && !isAbsent) {
       const check = part.stream.authors.checkFor({ authors, trust, key })
       await context.calls.run(signal, async signal => await check.demand(block, signal))
     }

@@ -1,0 +1,102 @@
+import { expect } from 'chai'
+import { collect } from '../client/support.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
+import { VirtualCluster } from '../cluster/virtual-cluster.js'
+import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
+
+describe('a table that is read with authors, and that another key erases', () => {
+  let cluster: VirtualCluster
+  let operator: Client
+  let service: Client
+  let eraser: Client
+  let writer: Client
+  let options: { authors: string[], onRejected: () => void }
+  let streams = 0
+
+  async function start (level?: number): Promise<void> {
+    cluster = await VirtualCluster.start(3, { closed: true, level })
+    operator = await cluster.operator()
+    service = await cluster.connect()
+    eraser = await cluster.connect()
+    writer = await cluster.connect()
+    options = { authors: [service.peerId], onRejected: () => {} }
+    for (const { peerId: subject } of [service, eraser, writer]) {
+      await operator.access.grant({ subject, rights: ['append', 'read', 'consume'], streams: '*' })
+    }
+  }
+  afterEach(async () => {
+    await cluster.stop()
+  })
+
+  /** Returns the service's handle of a new table with a value for `ada`. */
+  async function create (settings: StreamSettings): Promise<Stream> {
+    const { name } = await operator.createStream(`customers-${streams++}`, { keyIndex: true, ...settings })
+    await operator.access.grant({ subject: eraser.peerId, rights: ['erase'], streams: name })
+    const stream = await service.openStream(name)
+    await stream.table().put('ada', 'an address', { sign: true })
+
+    return stream
+  }
+
+  it('drops the value as soon as the erasure is requested, and lets the service write the key again', async () => {
+    await start()
+    for (const settings of [{ requireSignatures: true }, { compact: true }, { partitions: 2 }]) {
+      const stream = await create(settings)
+      const table = stream.table()
+      const view = await table.view({ authors: options.authors })
+      await (await eraser.openStream(stream.name)).eraseKey('ada')
+      await eventually('the view has dropped the value', () => !view.has('ada'))
+
+      expect(await table.get('ada', { authors: options.authors })).to.equal(undefined)
+      expect(await table.keys(options)).to.deep.equal([])
+      await table.update('ada', latest => latest?.text() ?? 'new', { authors: options.authors, sign: true })
+      await (await operator.openStream(stream.name)).group('all', { from: 'start' }).create()
+      const group = stream.group('all', options)
+      const delivered: string[] = []
+      const consuming = group.consume(({ block }) => delivered.push(block.text()))
+      await eventually('the group has all records', () => delivered.includes('new'))
+      await Promise.all([group.close(), view.close(), consuming])
+      expect(delivered).to.deep.equal(['an address', '', 'new'])
+    }
+  })
+
+  it("rejects a plain delete, a key that may not erase, other data, and a copy of an erasure's tombstone", async () => {
+    await start()
+    const stream = await create({})
+    const erasing = await eraser.openStream(stream.name)
+    const writing = await writer.openStream(stream.name)
+    await erasing.eraseKey('ada')
+    const [, tombstone] = await collect(stream.stream())
+    await stream.table().put('ada', 'again', { sign: true })
+    const headers = { 'catenary-erasure': '' }
+    await erasing.table().delete('ada', { sign: true })
+    await erasing.append({ key: 'ada', headers, value: 'forged' }, { sign: true })
+    await erasing.append({ key: 'ada', headers: { ...headers, type: 'forged' } }, { sign: true })
+    await writing.append({ key: 'ada', headers }, { sign: true })
+    await writing.append(tombstone!.data)
+    const reasons: string[] = []
+    const keys = await stream.table().keys({ ...options, onRejected: ({ reason }) => reasons.push(reason) })
+
+    expect(keys).to.deep.equal(['ada'])
+    expect(reasons).to.deep.equal(['author', 'author', 'author', 'author', 'repeat'])
+    expect(await failureOf(stream.table().get('ada', { authors: options.authors }))).to.include({ reason: 'repeat' })
+  })
+
+  for (const level of [2, 3]) {
+    it(`has no value once the erasure is done, after the key has lost its permission, at level ${level}`, async () => {
+      await start(level)
+      const stream = await create({ requireSignatures: true })
+      const erasing = await eraser.openStream(stream.name)
+      await erasing.eraseKey('ada')
+      await operator.access.revoke({ subject: eraser.peerId, streams: stream.name })
+      await cluster.sleep(1000)
+      const get = async (): Promise<unknown> => await stream.table().get('ada', { authors: options.authors })
+      expect(await failureOf(get())).to.include({ reason: 'author' })
+      const all = await operator.openStream(stream.name)
+      await all.erase([0], { delayMs: 0 })
+      await cluster.sleep(1000)
+
+      expect(await get()).to.equal(undefined)
+    })
+  }
+})

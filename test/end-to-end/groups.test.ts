@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import { expect } from 'chai'
 import {
   GroupDiffersError,
@@ -191,25 +192,27 @@ describe('a consumer group', () => {
     expect(await group.info()).to.include({ lost, next: kept })
   })
 
-  it('revokes blocks of a slow member that it has not begun', async () => {
-    const stream = await filled('slowed', 300)
-    const ending = new AbortController()
-    let [fast, others] = [0, 0]
-    const first = stream.group('workers', { from: 'start' }).consume(async () => {
-      if (++fast > 200) {
-        await new Promise(resolve => {
-          ending.signal.addEventListener('abort', resolve)
-        })
-      }
-    }, { signal: ending.signal })
-    await eventually('it is slow', () => fast === 201)
-    const second = stream.group('workers').consume(() => {
-      others++
-    }, { signal: ending.signal })
-    await eventually('another one has the rest', () => others >= 95)
-    ending.abort()
-    await Promise.all([first, second])
-  })
+  for (const [partitions, size] of [[1, 1], [1, 10], [4, 1]] as const) {
+    it(`passes on all that a busy member hasn't begun, with ${partitions} partitions and batches of ${size}`, async () => {
+      const stream = await client.createStream(`slowed-${partitions}-${size}`, { partitions })
+      await Promise.all(Array.from({ length: 300 }, async (_, index) => await stream.append(String(index))))
+      const ending = new AbortController()
+      const { signal } = ending
+      let begun = 0
+      let others = 0
+      const first = stream.group('workers', { from: 'start' }).consumeBatch(async ({ length }) => {
+        begun += length
+        if (begun > 200) {
+          await once(signal, 'abort')
+        }
+      }, { size, signal })
+      await eventually('it is busy', () => begun > 200)
+      const second = stream.group('workers').consume(() => others++, { signal })
+      await eventually('another member has the rest', () => begun + others === 300, 10_000)
+      ending.abort()
+      await Promise.all([first, second])
+    })
+  }
 
   it('reports the errors of handlers that fail repeatedly', async () => {
     const stream = await filled('thrown', 1)

@@ -145,6 +145,9 @@ export const BLOCKS_MAX = 16_384
 
 export const MAX_HANDLE_MS = 5 * 60_000
 
+/** A consumer whose handlers are all busy for this long, in ms, gives back the blocks that it hasn't begun. */
+export const BUSY_MS = 1_000
+
 /** the minimum wait for the first block, in ms, after the member's prefetched blocks went to other members */
 export const ANEW_MS = 1_000
 /** After delivering blocks for this long, in ms, a member lets the event loop process network events. */

@@ -11,7 +11,7 @@ import { nextTurn } from '../../../base/clock.js'
 import { pause, withDeadline } from '../../../base/deadline.js'
 import { ClosedError, DeadlineError } from '../../../base/errors.js'
 import { listedSession } from '../protocol/session.js'
-import { ANEW_MS, TURN_MS } from './group-options.js'
+import { ANEW_MS, BUSY_MS, TURN_MS } from './group-options.js'
 import { warnOfPause } from './group-membership.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import type { Clock } from '../../../base/clock.js'
@@ -26,6 +26,8 @@ import type { Partitions } from '../../../client/partitions/partitions.js'
 export const ASSIGN_EVERY_MS = 2_000
 /** A consumer that couldn't read the list of members for this long, in ms, serves all partitions. */
 const ALONE_AFTER_MS = 10_000
+/** A consumer counts as having long jobs for this long after it last had one, in ms. */
+const LONG_JOBS_MS = 10_000
 /**
  * The session id of every `MemberPool` ends with this suffix. The partitions are only divided among the sessions with
  * this suffix, because any other member of partition 0's group reads only that partition.
@@ -85,6 +87,10 @@ export class MemberPool implements Supply {
   #isOwed = true
   /** true if the members have given their blocks back, because no caller took them */
   #wasStuck = false
+  /** when the members last found that no caller takes blocks */
+  #stuckMs = -Infinity
+  /** for each consumer that accepts no blocks, since when the list of members has shown that */
+  #stuckSince = new Map<string, number>()
   #turnedMs = 0
 
   /** @param signal - makes the pool accept no more blocks */
@@ -241,9 +247,12 @@ export class MemberPool implements Supply {
   }
 
   #isStuck (): boolean {
-    const { maxHandleMs, idleMs = maxHandleMs } = this.#options.how
+    const { maxHandleMs, idleMs = BUSY_MS } = this.#options.how
     const isStuck = this.#waiting === 0 && this.#clock.nowMs() - this.#takenMs > (this.#isOwed ? maxHandleMs : idleMs)
-    this.#wasStuck ||= isStuck
+    if (isStuck) {
+      this.#wasStuck = true
+      this.#stuckMs = this.#clock.nowMs()
+    }
 
     return isStuck
   }
@@ -261,10 +270,7 @@ export class MemberPool implements Supply {
         this.#tried(signal, async signal => partitions.refresh(signal))
       ])
       if (listed != null) {
-        // A consumer that accepts no blocks (its credit is 0) is stuck. It is left out, so that other consumers serve
-        // its partitions meanwhile.
-        sessions = listed.filter(({ session, credit }) => session.endsWith(SESSION_SUFFIX) && credit > 0)
-          .map(({ session }) => session)
+        sessions = this.#sharingSessions(listed)
         listedMs = this.#clock.nowMs()
       }
       // Without a recent list of members, this consumer serves all partitions. It also does so when its own partitions
@@ -276,6 +282,26 @@ export class MemberPool implements Supply {
         this.#assign(shareOf(own, sessions, partitions.count))
       }
     }
+  }
+
+  /**
+   * Returns the consumers among which the partitions are divided. A consumer that accepts no blocks is busy with a long
+   * job, so it is left out, and this consumer helps with its partitions.
+   *
+   * If this consumer is busy with long jobs too, it only helps a consumer that is stuck. Otherwise all consumers would
+   * keep joining and leaving all partitions.
+   */
+  #sharingSessions (listed: readonly GroupMember[]): string[] {
+    const { maxHandleMs } = this.#options.how
+    const nowMs = this.#clock.nowMs()
+    const pools = listed.filter(({ session }) => session.endsWith(SESSION_SUFFIX))
+    const busy = pools.filter(({ credit }) => credit === 0)
+    this.#stuckSince = new Map(busy.map(({ session }) => [session, this.#stuckSince.get(session) ?? nowMs]))
+    const hasLongJobs = this.#waiting === 0 && nowMs - this.#stuckMs < LONG_JOBS_MS
+    const patienceMs = hasLongJobs ? maxHandleMs : 0
+
+    return pools.map(({ session }) => session)
+      .filter(session => nowMs - (this.#stuckSince.get(session) ?? Infinity) < patienceMs)
   }
 
   /** Returns the result of `work`; undefined if it takes too long, or fails with a retryable error. */

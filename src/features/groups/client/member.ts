@@ -7,7 +7,7 @@ import { isRetryable } from '../../../client/routing/attempts.js'
 import { ABANDONED, DEAD_LETTERS_FULL } from '../rules/reasons.js'
 import { CoordinatorLink } from './coordinator-link.js'
 import { Credit } from './credit.js'
-import { ANEW_MS, TURN_MS } from './group-options.js'
+import { ANEW_MS, BUSY_MS, TURN_MS } from './group-options.js'
 import { Settlements } from './settlements.js'
 import { LeasedBlocks } from './leased-blocks.js'
 import { nextTurn } from '../../../base/clock.js'
@@ -72,7 +72,7 @@ export interface MemberOptions {
   readonly maxHandleMs: number
   /**
    * If a caller has received blocks, and doesn't ask for more within this time, in ms, the member gives its prefetched
-   * blocks back. It accepts new blocks when the caller asks again. @default maxHandleMs
+   * blocks back. It accepts new blocks when the caller asks again. @default BUSY_MS
    */
   readonly idleMs?: number
   /** acknowledge blocks before they are delivered, so that none is delivered twice */
@@ -555,7 +555,7 @@ export class Member implements Holder {
    * for a whole session timeout, the member considers all its blocks lost.
    */
   async #sendHeartbeats (signal: AbortSignal): Promise<void> {
-    const { context, maxHandleMs, idleMs = maxHandleMs, group, pool } = this.#options
+    const { context, maxHandleMs, idleMs = BUSY_MS, group, pool } = this.#options
     const { sessionTimeoutMs } = group
     const { clock } = context.options
     const leastMs = Math.min(LOOK_EVERY_MS, sessionTimeoutMs / 4)

@@ -73,6 +73,7 @@ const SERVICES: ReadonlyArray<(runtime: NodeRuntime) => Service> = [
     }
   }),
   ({ evictedProducers }) => evictedProducers,
+  ({ catchUpGate }) => catchUpGate,
   // no other node connects before this one speaks all protocols
   runtime => ({
     name: 'protocols',

@@ -38,6 +38,7 @@ import { tracedAppends } from './services/traced-appends.js'
 import { ShardRuntime } from './shard-runtime.js'
 import { CoreClient } from '../client/core-client.js'
 import { CellRoster } from '../cluster/cell-roster.js'
+import { CatchUpGate } from './components/catch-up-gate.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
@@ -84,6 +85,7 @@ export class NodeRuntime extends ShardRuntime {
 
   readonly catalog: CatalogActor
   readonly catalogStream: CatalogStream
+  readonly catchUpGate: CatchUpGate
   readonly membership: MemberSync
   readonly takeover: Takeover
   readonly cellRoster: CellRoster
@@ -134,6 +136,7 @@ export class NodeRuntime extends ShardRuntime {
     this.finder = new MissingSegmentFinder(this)
 
     this.catalogStream = new CatalogStream(this)
+    this.catchUpGate = new CatchUpGate(this)
     this.membership = new MemberSync(this)
     this.takeover = new Takeover(this)
     this.cellRoster = new CellRoster(this)

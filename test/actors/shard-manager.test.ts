@@ -265,6 +265,7 @@ describe('a shard manager', () => {
       access: openAccess(),
       addressesOf: () => [],
       learnTrims: async () => {},
+      catchUpGate: { pending: () => undefined, passed: async () => {} },
       catalog: { isNamed: () => true },
       catalogStream: { isRead: false, catchUp: async () => {} }
     })

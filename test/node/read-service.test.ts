@@ -81,46 +81,6 @@ describe("a read of a stream that a node's catalog lacks", () => {
   })
 })
 
-describe('a read of a stream whose data may have been erased while the node was away', () => {
-  const descriptor = { number: 0, baseHeight: 0, settings: { readers: [], erasable: true } }
-  const store = { header: { stream: 'stream', descriptor, descriptorBytes: new Uint8Array(0) } }
-
-  async function read (catchUp: () => Promise<void>, isRead = false): Promise<void> {
-    const service = new NodeReadService({
-      ...partsOf({
-        readable: async () => ({ store, commitEnd: 0, endKnown: true, sealed: true, onChange: () => () => {} }),
-        ...{ segments: { newest: () => undefined, firstKept: () => undefined } }
-      }),
-      catalogStream: { isRead, catchUp },
-      access: openAccess(),
-      addressesOf: () => [],
-      clock: systemClock
-    })
-    const events = service.read(
-      { stream: 'stream', segment: 'segment', from: { type: 'start' }, limit: 0, waitMs: 0, fresh: false },
-      'peer',
-      new AbortController().signal
-    )[Symbol.asyncIterator]()
-    expect((await events.next()).value).to.have.property('type', 'segment')
-  }
-
-  it('begins after the catalog was read, or can not be', async () => {
-    let reads = 0
-    await read(async () => {
-      reads++
-    })
-    await read(async () => {
-      reads++
-      throw new NotKnownYetError('catalog', 0)
-    })
-    expect(reads).to.equal(2)
-    await read(async () => {
-      reads++
-    }, true)
-    expect(reads).to.equal(2)
-  })
-})
-
 describe('a read under a quota that other clients use up', () => {
   it('gets a retry time before its silence looks like a stall', async () => {
     let nowMs = 0

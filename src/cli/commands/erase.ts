@@ -6,7 +6,13 @@ import { trimmedRecords } from '../../features/backup/trimmed-records.js'
 import { CatenaryError, NotAllowedError } from '../../base/errors.js'
 import { fromText } from '../../chain/index.js'
 import { dueOf } from '../../client/admin/erasures.js'
-import { blocksOfKey, checkErasure, deleteKey, requestsFor } from '../../client/admin/key-erasure.js'
+import {
+  blocksOfKey,
+  checkErasure,
+  deleteKey,
+  deleteUncoveredKeys,
+  requestsFor
+} from '../../client/admin/key-erasure.js'
 import { rangesOfErasures } from '../../client/read/erasure-pages.js'
 import { numberOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
@@ -138,6 +144,11 @@ async function eraseBlocks (
     const elsewhere = await whereElseToLook(client, found, given, signal)
     throw new Error([`nothing to erase: ${name} has no such records`, ...elsewhere, ...left].join('. '))
   }
+  if (key == null) {
+    for (const { stream, blocks } of found) {
+      await stream.parts.first.erasures.checkKeys(blocks.map(({ height }) => height), signal)
+    }
+  }
   for (const { stream, blocks } of wanted) {
     output.note(`to erase: ${formatCount(blocks.length, 'block')} of ${stream.name}`)
   }
@@ -152,14 +163,19 @@ async function eraseBlocks (
   const options = { reference: given.reference, ...now ? { delayMs: 0 } : {}, signal }
   if (key != null && given.tombstone) {
     await writeTombstones(found, key, options, output)
-    left.push(...await writeTombstonesOfCopies(copies, options, output))
+  }
+  if (given.tombstone) {
+    left.push(...await writeTombstonesOfCopies(copies, key != null, options, output))
   }
 
   const requested: NamedErasure[] = []
   for (const part of wanted) {
     try {
       for (const named of requestsFor(part.blocks)) {
-        requested.push({ ...await part.stream.parts.first.erase(named, options), name: part.stream.name })
+        requested.push({
+          ...await part.stream.parts.first.erasures.requestPart(named, options),
+          name: part.stream.name
+        })
       }
     } catch (err) {
       if (requested.length === 0 || !(err instanceof CatenaryError)) {
@@ -224,9 +240,14 @@ async function writeTombstones (
   }
 }
 
-/** Deletes the keys of copies in tables. Returns a sentence for each table in which that has failed. */
+/**
+ * Deletes the keys of copies in tables. Returns a sentence for each table in which that has failed.
+ *
+ * @param isByKey - if false, only those keys are deleted whose earlier values would return
+ */
 async function writeTombstonesOfCopies (
   copies: readonly FoundBlocks[],
+  isByKey: boolean,
   options: EraseOptions & { readonly signal: AbortSignal },
   output: Output
 ): Promise<string[]> {
@@ -234,7 +255,9 @@ async function writeTombstonesOfCopies (
   for (const part of copies.filter(({ stream }) => stream.settings.keyIndex === true)) {
     try {
       await checkErasure(part.stream.parts.first, part.blocks, options)
-      const deleted = await deleteCopiedKeys(part, options.signal)
+      const deleted = isByKey
+        ? await deleteCopiedKeys(part, options.signal)
+        : await deleteUncoveredKeys(part.stream.parts.first, part.blocks, options.signal)
       if (deleted > 0) {
         output.note(`deleted ${formatCount(deleted, 'key')} in ${part.stream.name}, whose tombstones contain the keys`)
       }

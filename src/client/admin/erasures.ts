@@ -31,10 +31,12 @@ import { NodeReports } from './node-reports.js'
 import { ANY_HORIZON } from '../read/stream-reads.js'
 import { hostAmong } from '../../base/members.js'
 import { formatCount } from '../../base/format-count.js'
+import { uncoveredKeys } from './uncovered-keys.js'
 import type { OptionTable } from '../../base/options.js'
 import type {
   Block,
   CatalogChange,
+  Descriptor,
   ErasureEvidence,
   ErasureStatement,
   Height,
@@ -51,6 +53,7 @@ import type { ReadOptions, StreamOptions } from '../read/read-options.js'
 import type { ReaderContext } from '../read/read-plan.js'
 import type { BlockToErase } from '../validators.js'
 import type { ReadBatch } from '../read/survivor-batch.js'
+import type { LatestRecord } from './uncovered-keys.js'
 
 /** how long an erasure can be canceled, unless the caller chooses another time: 24 hours, in ms */
 export const DELAY_MS = 24 * 3_600_000
@@ -128,6 +131,12 @@ export interface ErasureReport {
   readonly removed: readonly string[]
 }
 
+interface Submission {
+  /** whether to refuse an erasure that would bring an earlier value of a key back */
+  readonly checksKeys: boolean
+  readonly dryRun?: boolean
+}
+
 type NodeStatement = ErasureReport['statements'][number]
 
 type ErasureContext = ReaderContext & ClientContext & {
@@ -170,7 +179,20 @@ export class PartitionErasures {
 
   /** Does the work of `Stream.erase`. */
   async request (blocks: readonly BlockToErase[], options: EraseOptions = {}): Promise<Erasure> {
-    const height = await this.#submit(blocks, options, false)
+    return await this.#request(blocks, options, { checksKeys: true })
+  }
+
+  /**
+   * Like `request`, for a caller that has made sure that no earlier value of a key returns: see `uncoveredBy`.
+   *
+   * @internal
+   */
+  async requestPart (blocks: readonly BlockToErase[], options: EraseOptions): Promise<Erasure> {
+    return await this.#request(blocks, options, { checksKeys: false })
+  }
+
+  async #request (blocks: readonly BlockToErase[], options: EraseOptions, how: Submission): Promise<Erasure> {
+    const height = await this.#submit(blocks, options, how)
     const [erasure] = await this.#page(height - 1, options.signal)
 
     return erasure!
@@ -178,10 +200,55 @@ export class PartitionErasures {
 
   /** Throws what `request` would throw, and changes nothing. @internal */
   async check (blocks: readonly BlockToErase[], options: EraseOptions = {}): Promise<void> {
-    await this.#submit(blocks, options, true)
+    await this.#submit(blocks, options, { checksKeys: true, dryRun: true })
   }
 
-  async #submit (blocks: readonly BlockToErase[], options: EraseOptions, dryRun: boolean): Promise<Height> {
+  /** Throws what `requestPart` would throw, and changes nothing. @internal */
+  async checkPart (blocks: readonly BlockToErase[], options: EraseOptions): Promise<void> {
+    await this.#submit(blocks, options, { checksKeys: false, dryRun: true })
+  }
+
+  /**
+   * Returns the latest record of each key in a table whose earlier value would return if these blocks were erased. In a
+   * compacted stream there are none, because an erasure includes the earlier records there.
+   *
+   * @param heights - in ascending order
+   * @internal
+   */
+  async uncoveredBy (heights: readonly Height[], signal: AbortSignal | undefined): Promise<LatestRecord[]> {
+    const descriptor = await this.#descriptorOfRecords(heights, signal)
+    if (descriptor?.settings.keyIndex !== true || descriptor.settings.compact != null) {
+      return []
+    }
+
+    return await uncoveredKeys(this.#blocks, heights.filter(height => height >= startHeightOf(descriptor)), signal)
+  }
+
+  /** @throws {InvalidArgumentError} if the erasure of these blocks would bring an earlier value back @internal */
+  async checkKeys (heights: readonly Height[], signal: AbortSignal | undefined): Promise<void> {
+    const [latest] = await this.uncoveredBy(heights, signal)
+    if (latest != null) {
+      throw new InvalidArgumentError(
+        `The record at height ${latest.height} of ${this.#blocks.settings.name} can't be erased alone, because it is its key's latest record, and the key's previous value would return. ` +
+          'Erase all records of the key with eraseKey or --record-key, or first put or delete the key again'
+      )
+    }
+  }
+
+  /** Returns the newest descriptor; undefined for a stream of bytes, and if there are no heights to look at. */
+  async #descriptorOfRecords (
+    heights: readonly Height[],
+    signal: AbortSignal | undefined
+  ): Promise<Descriptor | undefined> {
+    const { calls, proven } = this.#context
+
+    return this.#blocks.settings.content !== 'records' || heights.length === 0
+      ? undefined
+      : (await calls.run(signal, async signal => await proven.newest(this.#context, signal))).descriptor
+  }
+
+  async #submit (blocks: readonly BlockToErase[], options: EraseOptions, how: Submission): Promise<Height> {
+    const { checksKeys, dryRun = false } = how
     const { delayMs, reference, signal } = ERASE_OPTIONS.of(options)
     const found = new Map<Height, string | undefined>()
     for (const block of blocksToErase.needed.check(blocks, 'erase: blocks')) {
@@ -194,6 +261,9 @@ export class PartitionErasures {
       }
     }
     const named = [...found.keys()].sort((a, b) => a - b)
+    if (checksKeys) {
+      await this.checkKeys(named, signal)
+    }
     const heights = [...new Set([...named, ...await this.#earlierRecords(named, signal)])].sort((a, b) => a - b)
     const last = heights.at(-1)
     if (last == null) {
@@ -246,10 +316,7 @@ export class PartitionErasures {
    * @param named - the heights of the blocks that the caller has named, in ascending order
    */
   async #earlierRecords (named: readonly Height[], signal: AbortSignal | undefined): Promise<Height[]> {
-    const { calls, proven } = this.#context
-    const descriptor = this.#blocks.settings.content !== 'records' || named.length === 0
-      ? undefined
-      : (await calls.run(signal, async signal => await proven.newest(this.#context, signal))).descriptor
+    const descriptor = await this.#descriptorOfRecords(named, signal)
     if (descriptor?.settings.compact == null) {
       return []
     }

@@ -2,7 +2,7 @@
  * Erases all records of a key. The individual steps are exported for the command line. Between the steps, the command
  * line asks for confirmation, and looks for copies of the records in other streams.
  */
-import { InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
+import { InvalidArgumentError, KeyConflictError, StreamLockedError } from '../../base/errors.js'
 import { flag, Options } from '../../base/options.js'
 import { hasKey } from '../../chain/index.js'
 import { recordKey } from '../validators.js'
@@ -72,7 +72,7 @@ export async function eraseKey (
       await deleteKey(partition, key, signal)
     }
     for (const request of requestsFor(blocks)) {
-      requested.push({ ...await partition.erase(request, erase), partition: parts.base + index })
+      requested.push({ ...await partition.erasures.requestPart(request, erase), partition: parts.base + index })
     }
     return requested
   })
@@ -96,7 +96,7 @@ export async function blocksOfKey (partition: Partition, key: Uint8Array, signal
 /** Throws what the erasure of these blocks would throw, and changes nothing. */
 export async function checkErasure (partition: Partition, blocks: NamedBlocks, options: EraseOptions): Promise<void> {
   for (const request of requestsFor(blocks)) {
-    await partition.erasures.check(request, options)
+    await partition.erasures.checkPart(request, options)
   }
 }
 
@@ -117,6 +117,31 @@ export async function deleteKey (
     }
     return undefined
   }
+}
+
+/**
+ * Deletes the keys of a table whose earlier values would return if these blocks were erased. That is for the copies of
+ * erased records, whose erasure must not be refused. Returns the number of deleted keys.
+ */
+export async function deleteUncoveredKeys (
+  partition: Partition,
+  blocks: NamedBlocks,
+  signal: AbortSignal
+): Promise<number> {
+  let deleted = 0
+  for (const { key, height } of await partition.erasures.uncoveredBy(blocks.map(({ height }) => height), signal)) {
+    try {
+      await writeTombstone(partition, key, { ifHeight: height, signal })
+      deleted++
+    } catch (err) {
+      // The key has got a later record meanwhile, or no record can be written any more.
+      if (!(err instanceof KeyConflictError || err instanceof StreamLockedError)) {
+        throw err
+      }
+    }
+  }
+
+  return deleted
 }
 
 /** Writes the tombstone of an erasure. It is signed, so that readers with the option `authors` accept it. */

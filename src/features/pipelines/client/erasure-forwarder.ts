@@ -13,6 +13,7 @@ import { rangesOfErasures } from '../../../client/read/erasure-pages.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
 import { derivedFrom } from './derived.js'
 import { inParallel } from '../../../base/in-parallel.js'
+import { checkErasure, deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Height, HeightRange } from '../../../chain/index.js'
 import type { Erasure } from '../../../protocols/admin/service.js'
@@ -40,12 +41,10 @@ export interface ForwardedErasures {
   readonly openErasures: number
 }
 
-type Target = Pick<Partition, 'name' | 'batches' | 'erase' | 'erasures'>
-
 export interface ErasureForwarderOptions {
   readonly source: Pick<Partition, 'id' | 'name' | 'erasures'>
   /** the partitions of the target */
-  readonly targets: readonly Target[]
+  readonly targets: readonly Partition[]
   /** name of the pipeline that writes the copies */
   readonly name: string
   /** returns the heights in the source whose copies may still be on their way to the target, ascending */
@@ -158,10 +157,10 @@ export class ErasureForwarder {
    * the request was made.
    */
   async #copiesIn (
-    target: Target,
+    target: Partition,
     erasures: readonly Erasure[],
     signal: AbortSignal
-  ): Promise<{ readonly target: Target, readonly left: DerivedBlock[], readonly canceled: ReadonlySet<string> }> {
+  ): Promise<{ readonly target: Partition, readonly left: DerivedBlock[], readonly canceled: ReadonlySet<string> }> {
     const { source, name } = this.#options
     const copies = await derivedFrom(
       { source: source.id, ranges: rangesOfErasures(erasures), pipelines: [name] },
@@ -207,17 +206,22 @@ export class ErasureForwarder {
    * short a delay, the request is repeated with the default delay.
    */
   async #request (
-    target: Target,
+    target: Partition,
     copies: readonly DerivedBlock[],
     erasure: Erasure,
     signal: AbortSignal
   ): Promise<void> {
     const reference = this.#referenceOf(erasure)
     let delayMs = Math.min(DELAY_MS, (erasure.dueAt - erasure.requestedAt) / 1000)
+    if (target.settings.keyIndex === true) {
+      // A refused erasure must not delete a key.
+      await checkErasure(target, copies, { signal })
+      await deleteUncoveredKeys(target, copies, signal)
+    }
     for (let at = 0; at < copies.length;) {
       const blocks = copies.slice(at, at + BLOCKS_AT_ONCE).map(({ height, token }) => ({ height, token }))
       try {
-        await target.erase(blocks, { reference, delayMs, signal })
+        await target.erasures.requestPart(blocks, { reference, delayMs, signal })
         at += blocks.length
       } catch (err) {
         if (!(err instanceof NotAllowedError) || delayMs === DELAY_MS) {

@@ -61,7 +61,7 @@ describe('the newest segment, found by the seals', () => {
       storage,
       segments,
       sealedSegments: { held: new HeldShards(), readRecord: async () => undefined } as never,
-      shards: { owner: () => undefined },
+      shards: { owner: () => undefined, isLocked: () => false },
       catalog: { genesisOf: () => ours.genesisBytes, archivedBelow: () => 2 },
       peers,
       offers: { ...peers, namesOf: () => [] },

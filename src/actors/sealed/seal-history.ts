@@ -55,7 +55,8 @@ export interface SealHistoryOptions {
       readonly openProof: OpenProof,
       readonly store: SegmentStore,
       readonly certificate: Certificate | undefined
-    } | undefined
+    } | undefined,
+    isLocked(stream: StreamId): boolean
   }
   readonly catalog: Pick<ShardCatalog, 'genesisOf' | 'archivedBelow'>
   readonly peers: Pick<ShardPeers, 'cells' | 'isUp'>
@@ -106,7 +107,7 @@ export class SealHistory {
     while (seals.length < limit) {
       const number = from + seals.length
       const seal = await this.#openedWith(segments.numbered(stream, number + 1)?.segment) ??
-        this.#unsavedLock(stream, number)
+        await this.#lockOf(stream, number)
       if (seal == null) {
         break
       }
@@ -119,21 +120,26 @@ export class SealHistory {
     return seals
   }
 
-  /**
-   * Returns the certified seal with which a segment has just locked its stream. That seal is only saved when the
-   * segment's file is finished, and no successor was opened with it.
-   */
-  #unsavedLock (stream: StreamId, number: number): CertifiedSeal | undefined {
-    const { segments, shards } = this.#options
-    const listed = segments.numbered(stream, number)
-    const owner = listed && shards.owner(listed.segment)
-    if (owner?.certificate == null || owner.store.end !== owner.certificate.end) {
+  /** Returns the certified seal with which a segment has locked its stream. No successor was opened with that seal. */
+  async #lockOf (stream: StreamId, number: number): Promise<CertifiedSeal | undefined> {
+    const { segments, shards, sealedSegments } = this.#options
+    const segment = segments.numbered(stream, number)?.segment
+    if (segment == null) {
       return undefined
     }
-    const [frame] = owner.store.frames(owner.store.end - 1)
+    const isFinished = shards.isLocked(stream) && sealedSegments.serves(segment)
+    // A damaged file is repaired, and other nodes have the seal meanwhile.
+    const sealed = isFinished ? await sealedSegments.open(segment).catch(() => undefined) : undefined
+    const store = sealed?.store ?? shards.owner(segment)?.store
+    const certificate = sealed?.record.certificate ?? shards.owner(segment)?.certificate
+    if (certificate == null || store?.end !== certificate.end) {
+      return undefined
+    }
+    await store.load(store.end - 1, store.end, Infinity)
+    const [frame] = store.frames(store.end - 1)
     const frameBytes = Uint8Array.from(frame!.bytes)
 
-    return namedBySeal(stream, frameBytes) == null ? { frameBytes, certificate: owner.certificate } : undefined
+    return namedBySeal(stream, frameBytes) == null ? { frameBytes, certificate } : undefined
   }
 
   /**

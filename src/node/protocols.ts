@@ -14,6 +14,7 @@ import { RESERVE } from '../protocols/reserve/calls.js'
 import { serveCalls } from '../protocols/wire/calls.js'
 import { Gate } from '../protocols/wire/gate.js'
 import { serveStreaming } from '../protocols/wire/streaming-rpc.js'
+import { PRODUCERS } from '../protocols/producers/calls.js'
 import type { Admission } from '../protocols/wire/admission.js'
 import type { ShardTraffic } from '../actors/lifecycle/shard-traffic.js'
 import type { Clock } from '../base/clock.js'
@@ -27,6 +28,7 @@ import type { NodeServices } from './local-connector.js'
 import type { HostPorts } from './node-parts.js'
 import type { FeatureList } from './feature-list.js'
 import type { ClusterLevel } from '../base/level.js'
+import type { ProducersService } from '../protocols/producers/calls.js'
 
 export interface ProtocolsOptions {
   /** peer id of this node */
@@ -49,6 +51,7 @@ export interface ProtocolsOptions {
   readonly hub: ReplicateHub
   readonly guard: Guard
   readonly services: NodeServices
+  readonly savedProducers: ProducersService
   readonly clock: Clock
   readonly log: Logger
 }
@@ -101,7 +104,7 @@ export function createHub (options: ProtocolsOptions): ReplicateHub {
 }
 
 export async function serveProtocols (
-  { gate, services, features, traffic, guard, hub }: ProtocolsOptions
+  { gate, services, savedProducers, features, traffic, guard, hub }: ProtocolsOptions
 ): Promise<void> {
   const { append, read, directory, admin, observe, recover } = services
   await serveAppend(gate, append)
@@ -114,6 +117,7 @@ export async function serveProtocols (
   await serveCalls(gate, RECOVER, recover, guard)
   await serveCalls(gate, OPEN, traffic, guard)
   await serveCalls(gate, RESERVE, traffic, guard)
+  await serveCalls(gate, PRODUCERS, savedProducers, guard)
   await serveStreaming(gate, COPY, (request, peer, signal) => traffic.copy(request, peer, signal))
   for (const protocol of features.protocols) {
     await protocol.serve(gate, guard)

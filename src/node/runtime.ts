@@ -39,6 +39,7 @@ import { ShardRuntime } from './shard-runtime.js'
 import { CoreClient } from '../client/core-client.js'
 import { CellRoster } from '../cluster/cell-roster.js'
 import { CatchUpGate } from './components/catch-up-gate.js'
+import { SavedProducers } from './services/saved-producers.js'
 import type { Logger } from '../base/log.js'
 import type { Tracer } from '../base/tracer.js'
 import type { StreamId } from '../chain/index.js'
@@ -102,6 +103,7 @@ export class NodeRuntime extends ShardRuntime {
   readonly guard: Guard
   readonly readService: NodeReadService
   readonly evictedProducers: EvictedProducers
+  readonly savedProducers: SavedProducers
   readonly services: NodeServices
   readonly invalidData: InvalidDataLog
   readonly stopCheck: StopCheck
@@ -155,6 +157,7 @@ export class NodeRuntime extends ShardRuntime {
     this.creator = new StreamCreator(this)
     this.guard = guardOf(this)
     this.readService = new NodeReadService(this)
+    this.savedProducers = new SavedProducers(this)
     this.evictedProducers = new EvictedProducers(this)
     this.services = {
       append: tracedAppends(this.tracer, new NodeAppendService(this)),

@@ -21,6 +21,7 @@ import { COMPACTION } from '../../src/features/tables/protocol/calls.js'
 import { COPIES } from '../../src/features/pipelines/protocol/calls.js'
 import { IDS } from '../../src/features/ids/protocol/calls.js'
 import { REDUNDANCY } from '../../src/features/redundancy/protocol/calls.js'
+import { PRODUCERS } from '../../src/protocols/producers/calls.js'
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url))
 const PAGE = readFileSync(join(ROOT, 'docs/reference/protocol.md'), 'utf8')
@@ -64,6 +65,7 @@ describe('docs/reference/protocol.md and its reference', () => {
       DIRECTORY,
       OPEN,
       RESERVE,
+      PRODUCERS,
       GROUP,
       BOOTSTRAP,
       OBSERVE,
@@ -95,6 +97,7 @@ describe('docs/reference/protocol.md and its reference', () => {
       DIRECTORY,
       OPEN,
       RESERVE,
+      PRODUCERS,
       GROUP,
       BOOTSTRAP,
       OBSERVE,

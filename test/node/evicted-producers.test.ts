@@ -2,7 +2,8 @@ import { expect } from 'chai'
 import { systemClock } from '../../src/base/clock.js'
 import { Events } from '../../src/base/events.js'
 import { fromHex, PRODUCERS_MAX, SEGMENT_BYTES_DEFAULT } from '../../src/chain/index.js'
-import { EvictedProducers, RECALLED_MAX } from '../../src/node/services/evicted-producers.js'
+import { EvictedProducers } from '../../src/node/services/evicted-producers.js'
+import { RECALLED_MAX } from '../../src/node/services/saved-producers.js'
 import { someId } from '../protocols/world.js'
 import type { SegmentOwner } from '../../src/actors/shard/segment-owner.js'
 import type { Height, ProducerEntry } from '../../src/chain/index.js'
@@ -27,7 +28,10 @@ describe('the search for an evicted producer', () => {
         [1, 1 + RECALLED_MAX].map(at => ({ baseHeight: at, baseTimestamp: at })).find(segment => !holds(segment))
       ]
     }
-    evicted = new EvictedProducers({ events, segments, clock: systemClock } as unknown as EvictedProducersOptions)
+    const savedProducers = { save: async () => {} }
+    evicted = new EvictedProducers(
+      { events, segments, savedProducers, clock: systemClock } as unknown as EvictedProducersOptions
+    )
     events.emit('segment:sealed', {
       stream,
       handedOver: entries(1, PRODUCERS_MAX),

@@ -690,10 +690,11 @@ export class AppendQueue {
    * Returns true if the frame's first block may introduce the producer to a master that has forgotten it. That is only
    * safe if the block can't have been written before.
    */
-  #mayIntroduce ({ mayBeWritten, mayBeFrom, introduces }: Entry): boolean {
+  #mayIntroduce ({ mayBeWritten, introduces }: Entry): boolean {
     const { resumes, mayBeNew } = this.#options
     if (mayBeNew === true && this.#last == null) {
-      return mayBeFrom == null && !introduces
+      // The master still searches for the attempts of this run, because the next request has their `mayBeFrom`.
+      return !introduces
     }
 
     return !mayBeWritten && (resumes === 'always' || (resumes === 'afterNewBlock' && this.#hasNewBlock))

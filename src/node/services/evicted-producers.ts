@@ -7,7 +7,7 @@
  * block. A search walks through these ranges, from the newest to the oldest.
  *
  * A node adds a range whenever one of its shards is sealed. After a restart, it reads the ranges from the stream again,
- * which is possible because each segment ends with its table.
+ * which is possible because each segment ends with its table. `SavedProducers` has the ranges of trimmed segments.
  */
 import { LRUCache } from 'lru-cache'
 import PQueue from 'p-queue'
@@ -24,6 +24,7 @@ import {
 import { completeFrom } from '../../chain/log/producers-table.js'
 import { PRODUCERS_PER_BLOCK, producersLimit } from '../../chain/log/control-frames.js'
 import { localFrames } from './local-frames.js'
+import { RECALLED_MAX } from './saved-producers.js'
 import type { SealHistory } from '../../actors/sealed/seal-history.js'
 import type { SegmentList } from '../../actors/sealed/segment-list.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
@@ -33,9 +34,8 @@ import type { Logger } from '../../base/log.js'
 import type { Frame, Height, ProducerEntry, StreamId, Timestamp } from '../../chain/index.js'
 import type { LastBlock } from '../../chain/log/producers-table.js'
 import type { LocalReaders } from './local-frames.js'
+import type { SavedProducers } from './saved-producers.js'
 
-/** A search for a producer gives up once it has checked this many evicted producers. */
-export const RECALLED_MAX = 262_144
 /**
  * The memory for the cached ranges of evicted producers, in bytes, which is enough for two million producers. A range
  * that was dropped is read again when it is needed.
@@ -52,6 +52,7 @@ export interface EvictedProducersOptions extends LocalReaders {
   readonly segments: Pick<SegmentList, 'firstKept' | 'around' | 'capacityMin'>
   readonly sealHistory: Pick<SealHistory, 'find' | 'list' | 'trimmedSealOf'>
   readonly events: Pick<Events<{ 'segment:sealed': SegmentOwner }>, 'on'>
+  readonly savedProducers: Pick<SavedProducers, 'save' | 'find'>
   readonly clock: Clock
   readonly log: Logger
 }
@@ -67,7 +68,7 @@ export interface Recalled {
   readonly last?: LastBlock
   /**
    * If set, the producer may have written before this time. That part of the stream wasn't searched, because it is
-   * trimmed, or because the search had already checked `RECALLED_MAX` producers.
+   * trimmed and its producers aren't saved, or because the search had already checked `RECALLED_MAX` producers.
    */
   readonly unknownUntil?: Timestamp
 }
@@ -212,11 +213,18 @@ export class EvictedProducers {
   }
 
   #noteSealed (owner: SegmentOwner): void {
+    const { savedProducers, clock, log } = this.#options
     const from = this.#completeFrom(owner.stream, owner.handedOver)
     const to = this.#completeFrom(owner.stream, owner.producers())
     if (to > from) {
       const range = rangeOf(from, owner.producersBelow(to))
-      this.#ranges.set(`${owner.stream} ${to}`, { ...range, writtenByMs: this.#options.clock.nowMs() })
+      this.#ranges.set(`${owner.stream} ${to}`, { ...range, writtenByMs: clock.nowMs() })
+      const numbers = new Uint8Array(range.numbers.buffer)
+      savedProducers.save(owner.stream, { from, to, ids: range.ids, numbers }).catch((err: unknown) => {
+        if (!this.#stopping.signal.aborted) {
+          log('could not save the evicted producers of %s: %e', owner.stream, err)
+        }
+      })
     }
   }
 
@@ -232,7 +240,7 @@ export class EvictedProducers {
       let missing = this.#walk(stream, start, producer, reach)
       while (typeof missing === 'number' && missing < lowest) {
         const to = missing
-        const range = await this.#reads.add(async () => await this.#read(stream, to))
+        const range = await this.#reads.add(async () => await this.#read(owner, to))
         this.#ranges.set(`${stream} ${to}`, { ...range, writtenByMs: openedAtMs })
         lowest = to
         missing = this.#walk(stream, start, producer, reach)
@@ -249,9 +257,15 @@ export class EvictedProducers {
    * the end of the range's segment. If that table had already evicted some of the segment's producers, they come from
    * the segment's frames instead.
    */
-  async #read (stream: StreamId, to: Height): Promise<ProducerRange> {
-    const { segments, sealHistory } = this.#options
+  async #read (owner: SegmentOwner, to: Height): Promise<ProducerRange> {
+    const { segments, sealHistory, savedProducers } = this.#options
+    const { stream } = owner
     if (to <= (segments.firstKept(stream)?.height ?? 0)) {
+      const saved = await savedProducers.find(owner, to - 1, this.#stopping.signal)
+      if (saved != null) {
+        const numbers = new Float64Array(Uint8Array.from(saved.numbers).buffer)
+        return { from: saved.from, ids: Buffer.from(saved.ids), numbers }
+      }
       const seal = await sealHistory.trimmedSealOf(stream, to - 1)
       return { ...rangeOf(0, []), unknownUntil: seal?.frame.timestamp ?? this.#timeBelow(stream, to) }
     }

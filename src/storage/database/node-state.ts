@@ -31,6 +31,8 @@ const KEY = {
   trimmedOf: (stream: StreamId) => `trimmed/${stream}/`,
   trimmed: (stream: StreamId, number: number) => `trimmed/${stream}/${String(number).padStart(16, '0')}`,
   trimmedId: (segment: SegmentId) => `trimmed-id/${segment}`,
+  producersOf: (stream: StreamId) => `producers/${stream}/`,
+  producers: (stream: StreamId, end: Height) => `producers/${stream}/${String(end).padStart(16, '0')}`,
   value: (name: string) => `value/${name}`
 }
 /** number of values that are read at a time from a list that grows with the node's segments */
@@ -263,8 +265,9 @@ export class NodeState {
         return [key] // also remove unreadable entries
       }
     })
+    const producers = (await this.#archive.list(KEY.producersOf(stream))).map(([key]) => key)
     const entries = (await this.#values.list(KEY.entries(stream), KEY.entry(stream, after + 1))).map(([key]) => key)
-    for (const [values, keys] of [[this.#archive, seals], [this.#values, entries]] as const) {
+    for (const [values, keys] of [[this.#archive, [...seals, ...producers]], [this.#values, entries]] as const) {
       if (keys.length > 0) {
         await values.write(keys.map((key): Change => [key, undefined]), true)
       }
@@ -282,6 +285,16 @@ export class NodeState {
       ]),
       true
     )
+  }
+
+  async keepProducers (stream: StreamId, end: Height, range: Uint8Array | undefined): Promise<void> {
+    await this.#archive.write([[KEY.producers(stream, end), range]], true)
+  }
+
+  async keptProducers (stream: StreamId, endMin: Height): Promise<Uint8Array | undefined> {
+    const [first] = await this.#archive.list(KEY.producersOf(stream), KEY.producers(stream, endMin), 1)
+
+    return first?.[1]
   }
 
   async keptSeals (stream: StreamId, number: number, limit: number): Promise<CertifiedSeal[]> {

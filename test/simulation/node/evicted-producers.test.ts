@@ -7,6 +7,7 @@ import { UNCERTAIN_MS } from '../../../src/features/kafka/produce/producers.js'
 import { batchOf } from '../../features/kafka/raw-client.js'
 import { peerIdOf } from './keys.js'
 import { RaceCluster } from './race-cluster.js'
+import { failureOf } from '../../cluster/eventually.js'
 import type { Stream } from '../../../src/api/surface.js'
 
 const TOPIC = 'payments'
@@ -27,13 +28,23 @@ describe('a producer that the master has evicted', () => {
   let topic: Stream
   let lastId: number
 
-  beforeEach(async () => {
-    cluster = new RaceCluster(1)
+  async function start (options: ConstructorParameters<typeof RaceCluster>[2] = {}): Promise<void> {
+    cluster = new RaceCluster(1, undefined, options)
     lastId = 100
     await cluster.pass(1_500)
     const settings = { content: 'records', segmentBytes: 64 * 1024 } as const
     topic = await cluster.until(cluster.operator.createStream(TOPIC, settings))
     await cluster.pass(300)
+  }
+
+  /** Replaces the cluster with one at level 2, whose nodes don't save evicted producers. */
+  async function startWithoutSaving (): Promise<void> {
+    cluster.end()
+    await start({ level: 2 })
+  }
+
+  beforeEach(async () => {
+    await start()
   })
   afterEach(() => {
     cluster.end()
@@ -169,7 +180,72 @@ describe('a producer that the master has evicted', () => {
     expect(await values()).to.deep.equal([])
   })
 
-  describe('after a trim and a restart', () => {
+  describe('whose records are trimmed', () => {
+    const LOSSES: Record<string, () => Promise<void>> = {
+      'all nodes have restarted': restartAll,
+      "the master hasn't saved it": async () => {
+        await restartAll()
+        const { values } = cluster.masterOf(TOPIC)!.disk
+        const saved = [...values.keys()].filter(key => key.includes('producers/'))
+        expect(saved.map(key => values.delete(key))).to.deep.equal([true, true, true])
+      }
+    }
+
+    async function run (name: string, count: number): Promise<void> {
+      const writer = topic.writer({ name })
+      for (let number = 1; number <= count; number++) {
+        writer.write({ value: `${name} ${number}` })
+      }
+      await writer.close()
+    }
+
+    for (const [when, lose] of Object.entries(LOSSES)) {
+      itRuns(`is recognized, whatever the times of its records are, if ${when}`, async () => {
+        const ahead = batch('dated ahead', 1, 0, cluster.wallMs() + 30_000)
+        await send(ahead)
+        await run('import', 1)
+        for (let round = 0; round < 3; round++) {
+          await writeOthers()
+          await seal()
+        }
+        await topic.trim({ before: 'end' })
+        await cluster.sleep(DELETED_MS)
+        await lose()
+
+        expect(await send(ahead)).to.equal(-1)
+        await send(batch('mirrored', 2, 0, cluster.wallMs() - HOUR_MS))
+        for (let attempt = 0; attempt < 2; attempt++) {
+          expect(await failureOf(run('import', 1))).to.include({ name: 'TrimmedError' })
+        }
+        await run('new', 1)
+        expect(await values()).to.deep.equal(['mirrored', 'new 1'])
+      })
+    }
+
+    itRuns('is dropped from the disks after a day', async () => {
+      const saved = (): number =>
+        cluster.machines.flatMap(({ disk }) => [...disk.values.keys()]).filter(key => key.includes('producers/')).length
+      await writeOthers()
+      await seal()
+      await writeOthers()
+      await seal()
+      await cluster.sleep(1_000)
+      const before = saved()
+      for (const { wall } of cluster.machines) {
+        wall.offsetMicros += 1000 * 25 * HOUR_MS
+      }
+      await cluster.sleep(NOTICED_MS)
+      await send(batch('', ++lastId, 0))
+      await seal()
+      await cluster.sleep(1_000)
+
+      expect([before, saved()]).to.deep.equal([6, 3])
+    })
+  })
+
+  describe("after a trim and a restart, if it wasn't saved", () => {
+    beforeEach(startWithoutSaving)
+
     /** Writes the batch and one of an idle producer, and lets the cluster lose all trace of both. */
     async function forget (records: Buffer): Promise<void> {
       await send(records)
@@ -278,7 +354,12 @@ describe('a producer that the master has evicted', () => {
       expect((await values('orders')).sort()).to.deep.equal(['a', 'b', 'c'])
     })
 
-    itRuns('is refused after a trim and a restart, while a new name is not', async () => {
+    it("is refused after a trim and a restart if it wasn't saved, while a new name is not", async () => {
+      await startWithoutSaving()
+      await cluster.until(expectForgotten())
+    })
+
+    async function expectForgotten (): Promise<void> {
       await begin()
       await orders.trim({ before: 'end' })
       await cluster.sleep(DELETED_MS)
@@ -289,7 +370,7 @@ describe('a producer that the master has evicted', () => {
       await writer.append({ value: 'c' }, { partition: 0 })
       await writer.close()
       expect(await values('orders')).to.deep.equal(['c'])
-    })
+    }
   })
 
   itRuns('copies a dead letter once, although the member that has copied it died before its report', async () => {

@@ -13,10 +13,11 @@ import { PROBE_SEQUENCE, SequenceWriter } from '../../src/client/write/sequence-
 import { backup, restore } from '../../src/features/backup/index.js'
 import { KAFKA } from '../../src/features/kafka/wire/errors.js'
 import { collect } from '../client/support.js'
-import { failureOf } from '../cluster/eventually.js'
+import { eventually, failureOf } from '../cluster/eventually.js'
 import { VirtualCluster } from '../cluster/virtual-cluster.js'
 import { batchOfFrame, RawClient } from '../features/kafka/raw-client.js'
 import { connectToGateway, gatewayWithSockets } from '../simulation/node/sim-socket.js'
+import { DeadLetters } from '../../src/features/groups/client/dead-letters.js'
 import type { Client, Stream, StreamSettings } from '../../src/api/surface.js'
 
 function numbered (count: number): string[] {
@@ -259,6 +260,18 @@ describe('signed records', () => {
     })
   }
 
+  it('have signed dead letters if their group has authors', async () => {
+    const jobs = await create()
+    const dead = await create()
+    await jobs.append({ value: 'bad' }, { sign: true })
+    const group = jobs.group('work', { from: 'start', authors: [client.peerId], deadLetters: dead.name })
+    const consuming = group.consume(async delivery => await delivery.term('bad'))
+    await eventually('the dead letter is copied', async () => (await dead.poll()).length === 1)
+    await Promise.all([group.close(), consuming])
+
+    expect(await signedValuesOf(dead)).to.deep.equal(['bad'])
+  })
+
   describe('in a stream that requires them', () => {
     it("can't be replayed by another native client", async () => {
       const stream = await create({ requireSignatures: true })
@@ -315,11 +328,23 @@ describe('signed records', () => {
       expect((await copy.poll()).map(block => [block.text(), block.author])).to.deep.equal([['signed', undefined]])
     })
 
-    it('exclude dead letters', async () => {
-      const { name } = await create({ requireSignatures: true })
-      const group = (await create()).group('work', { deadLetters: name })
+    it('take each dead letter once, signed by a member, although that member has died before its report', async () => {
+      const target = await create({ requireSignatures: true })
+      const jobs = await create()
+      const appended = await Promise.all(['one', 'two'].map(async value => await jobs.append({ value })))
+      const letters = appended.map(({ height, token }) => (
+        { height, token, deliveries: 1, reason: 'failed', timestamp: 0, isUncertain: false }
+      ))
+      const source = jobs.parts.first
+      const { context } = source
+      const { signal } = new AbortController()
+      const options = { group: 'work', source, target: target.name, streams: client, context }
+      for (const listed of [letters.slice(1), letters, letters]) {
+        const calls = { list: async () => listed, settle: async () => {} }
+        await (await DeadLetters.open({ ...options, ...calls }, signal)).copyAll(signal)
+      }
 
-      expect((await failureOf(group.consume(() => {}))).message).to.contain('requires signatures')
+      expect(await signedValuesOf(target)).to.deep.equal(['two', 'one'])
     })
 
     for (

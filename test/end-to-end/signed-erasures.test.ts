@@ -82,6 +82,17 @@ describe('a table that is read with authors, and that another key erases', () =>
     expect(await failureOf(stream.table().get('ada', { authors: options.authors }))).to.include({ reason: 'repeat' })
   })
 
+  it("doesn't pass the tombstone's mark on to a pipeline's copy", async () => {
+    await start()
+    const stream = await operator.openStream((await create({})).name)
+    const copy = await operator.createStream('copy', { content: 'records' })
+    await stream.eraseKey('ada')
+    await stream.lock()
+    await stream.pipe(copy, { name: 'copy' })
+
+    expect((await copy.poll()).map(block => block.record().headers)).to.deep.equal([[], []])
+  })
+
   for (const level of [2, 3]) {
     it(`has no value once the erasure is done, after the key has lost its permission, at level ${level}`, async () => {
       await start(level)

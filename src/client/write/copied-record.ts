@@ -1,17 +1,20 @@
 /**
  * A copy of a record must not keep the headers by which Catenary decides something. With the original's id, a copy that
- * is sent on would be dropped as a repeat, and a signature is only valid in the original's partition.
+ * is sent on would be dropped as a repeat. A signature is only valid in the original's partition, and so is
+ * the mark of an erasure's tombstone.
  */
 import { decodeRecord, encodeRecord, ID_HEADER, SIGNATURE_HEADER } from '../../chain/index.js'
+import { ERASURE_HEADER } from '../../chain/erasure-tombstone.js'
 import type { RecordHeader } from '../../chain/index.js'
 
 /** the header with the original's id. Its name is as long as that of an id, so a copy fits wherever its original does */
 const ORIGINAL_ID_HEADER = 'original-id'
+const DROPPED_HEADERS = [SIGNATURE_HEADER, ERASURE_HEADER]
 
-/** Returns the headers for a copy: without the signature, and with the id under a name that has no effect. */
+/** Returns the headers for a copy: without the dropped ones, and with the id under a name that has no effect. */
 export function copiedHeaders (headers: readonly RecordHeader[], { keepsId = false } = {}): RecordHeader[] {
   return headers
-    .filter(({ name }) => name !== SIGNATURE_HEADER)
+    .filter(({ name }) => !DROPPED_HEADERS.includes(name))
     .map(header => header.name === ID_HEADER && !keepsId ? { ...header, name: ORIGINAL_ID_HEADER } : header)
 }
 
@@ -22,7 +25,7 @@ export function copiedHeaders (headers: readonly RecordHeader[], { keepsId = fal
  */
 export function copiedRecord (data: Uint8Array, { keepsId = false } = {}): Uint8Array {
   const record = decodeRecord(data)
-  const changes = record.headers.some(({ name }) => name === SIGNATURE_HEADER || (name === ID_HEADER && !keepsId))
+  const changes = record.headers.some(({ name }) => DROPPED_HEADERS.includes(name) || (name === ID_HEADER && !keepsId))
 
   return changes ? encodeRecord({ ...record, headers: copiedHeaders(record.headers, { keepsId }) }) : data
 }

@@ -11,7 +11,15 @@
  * All members come to the same result, because the target's master decides: it never accepts a sequence that a producer
  * has passed, and it reports whether that producer has written the same data with that sequence.
  */
-import { LARGE_BLOCK_BYTES_MAX, pipelineProducerId, pipelineProducerName, wholeNameOf } from '../../../chain/index.js'
+import {
+  bytesEqual,
+  equalUnsigned,
+  LARGE_BLOCK_BYTES_MAX,
+  pipelineProducerId,
+  pipelineProducerName,
+  RECORD_SIGNATURE_BYTES,
+  wholeNameOf
+} from '../../../chain/index.js'
 import PQueue from 'p-queue'
 import { AnySignal, unlessAborted } from '../../../base/abort.js'
 import { warn } from '../../../base/warn.js'
@@ -83,6 +91,8 @@ export interface DeadLettersOptions {
   readonly headersOf?: (letter: DeadLetter) => Record<string, string | number>
   /** if true, a copy in a stream of records has only the headers that describe its origin @default false */
   readonly omitsContent?: boolean
+  /** signs the copies with the client's key @default true if the target requires signatures */
+  readonly sign?: boolean | undefined
   /** returns true if the block at this height counts as deleted, although it can still be read @default never */
   readonly isHidden?: (height: Height) => boolean
   /** resolves once these copies may be written @default immediately */
@@ -116,6 +126,7 @@ export function deadLetterCalls (
 export class DeadLetters {
   readonly #options: DeadLettersOptions
   readonly #target: Partition
+  readonly #sign: boolean
   readonly #name: string
   /**
    * When this client first saw each uncertain dead letter, by height. A dead letter is uncertain if the group may
@@ -131,6 +142,8 @@ export class DeadLetters {
     this.#options = options
     this.#target = target
     this.#name = name
+    const { content, requireSignatures = false } = target.settings
+    this.#sign = content === 'records' && (options.sign ?? requireSignatures)
   }
 
   /**
@@ -152,7 +165,7 @@ export class DeadLetters {
         `deadLetters: ${target.name} is a stream of bytes, and ${source.name} one of records. Use a stream of records, or one that does not exist yet`
       )
     }
-    if (target.settings.requireSignatures === true) {
+    if (target.settings.requireSignatures === true && options.sign === false) {
       throw new InvalidArgumentError(
         `deadLetters: ${target.name} requires signatures, and the copies of dead letters have none. Use another stream`
       )
@@ -235,7 +248,8 @@ export class DeadLetters {
         producerName,
         producer: pipelineProducerId(producerName),
         deadlineMs: DEADLINE_MS,
-        isSearched: true
+        isSearched: true,
+        sign: this.#sign
       }
       const refused: DeadLetter[] = []
       // The blocks are read again for each producer, because their data may have been erased meanwhile.
@@ -343,6 +357,9 @@ export class DeadLetters {
         await this.#write({ ...producer, isSearched }, [copy], follows, signal)
         return true
       } catch (err) {
+        if (err instanceof SequenceTakenError && this.#sign) {
+          return await this.#isWrittenAt(err.height, producer, copy, signal)
+        }
         if (err instanceof SequenceTakenError || err instanceof TrimmedError) {
           return false
         }
@@ -358,6 +375,19 @@ export class DeadLetters {
         }
       }
     }
+  }
+
+  /** Returns true if a block is this copy. The master can't tell that, because each signature of a copy is different. */
+  async #isWrittenAt (height: Height, producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
+    if (height < 0) {
+      return false // The producer has no block at or before the copy's sequence.
+    }
+    // With `follow`, the read waits until the node knows that this height is committed.
+    for await (const block of this.#target.stream({ from: height, until: height + 1, follow: true, signal })) {
+      return bytesEqual(block.producer, producer.producer) && equalUnsigned(block.data, copy.data)
+    }
+
+    return false
   }
 
   /**
@@ -413,18 +443,19 @@ export class DeadLetters {
     const content = { key: record?.key, value: (record == null ? block?.data : record.value) ?? null }
     const data = toBytes(omitsContent ? { headers: added } : { ...content, headers })
 
-    if (data.length > LARGE_BLOCK_BYTES_MAX) {
+    const bytes = data.length + (this.#sign ? RECORD_SIGNATURE_BYTES : 0)
+    if (bytes > LARGE_BLOCK_BYTES_MAX) {
       // No stream accepts so much data, so the copy only has the headers that describe its origin. One of them has the
       // token with which the original block can be fetched.
       return toBytes({ headers: added })
     }
-    const fits = (): boolean => data.length <= blockBytesMaxOf(this.#target.settings)
+    const fits = (): boolean => bytes <= blockBytesMaxOf(this.#target.settings)
     if (!fits()) {
       await this.#target.info({ signal }) // The target's size limit may have been raised.
     }
     if (!fits()) {
       throw new InvalidArgumentError(
-        `The copy of height ${height} has ${data.length} bytes, more than ${this.#target.name} accepts. Raise that stream's blockBytesMax`
+        `The copy of height ${height} has ${bytes} bytes, more than ${this.#target.name} accepts. Raise that stream's blockBytesMax`
       )
     }
 

@@ -7,6 +7,7 @@ import { SESSION_TIMEOUT_MS } from './group-options.js'
 import { Member } from './member.js'
 import { GROUP } from '../protocol/calls.js'
 import { DEAD_LETTERS_FULL } from '../rules/reasons.js'
+import { canSign } from '../../../client/authors/signing.js'
 import type { Height } from '../../../chain/index.js'
 import type { GroupPause } from '../rules/types.js'
 import type { GroupReport } from '../protocol/service.js'
@@ -195,12 +196,14 @@ export class GroupMembership implements Membership {
   async #openDeadLetters ({ stream: group }: GroupReport, signal: AbortSignal): Promise<DeadLetters | undefined> {
     const source = this.#source
     const { context } = source
-    const { deadLetters: target } = this.#options
+    const { deadLetters: target, authors } = this.#options
 
     return target == null ? undefined : await DeadLetters.open({
       group: this.name,
       source,
       target,
+      // A program that only accepts signed records wants to handle their dead letters in the same way.
+      sign: authors != null && canSign(context.connector.signer) ? true : undefined,
       streams: context.streams,
       context,
       ...deadLetterCalls(context, group)

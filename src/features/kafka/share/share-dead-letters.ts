@@ -163,6 +163,7 @@ export class ShareDeadLetters {
     const name = copierName(group, source.id)
     if (target != null && await this.#needsCopier(topic, name)) {
       const letters = await DeadLetters.open({
+        sign: false, // A node is no author.
         ...this.#calls,
         name,
         group: SHARE_PREFIX + group,

@@ -140,7 +140,9 @@ export function signingTimesOf (frame: Frame, partition: StreamId): SigningTimes
   return [oldestMs, newestMs]
 }
 
-/** Returns the error for signed records that readers would reject in blocks with this timestamp; otherwise undefined. */
+/**
+ * Returns the error for signed records that readers would reject in blocks with this timestamp; otherwise undefined.
+ */
 export function whyUntimely (times: SigningTimes | undefined, timestamp: Timestamp): MalformedRecordError | undefined {
   const signedAtMs = times?.find(signedAtMs => !isTimely({ signedAtMs }, timestamp))
   if (signedAtMs == null) {

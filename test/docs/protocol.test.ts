@@ -39,7 +39,7 @@ describe('docs/reference/protocol.md and its reference', () => {
     const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(file =>
       /^(protocols|features.\w+.protocol)\b.*\.proto$/.test(file)
     )
-    expect(files).to.have.length(21)
+    expect(files).to.have.length(22)
 
     for (const file of files) {
       const proto = readFileSync(join(folder, file), 'utf8')

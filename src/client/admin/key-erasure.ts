@@ -134,7 +134,7 @@ export async function deleteUncoveredKeys (
       await writeTombstone(partition, key, { ifHeight: height, signal })
       deleted++
     } catch (err) {
-      // The key has got a later record meanwhile, or no record can be written any more.
+      // The key has got a later record meanwhile, or the stream is locked.
       if (!(err instanceof KeyConflictError || err instanceof StreamLockedError)) {
         throw err
       }

@@ -14,7 +14,6 @@ import { ClosedError, PartitionsChangedError } from '../../base/errors.js'
 import { Options } from '../../base/options.js'
 import { WINDOW_BYTES } from '../../protocols/wire/window.js'
 import { BlockGenerator } from '../read/block-generator.js'
-import { recordKey } from '../validators.js'
 import { firstCountOf } from './partitions.js'
 import { isHeights, position } from './position.js'
 import {

@@ -7,7 +7,9 @@ import { decodeRecord, encodeRecord, ID_HEADER, SIGNATURE_HEADER } from '../../c
 import { ERASURE_HEADER } from '../../chain/erasure-tombstone.js'
 import type { RecordHeader } from '../../chain/index.js'
 
-/** the header with the original's id. Its name is as long as that of an id, so a copy fits wherever its original does */
+/**
+ * the header with the original's id. Its name is as long as that of an id, so a copy fits wherever its original does
+ */
 const ORIGINAL_ID_HEADER = 'original-id'
 const DROPPED_HEADERS = [SIGNATURE_HEADER, ERASURE_HEADER]
 

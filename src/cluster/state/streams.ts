@@ -510,7 +510,9 @@ function withRecord (named: NamedStream, record: StreamRecord): NamedStream {
   }
 }
 
-/** Gives a returning stream its former record. Its archived segments were deleted, and no partitions are being added. */
+/**
+ * Gives a returning stream its former record. Its archived segments were deleted, and no partitions are being added.
+ */
 function withFormer (named: NamedStream, { record }: FormerEntry): NamedStream {
   const archiving = record.archiving && { ...record.archiving, archivedBelow: 0, proposed: undefined }
 

@@ -84,7 +84,9 @@ function memberOf (
 ): Member {
   const context = contextOf(clock, { groupCredit: async () => {}, settleLeases: async () => [], ...connector })
 
-  return new Member({ context, maxHandleMs: 600_000, isDoneFirst: false, ...options }, new AbortController().signal)
+  const { maxHandleMs = 600_000, idleMs = maxHandleMs } = options
+
+  return new Member({ context, isDoneFirst: false, ...options, maxHandleMs, idleMs }, new AbortController().signal)
 }
 
 /** a batch of one key that takes more than one question to settle */

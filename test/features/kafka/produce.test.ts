@@ -76,7 +76,11 @@ describe('Produce requests with compressed or large batches', () => {
       segments: { firstKept: () => undefined, newest: () => undefined },
       access: { may: () => true, rates: { isBounded: false } },
       shards: {
-        tail: () => ({ role: 'master', descriptor: { ...descriptor, settings, capacity: 64 * 1024 * 1024 } }),
+        tail: () => ({
+          role: 'master',
+          timeOfNextBlock: (now: number) => now,
+          descriptor: { ...descriptor, settings, capacity: 64 * 1024 * 1024 }
+        }),
         isLocked: () => false
       },
       services: {

@@ -37,7 +37,8 @@ export async function runToRecover (
     return chosen
   }
 
-  // The intact streams of a running cluster stay in the present, so an earlier run for all streams would only lose more.
+  // The intact streams of a running cluster stay in the present, so an earlier run for all streams would only lose
+  // more.
   return names == null ? runs : await runOfNamed(runs, names)
 }
 

@@ -377,7 +377,9 @@ export class DeadLetters {
     }
   }
 
-  /** Returns true if a block is this copy. The master can't tell that, because each signature of a copy is different. */
+  /**
+   * Returns true if a block is this copy. The master can't tell that, because each signature of a copy is different.
+   */
   async #isWrittenAt (height: Height, producer: Producer, copy: LetterCopy, signal: AbortSignal): Promise<boolean> {
     if (height < 0) {
       return false // The producer has no block at or before the copy's sequence.

@@ -205,8 +205,8 @@ export class ShareDeadLetters {
   }
 
   /**
-   * Returns true if the copier exists, or if there are dead letters to copy. A new copier creates a stream, which counts
-   * against the quota of the client that has chosen the topic.
+   * Returns true if the copier exists, or if there are dead letters to copy. A new copier creates a stream, which
+   * counts against the quota of the client that has chosen the topic.
    */
   async #needsCopier (topic: string, name: string): Promise<boolean> {
     const { catalog, changeQuota } = this.#runtime

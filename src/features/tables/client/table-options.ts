@@ -1,7 +1,7 @@
 /** The options of a table's calls. */
 import { abortSignal, custom, flag, Options } from '../../../base/options.js'
 import { position } from '../../../client/partitions/position.js'
-import { ack, height, recordKey, trust } from '../../../client/validators.js'
+import { ack, recordKey, trust } from '../../../client/validators.js'
 import { absenceCondition, heightCondition, recordId } from '../../../client/write/write-options.js'
 import { AUTHOR_TABLE, authors } from '../../../client/authors/author-options.js'
 import type { OptionTable } from '../../../base/options.js'

@@ -61,11 +61,14 @@ function differenceOf (own: Settings, first: Settings): { differs?: Record<strin
   const { partitions, writers, readers, admins } = first
   const rowsOf = (settings: Settings): Record<string, string | number> =>
     Object.assign(
-      { 'key index': 'no', compact: 'no', 'frame size': formatSize(settings.frameBytesMax) },
+      { 'frame size': formatSize(settings.frameBytesMax) },
       ...settingsRows({ ...settings, partitions, writers, readers, admins })
     ) as Record<string, string | number>
   const expected = rowsOf(first)
-  const differing = Object.entries(rowsOf(own)).filter(([setting, value]) => value !== expected[setting])
+  const actual = rowsOf(own)
+  // A setting that is off has no row.
+  const differing = Object.keys({ ...expected, ...actual }).filter(setting => actual[setting] !== expected[setting])
+    .map(setting => [setting, actual[setting] ?? (setting === 'block size' ? 'default' : 'no')] as const)
 
   return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }
 }

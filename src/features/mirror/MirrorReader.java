@@ -135,6 +135,7 @@ public class MirrorReader {
                 case "describe" -> describe();
                 case "read" -> read(partitionOf(request), request.get("from").asLong());
                 case "setOffsets" -> setOffsets(request.get("group").asText(), request.get("offsets"));
+                case "deleteOffsets" -> deleteOffsets(request.get("group").asText(), request.get("partitions"));
                 default -> throw new IllegalArgumentException("Unknown request " + request);
             };
         }
@@ -148,11 +149,27 @@ public class MirrorReader {
             return new TopicPartition(nameOf(named.get("topic").asText()), named.get("partition").asInt());
         }
 
+        /** Returns the names that this cluster's topics have in the source, or would have there. */
+        private Set<String> topicsBySourceName() throws Exception {
+            Set<String> topics = new TreeSet<>();
+            String prefix = nameOf("");
+            for (String name : admin.listTopics().names().get()) {
+                // MirrorMaker writes heartbeats into the copy, whether or not the source has such a topic.
+                boolean isOfMirrorMaker = this == copy && policy.isHeartbeatsTopic(name);
+                if (name.startsWith(prefix) && !isOfMirrorMaker) {
+                    topics.add(name.substring(prefix.length()));
+                }
+            }
+            return topics;
+        }
+
         private Object describe() throws Exception {
             Set<String> existing = admin.listTopics().names().get();
+            Set<String> candidates = topicsBySourceName();
+            candidates.addAll(source.topicsBySourceName());
             Map<String, String> sourceNames = new HashMap<>();
             List<Object> topics = new ArrayList<>();
-            for (String topic : new TreeSet<>(source.admin.listTopics().names().get())) {
+            for (String topic : candidates) {
                 boolean isSelected = topicFilter.shouldReplicateTopic(topic) && !policy.isInternalTopic(topic);
                 if (isSelected && existing.contains(nameOf(topic))) {
                     sourceNames.put(nameOf(topic), topic);
@@ -253,6 +270,13 @@ public class MirrorReader {
                 commits.put(partitionOf(each), new OffsetAndMetadata(each.get("offset").asLong(), metadata));
             }
             admin.alterConsumerGroupOffsets(group, commits).all().get();
+            return Map.of();
+        }
+
+        private Object deleteOffsets(String group, JsonNode partitions) throws Exception {
+            Set<TopicPartition> deleted = new HashSet<>();
+            partitions.forEach(each -> deleted.add(partitionOf(each)));
+            admin.deleteConsumerGroupOffsets(group, deleted).all().get();
             return Map.of();
         }
     }

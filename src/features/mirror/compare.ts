@@ -29,7 +29,7 @@ export interface CompareReport {
   readonly olderRecords: number
   /** the number of records at the start of the source that the copy has deleted */
   readonly deletedRecords: number
-  /** the number of offsets that were corrected */
+  /** the number of offsets that were corrected or deleted */
   readonly offsetsSet: number
   /** empty if the copy is complete. Of a partition's records, only the first difference is listed */
   readonly differences: readonly Difference[]
@@ -59,17 +59,25 @@ export async function compareClusters (clusters: Clusters, options: CompareOptio
     await comparison.addTopic(topic)
   }
   const { counts, corrections } = comparison
-  const uses = usesOf(source, await clusters.describe('source'))
-  const differences = [...comparison.differences, ...uses, ...unseenIn(source)]
+  const sourceAfter = await clusters.describe('source')
+  const copyAfter = await clusters.describe('copy')
+  const differences = [
+    ...comparison.differences,
+    ...topicsOnlyIn(copy, source),
+    ...changesOf(source, sourceAfter),
+    ...usesOf(sourceAfter),
+    ...changesOf(copy, copyAfter),
+    ...unseenIn(source)
+  ]
   const corrects = options.setOffsets === true && differences.every(({ kind }) => kind === 'group')
   if (corrects) {
     const byGroup = groupBy(corrections, ({ group }) => group)
-    const active = copy.groups.find(({ name, hasMembers }) => hasMembers && byGroup.has(name))
+    const active = copyAfter.groups.find(({ name, hasMembers }) => hasMembers && byGroup.has(name))
     if (active != null) {
       throw new InvalidArgumentError(`Group ${active.name} has members on ${copy.alias}. Stop them to set its offsets`)
     }
-    for (const [group, offsets] of byGroup) {
-      await clusters.setOffsets(group, offsets)
+    for (const [group, own] of byGroup) {
+      await correct(clusters, group, own)
     }
   }
 
@@ -81,6 +89,23 @@ export async function compareClusters (clusters: Clusters, options: CompareOptio
     ...counts,
     offsetsSet: corrects ? corrections.length : 0,
     differences: corrects ? [] : differences
+  }
+}
+
+/** The offset that a group needs in a partition of the copy; undefined if it must have none. */
+interface Correction extends TopicPartition {
+  readonly group: string
+  readonly offset: number | undefined
+}
+
+async function correct (clusters: Clusters, group: string, corrections: readonly Correction[]): Promise<void> {
+  const offsets = corrections.filter((one): one is Correction & GroupOffset => one.offset != null)
+  const surplus = corrections.filter(({ offset }) => offset == null)
+  if (offsets.length > 0) {
+    await clusters.setOffsets(group, offsets)
+  }
+  if (surplus.length > 0) {
+    await clusters.deleteOffsets(group, surplus)
   }
 }
 
@@ -96,7 +121,7 @@ interface Pass {
 
 class Comparison {
   readonly differences: Difference[] = []
-  readonly corrections: Array<GroupOffset & { readonly group: string }> = []
+  readonly corrections: Correction[] = []
   readonly counts = noCounts()
   readonly #clusters: Clusters
   readonly #source: ClusterState
@@ -154,6 +179,14 @@ class Comparison {
       if (message != null) {
         this.differences.push({ ...where, kind: 'group', group, message })
         this.corrections.push({ ...where, group, offset })
+      }
+    }
+    const inSource = offsetsByGroup(this.#source, where)
+    for (const [group, offset] of offsetsByGroup(this.#copy, where)) {
+      if (!inSource.has(group)) {
+        const message = `Group ${group} has the offset ${offset} in the copy, and none in the source`
+        this.differences.push({ ...where, kind: 'group', group, message })
+        this.corrections.push({ ...where, group, offset: undefined })
       }
     }
   }
@@ -214,26 +247,64 @@ function unseenIn ({ alias, unmatched }: ClusterState): Difference[] {
   })
 }
 
-/** Returns the signs that clients still use the source, given its state before and after the comparison. */
-function usesOf (before: ClusterState, after: ClusterState): Difference[] {
+function topicsOnlyIn (copy: ClusterState, source: ClusterState): Difference[] {
+  const originals = new Set(source.topics.map(({ name }) => name))
+  const message = `Only the copy has this topic, or your login on ${source.alias} may not describe it`
+
+  return copy.topics.filter(({ name }) => !originals.has(name))
+    .map(({ name }) => ({ kind: 'topic', topic: name, message }))
+}
+
+/** Returns the signs that clients still use the source, although it hasn't changed. */
+function usesOf ({ alias, topics, groups }: ClusterState): Difference[] {
   const uses: Difference[] = []
-  for (const { name: topic, partitions } of after.topics) {
-    const earlier = before.topics.find(({ name }) => name === topic)
+  for (const { name: topic, partitions } of topics) {
     for (const [partition, { end, stableEnd }] of partitions.entries()) {
       if (stableEnd < end) {
         uses.push({ kind: 'in use', topic, partition, message: `A transaction is open since offset ${stableEnd}` })
-      } else if (end !== earlier?.partitions[partition]?.stableEnd) {
-        uses.push({ kind: 'in use', topic, partition, message: 'A producer has written during the comparison' })
       }
     }
   }
-  for (const group of after.groups) {
-    if (group.hasMembers || !before.groups.some(earlier => isDeepStrictEqual(earlier, group))) {
-      uses.push({ kind: 'in use', group: group.name, message: `Group ${group.name} still consumes on ${after.alias}` })
-    }
+  for (const { name: group } of groups.filter(({ hasMembers }) => hasMembers)) {
+    uses.push({ kind: 'in use', group, message: `Group ${group} still consumes on ${alias}` })
   }
 
   return uses
+}
+
+/** Returns what has changed in a cluster during the comparison, which is then outdated. */
+function changesOf (before: ClusterState, after: ClusterState): Difference[] {
+  const during = `on ${after.alias} during the comparison`
+  const changes: Difference[] = []
+  for (const [topic, earlier, later] of pairsOf(before.topics, after.topics)) {
+    if (earlier == null || later?.partitions.length !== earlier.partitions.length) {
+      changes.push({ kind: 'in use', topic, message: `The topic was created, deleted or extended ${during}` })
+      continue
+    }
+    for (const [partition, { stableEnd }] of later.partitions.entries()) {
+      if (stableEnd !== earlier.partitions[partition]!.stableEnd) {
+        changes.push({ kind: 'in use', topic, partition, message: `A producer has written ${during}` })
+      }
+    }
+  }
+  for (const [group, earlier, later] of pairsOf(before.groups, after.groups)) {
+    if (!isDeepStrictEqual(earlier?.offsets, later?.offsets)) {
+      changes.push({ kind: 'in use', group, message: `The offsets of group ${group} have changed ${during}` })
+    }
+  }
+
+  return changes
+}
+
+/** Returns each name that is in either list, with its item in each list. */
+function pairsOf<T extends { readonly name: string }> (
+  ones: readonly T[],
+  others: readonly T[]
+): Array<[name: string, one: T | undefined, other: T | undefined]> {
+  const first = new Map(ones.map(item => [item.name, item]))
+  const second = new Map(others.map(item => [item.name, item]))
+
+  return Array.from(new Set([...first.keys(), ...second.keys()]), name => [name, first.get(name), second.get(name)])
 }
 
 function offsetsByGroup ({ groups }: ClusterState, { topic, partition }: TopicPartition): Map<string, number> {

@@ -88,6 +88,10 @@ export class MirrorReader implements Clusters {
     await this.#ask({ call: 'setOffsets', side: 'copy', group, offsets })
   }
 
+  async deleteOffsets (group: string, partitions: readonly TopicPartition[]): Promise<void> {
+    await this.#ask({ call: 'deleteOffsets', side: 'copy', group, partitions })
+  }
+
   async [Symbol.asyncDispose] (): Promise<void> {
     this.#java.kill()
     await this.#closed

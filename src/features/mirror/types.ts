@@ -63,6 +63,8 @@ export interface Clusters {
   read(side: Side, partition: TopicPartition & PartitionOffsets): AsyncIterable<readonly RecordDigest[]>
   /** Commits offsets for a group in the copy. */
   setOffsets(group: string, offsets: readonly GroupOffset[]): Promise<void>
+  /** Deletes a group's offsets in the copy. */
+  deleteOffsets(group: string, partitions: readonly TopicPartition[]): Promise<void>
 }
 
 export interface Difference extends Partial<TopicPartition> {

@@ -15,15 +15,17 @@ interface Contents {
   /** the number of offsets of an open transaction */
   readonly open?: number
   readonly timestamp?: number
+  /** the name of a second topic, which has no partitions */
+  readonly other?: string | undefined
 }
 
 async function compare (
   source: Contents,
   copy: Contents,
   options?: CompareOptions
-): Promise<CompareReport & { readonly messages: string[], readonly set: number[] }> {
+): Promise<CompareReport & { readonly messages: string[], readonly set: Array<number | 'deleted'> }> {
   const sides: Record<Side, Contents> = { source, copy }
-  const set: number[] = []
+  const set: Array<number | 'deleted'> = []
   const clusters: Clusters = {
     async describe (side) {
       const { records, start = 0, cleanup = 'delete', committed: offset, hasMembers = false, open = 0 } = sides[side]
@@ -31,6 +33,10 @@ async function compare (
       const partitions = [{ start, stableEnd, end: stableEnd + open }]
       const groups = offset == null ? [] : [{ name: 'g', hasMembers, offsets: [{ topic: 't', partition: 0, offset }] }]
       const topics = [{ name: 't', cleanup, hasAppendTime: false, partitions }]
+      const { other } = sides[side]
+      if (other != null) {
+        topics.push({ name: other, cleanup, hasAppendTime: false, partitions: [] })
+      }
 
       return { alias: side, id: side, topics, groups, unmatched: [] }
     },
@@ -43,6 +49,9 @@ async function compare (
     },
     async setOffsets (_, offsets) {
       set.push(...offsets.map(({ offset }) => offset))
+    },
+    async deleteOffsets () {
+      set.push('deleted')
     }
   }
   const report = await compareClusters(clusters, options)
@@ -128,7 +137,13 @@ describe("the comparison of MirrorMaker's copy", () => {
     { inSource: 1, inCopy: 2, messages: ['Group g would skip 1 record'], set: [1] },
     { inSource: 3, inCopy: 0, messages: ['Group g would repeat 2 records'], set: [3] },
     { inSource: 4, inCopy: 5, messages: ['Group g is outside the partition'], set: [4] },
-    { inSource: 2, inCopy: undefined, messages: ['Group g has no offset in the copy, and needs 1'], set: [1] }
+    { inSource: 2, inCopy: undefined, messages: ['Group g has no offset in the copy, and needs 1'], set: [1] },
+    {
+      inSource: undefined,
+      inCopy: 4,
+      messages: ['Group g has the offset 4 in the copy, and none in the source'],
+      set: ['deleted']
+    }
   ]
   for (const { inSource, inCopy, messages, set } of GROUPS) {
     it(`judges and corrects a group at ${inSource} in "a . b c", and at ${inCopy} in "a b . c"`, async () => {
@@ -180,13 +195,30 @@ describe("the comparison of MirrorMaker's copy", () => {
     })
   })
 
-  it('notices a record that is written during the comparison', async () => {
-    const source = { records: 'a' }
-    const onTopic = (): void => {
-      source.records = 'a .'
-    }
-
-    expect((await compare(source, { records: 'a' }, { onTopic })).messages)
-      .to.deep.equal(['A producer has written during the comparison'])
+  it('reports a topic that only the copy has', async () => {
+    expect((await compare({ records: 'a' }, { records: 'a', other: 'u' })).messages)
+      .to.deep.equal(['Only the copy has this topic, or your login on source may not describe it'])
   })
+
+  for (const side of ['source', 'copy'] as const) {
+    const CHANGES: Array<[Partial<Contents>, string]> = [
+      [{ records: 'a .' }, 'A producer has written'],
+      [{ committed: undefined }, 'The offsets of group g have changed'],
+      [{ other: undefined }, 'The topic was created, deleted or extended']
+    ]
+    for (const [change, message] of CHANGES) {
+      it(`reports "${message}" if that happens to the ${side} during the comparison`, async () => {
+        const contents = { records: 'a', committed: 1, other: 'u' }
+        const sides = { source: { ...contents }, copy: { ...contents } }
+        const onTopic = (topic: string): void => {
+          if (topic === 'u') {
+            Object.assign(sides[side], change)
+          }
+        }
+
+        expect((await compare(sides.source, sides.copy, { onTopic })).messages)
+          .to.deep.equal([`${message} on ${side} during the comparison`])
+      })
+    }
+  }
 })

@@ -78,9 +78,9 @@ function lineOf ({ topic, partition, message }: Difference): string {
   return place == null ? `${message}.` : `${place}: ${message}.`
 }
 
-function adviceFor ({ differences, source }: CompareReport): string {
+function adviceFor ({ differences, source, copy }: CompareReport): string {
   if (differences.some(({ kind }) => kind === 'in use')) {
-    return `Stop the producers and consumers on ${source}, and compare again.`
+    return `Stop the producers and consumers on ${source} and ${copy}, let MirrorMaker catch up, and compare again.`
   }
   if (differences.some(({ kind }) => kind === 'unseen')) {
     return `Correct or remove that entry. If it is right, check the file's exclusions, and your permissions on ${source}.`

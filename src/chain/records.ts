@@ -149,13 +149,13 @@ export function isTombstone (bytes: Uint8Array): boolean {
 }
 
 /** Returns only the time of a record that was checked, if it has one. */
-export function timeOfRecord (bytes: Uint8Array): number | undefined {
-  if ((bytes[0]! & HAS_TIME) === 0) {
+export function timeOfRecord (bytes: Uint8Array, at = 0): number | undefined {
+  if ((bytes[at]! & HAS_TIME) === 0) {
     return undefined
   }
   let time = 0
   for (let index = TIME_BYTES; index > 0; index--) {
-    time = time * 0x100 + bytes[index]!
+    time = time * 0x100 + bytes[at + index]!
   }
 
   return time

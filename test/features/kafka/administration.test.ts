@@ -154,6 +154,18 @@ describe('the administration of topics by Kafka clients', () => {
     expect((await offsetAt('strict', 2000)).offset).to.equal(0)
   })
 
+  it('refuses a timestamp that is over an hour ahead, unless the topic allows it', async () => {
+    await create('usual')
+    await create('unlimited', { 'message.timestamp.after.max.ms': '9223372036854775807' })
+    const inMinutes = (minutes: number): number => cluster.now() + minutes * 60_000
+
+    expect([
+      await produce('usual', 'soon', inMinutes(59)),
+      await produce('usual', 'late', inMinutes(61)),
+      await produce('unlimited', 'late', inMinutes(100_000))
+    ]).to.deep.equal([0, -KAFKA.invalidTimestamp, 0])
+  })
+
   it('keeps configs and the exact start across a restart, and seals only to trim a full segment', async () => {
     const configs = { 'retention.ms': '9223372036854775807', 'segment.bytes': '65536' }
     await create('repartition', configs)

@@ -1,11 +1,6 @@
 import { expect } from 'chai'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
-import {
-  AHEAD_MS_MAX,
-  SEARCHED_BYTES,
-  TimeSearch,
-  withGreatestTime
-} from '../../../src/features/kafka/fetch/time-search.js'
+import { SEARCHED_BYTES, TimeSearch } from '../../../src/features/kafka/fetch/time-search.js'
 import { failureOf } from '../../cluster/eventually.js'
 import { ManualClock } from '../../manual-clock.js'
 import { someId } from '../../protocols/world.js'
@@ -13,6 +8,7 @@ import type { Frame } from '../../../src/chain/index.js'
 import type { Searched, TimedOffset } from '../../../src/features/kafka/fetch/time-search.js'
 
 const GAP = 10 ** 12
+const AHEAD_MS_MAX = 3_600_000
 
 /** Returns a partition with frames of two records, ten of which fill a search. A gap follows height 499. */
 function partitionOf (
@@ -25,6 +21,7 @@ function partitionOf (
   return {
     stream: someId(1),
     hasOwnTimes: true,
+    aheadMsMax: AHEAD_MS_MAX,
     start: 0,
     end: heightOf(count - 1) + 1,
     frameCount: 0,
@@ -100,12 +97,48 @@ describe("a search by the records' own times", () => {
   it('is exact in a small partition, whatever the order', async () => {
     const partition = partitionOf(20, index => index === 3 || index === 9 ? 500 : 100 - index)
 
-    expect([await firstSince(partition, 101), await firstSince(partition, 501), await withGreatestTime(partition)])
+    expect([
+      await firstSince(partition, 101),
+      await firstSince(partition, 501),
+      await search.withGreatestTime(partition, Infinity)
+    ])
       .to.deep.equal([{ offset: 3, timestamp: 500 }, { offset: -1, timestamp: -1 }, { offset: 3, timestamp: 500 }])
   })
 
-  it('finds the greatest time among the newest records of a large partition', async () => {
-    expect(await withGreatestTime(partitionOf(1_000, index => index === 990 ? 5_000 : index)))
-      .to.deep.equal({ offset: GAP + 990, timestamp: 5_000 })
+  it('finds the greatest time anywhere in a large partition, and reads little for the next request', async () => {
+    const partition = partitionOf(1_000, index => index === 401 || index === 700 ? 5_000 : index)
+
+    expect(await search.withGreatestTime(partition, Infinity)).to.deep.equal({ offset: 401, timestamp: 5_000 })
+    partition.frameCount = 0
+    expect(await search.withGreatestTime(partition, Infinity)).to.deep.equal({ offset: 401, timestamp: 5_000 })
+    expect(partition.frameCount).to.be.lessThan(25)
+  })
+
+  it('finds the next greatest time once the greatest is erased or deleted', async () => {
+    const times = new Map([[101, 7_000], [401, 6_000], [700, 5_000]])
+    const partition = partitionOf(1_000, index => times.get(index) ?? index)
+    await search.withGreatestTime(partition, Infinity)
+    times.set(401, -1)
+
+    expect(await search.withGreatestTime({ ...partition, start: 102 }, Infinity))
+      .to.deep.equal({ offset: GAP + 700, timestamp: 5_000 })
+  })
+
+  it('continues the search for the greatest time after its deadline', async () => {
+    const partition = partitionOf(50, index => index === 25 ? 500 : index)
+
+    for (let attempt = 0; attempt < 2; attempt++) {
+      expect(await failureOf(search.withGreatestTime(partition, 0))).to.include({ code: KAFKA.leaderNotAvailable })
+    }
+    expect(await search.withGreatestTime(partition, 0)).to.deep.equal({ offset: 25, timestamp: 500 })
+  })
+
+  it("bisects for the greatest time if records have their blocks' times, and the last ones are erased", async () => {
+    const writtenAt = (index: number): number => index - index % 10
+    const timeOf = (index: number): number => index >= 3_990 ? -1 : writtenAt(index)
+    const partition = { ...partitionOf(4_000, timeOf, writtenAt), hasOwnTimes: false }
+
+    expect(await search.withGreatestTime(partition, Infinity)).to.deep.equal({ offset: GAP + 3_980, timestamp: 3_980 })
+    expect(partition.frameCount).to.be.lessThan(150)
   })
 })

@@ -3,7 +3,8 @@ import { BlockKind } from '../../../chain/index.js'
 import { timesOf } from '../wire/batch.js'
 import { distinctPartitions, repeatedKeys } from '../wire/distinct.js'
 import { KAFKA, readCode } from '../wire/errors.js'
-import { TimeSearch, withGreatestTime } from './time-search.js'
+import { policyOf } from '../topics/topic-policy.js'
+import { TimeSearch } from './time-search.js'
 import { awaitPartitions, isConfirmedLeader, partitionsIn, startOf } from '../topics/topic-access.js'
 import type { Frame, Height, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
@@ -94,7 +95,7 @@ export class ListOffsets {
           partitionIndex,
           ...typeof served === 'number'
             ? { errorCode: served }
-            : await this.#offsetAt(served, timestamp, untilMs, session)
+            : await this.#offsetAt(topic, served, timestamp, untilMs, session)
               .catch((err: unknown) => ({ errorCode: readCode(err) }))
         })
       }
@@ -105,6 +106,7 @@ export class ListOffsets {
   }
 
   async #offsetAt (
+    topic: string,
     { stream, owner, format }: Served,
     timestamp: number,
     untilMs: number,
@@ -121,6 +123,7 @@ export class ListOffsets {
     const partition: Searched = {
       stream,
       hasOwnTimes: format.content === 'records' && !format.hasAppendTime,
+      aheadMsMax: policyOf(this.#runtime.catalog, topic).afterMsMax,
       start,
       end,
       frames: from => this.#frames(stream, from, end, { ...session, peer }),
@@ -144,7 +147,7 @@ export class ListOffsets {
         return { offset: archivedEnd > start ? archivedEnd - Number(timestamp === LATEST_TIERED) : -1 }
       }
       case GREATEST_TIME:
-        return await withGreatestTime(partition)
+        return await this.#times.withGreatestTime(partition, untilMs)
       default:
         return timestamp < 0
           ? { errorCode: KAFKA.unsupportedVersion }

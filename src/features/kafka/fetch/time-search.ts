@@ -3,8 +3,8 @@
  * A search therefore reads the records one after the other, and remembers the greatest timestamp of each stretch that
  * it has read, so that later searches can skip the stretch.
  *
- * In a large partition, a search leaves out the blocks that were written more than {@link AHEAD_MS_MAX} before the
- * wanted time.
+ * In a large partition, a search leaves out the blocks that were written so long before the wanted time that the topic
+ * would have refused a record with that time.
  */
 import { LRUCache } from 'lru-cache'
 import { firstIndex } from '../../../base/first-index.js'
@@ -19,11 +19,8 @@ export const SEARCHED_BYTES = 4 * 1024 * 1024
  * are 64 MiB.
  */
 export const OLDEST_STRETCHES = 16
-/**
- * The maximum amount by which a record's timestamp is assumed to be later than the time of its append, in ms. The
- * clocks of nodes may differ by the same amount.
- */
-export const AHEAD_MS_MAX = 60_000
+/** how far the clocks of nodes may differ, in ms */
+const CLOCK_DIFFERENCE_MS = 60_000
 /** the maximum number of stretches that a node remembers. Together they describe 1 TiB of records */
 const STRETCHES_MAX = 262_144
 
@@ -32,6 +29,8 @@ export interface Searched {
   readonly stream: StreamId
   /** true if records carry their own timestamps; false if each record has the time at which its block was appended */
   readonly hasOwnTimes: boolean
+  /** how much later than its append a record's own timestamp can be, in ms */
+  readonly aheadMsMax: number
   readonly start: Height
   readonly end: Height
   /** Yields the frames of data, starting with the frame that contains a height. */
@@ -84,10 +83,51 @@ export class TimeSearch {
     if (oldest.found !== NONE || oldest.next >= end) {
       return oldest.found
     }
-    const writtenMs = Math.min(timestamp, this.#clock.nowMicros() / 1000) - AHEAD_MS_MAX
+    const writtenMs = Math.min(timestamp, this.#clock.nowMicros() / 1000) - partition.aheadMsMax - CLOCK_DIFFERENCE_MS
     const from = Math.max(oldest.next, await firstWrittenSince(partition, writtenMs))
 
     return (await this.#search(partition, from, timestamp, untilMs)).found
+  }
+
+  /** Returns the first record with the greatest timestamp. `untilMs` and the errors are those of `firstSince`. */
+  async withGreatestTime (partition: Searched, untilMs: number): Promise<TimedOffset> {
+    if (!partition.hasOwnTimes) {
+      const { timestamp } = await newestIn(partition)
+      return timestamp < 0 ? NONE : await this.firstSince(partition, timestamp, untilMs)
+    }
+    let best = NONE
+    const read = async (from: Height, to?: Height): Promise<Height> => {
+      const { found, next } = await greatestIn(partition, from, to)
+      best = isBetter(found, best) ? found : best
+      if (next < partition.end) {
+        this.#note(partition, { from, to: next, greatest: found.timestamp })
+      }
+      return next
+    }
+    const known: Stretch[] = []
+    for (let next = partition.start; next < partition.end;) {
+      const stretch = this.#stretchAt(partition.stream, next)
+      if (stretch == null) {
+        next = await read(next)
+        if (next < partition.end) {
+          this.#checkTime(untilMs, next)
+        }
+      } else {
+        known.push({ ...stretch, from: next })
+        next = stretch.to
+      }
+    }
+    // A known stretch is read again, because its greatest record may have been erased, compacted or deleted since.
+    for (const { from, to, greatest } of known.sort((a, b) => b.greatest - a.greatest)) {
+      if (isBetter({ offset: from, timestamp: greatest }, best)) {
+        await read(from, to)
+        if (best.timestamp < greatest) {
+          this.#checkTime(untilMs, from)
+        }
+      }
+    }
+
+    return best
   }
 
   /**
@@ -120,12 +160,16 @@ export class TimeSearch {
       }
       this.#note(partition, { from: next, to: scanned.next, greatest })
       next = scanned.next
-      if (this.#clock.nowMs() >= untilMs) {
-        throw new KafkaError(KAFKA.leaderNotAvailable, `The search for a time has only reached offset ${next} so far`)
-      }
+      this.#checkTime(untilMs, next)
     }
 
     return { found: NONE, next }
+  }
+
+  #checkTime (untilMs: number, next: Height): void {
+    if (this.#clock.nowMs() >= untilMs) {
+      throw new KafkaError(KAFKA.leaderNotAvailable, `The search for a time has only reached offset ${next} so far`)
+    }
   }
 
   #stretchAt (stream: StreamId, height: Height): Stretch | undefined {
@@ -172,52 +216,62 @@ async function firstFrameFrom (partition: Searched, from: Height): Promise<Frame
   return undefined
 }
 
-/**
- * Returns the first record with the greatest timestamp. Only the oldest and the newest records of a large partition are
- * compared.
- */
-export async function withGreatestTime (partition: Searched): Promise<TimedOffset> {
+function isBetter (record: TimedOffset, than: TimedOffset): boolean {
+  return record.timestamp > than.timestamp || (record.timestamp === than.timestamp && record.offset < than.offset)
+}
+
+/** Returns the first record with the greatest timestamp in the heights `[from, to)`, or in one stretch without `to`. */
+async function greatestIn (
+  partition: Searched,
+  from: Height,
+  to?: Height
+): Promise<{ readonly found: TimedOffset, readonly next: Height }> {
   let found = NONE
-  const compare = (record: TimedOffset): boolean => {
-    found = record.timestamp > found.timestamp ? record : found
+  const { next } = await scan(partition, from, to == null ? SEARCHED_BYTES : Infinity, record => {
+    if (record.offset >= (to ?? Infinity)) {
+      return true
+    }
+    found = isBetter(record, found) ? record : found
     return false
-  }
-  const { next, blocks } = await scan(partition, partition.start, SEARCHED_BYTES, compare)
-  // The scan above has read a number of the oldest blocks. This loop scans the same number of the newest blocks. If the
-  // newest blocks are much larger, a scan reaches its byte limit before the partition's end. Each further scan then
-  // covers half as many of the newest blocks.
-  for (let from = next, count = blocks; from < partition.end; count = Math.ceil(count / 2)) {
-    from = (await scan(partition, Math.max(from, partition.end - count), SEARCHED_BYTES, compare)).next
+  })
+
+  return { found, next: to ?? next }
+}
+
+/** Returns one of the newest records that aren't erased, in a partition whose records have their blocks' times. */
+async function newestIn (partition: Searched): Promise<TimedOffset> {
+  const end = await firstWrittenSince(partition, Infinity)
+  let newest = NONE
+  for (let to = end, count = 1; newest === NONE && to > partition.start; to -= count, count *= 2) {
+    newest = (await greatestIn(partition, Math.max(partition.start, to - count), to)).found
   }
 
-  return found
+  return newest
 }
 
 /**
  * Passes records to `isLast` until it returns true, or `bytesMax` bytes were read. In the result, `next` is the height
- * after the last frame that was read, or the partition's end if no frame follows. `blocks` is the number of blocks that
- * were passed to `isLast`.
+ * after the last frame that was read, or the partition's end if no frame follows.
  */
 async function scan (
   partition: Searched,
   from: Height,
   bytesMax: number,
   isLast: (record: TimedOffset) => boolean
-): Promise<{ readonly next: Height, readonly blocks: number }> {
+): Promise<{ readonly next: Height }> {
   if (from >= partition.end) {
-    return { next: partition.end, blocks: 0 }
+    return { next: partition.end }
   }
   let bytes = 0
-  let blocks = 0
   for await (const frame of partition.frames(from)) {
     const isFound = partition.timesOf(frame).some((timestamp, index) =>
-      frame.height + index >= from && ++blocks > 0 && isLast({ offset: frame.height + index, timestamp })
+      frame.height + index >= from && isLast({ offset: frame.height + index, timestamp })
     )
     bytes += frame.length
     if (isFound || bytes >= bytesMax) {
-      return { next: frame.end, blocks }
+      return { next: frame.end }
     }
   }
 
-  return { next: partition.end, blocks }
+  return { next: partition.end }
 }

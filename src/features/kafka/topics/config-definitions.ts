@@ -13,6 +13,8 @@ export const HEARTBEAT_EVERY_MS = 3_000
 export const SESSION_MS = 45_000
 
 const INT_MAX = 2n ** 31n - 1n
+/** Kafka's default for how far a record's timestamp may be ahead, in ms */
+export const AFTER_MS_DEFAULT = 3_600_000
 const LONG_MAX = 2n ** 63n - 1n
 const LONG_MIN = -(2n ** 63n)
 
@@ -106,7 +108,7 @@ const TABLE: Record<
   'max.message.bytes': [int(0), 1_048_588, 'message.max.bytes'],
   'message.downconversion.enable': [BOOLEAN],
   'message.format.version': [TEXT],
-  'message.timestamp.after.max.ms': [long(0), LONG_MAX, 'log.message.timestamp.after.max.ms'],
+  'message.timestamp.after.max.ms': [long(0), AFTER_MS_DEFAULT, 'log.message.timestamp.after.max.ms'],
   'message.timestamp.before.max.ms': [long(0), LONG_MAX, 'log.message.timestamp.before.max.ms'],
   'message.timestamp.difference.max.ms': [long(0)],
   'message.timestamp.type': [oneOf('CreateTime', 'LogAppendTime'), 'CreateTime', 'log.message.timestamp.type'],

@@ -1,6 +1,7 @@
 /** What a topic's configs demand of its records. */
 import { BlockCursor, FRAME_BYTES_MAX, keyRangeOfRecord, timeOfRecord } from '../../../chain/index.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
+import { AFTER_MS_DEFAULT } from './config-definitions.js'
 import { cleanupOf, configsFrom, messageBytesDefault } from './topic-configs.js'
 import type { Frame, Settings } from '../../../chain/index.js'
 import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
@@ -45,16 +46,16 @@ function parse (stored: KafkaConfigs): TopicPolicy {
   const configs = configsFrom(stored)
   const cleanup = cleanupOf(configs)
   const limit = (name: string, otherwise = Infinity): number => {
-    const value = Number(configs.get(name))
-    return Number.isSafeInteger(value) ? value : otherwise
+    const value = configs.has(name) ? Number(configs.get(name)) : otherwise
+    return Number.isSafeInteger(value) ? value : Infinity
   }
   const hasAppendTime = configs.get('message.timestamp.type') === 'LogAppendTime'
-  const differenceMs = limit('message.timestamp.difference.max.ms')
+  const differenceMs = (otherwise?: number): number => limit('message.timestamp.difference.max.ms', otherwise)
 
   return {
     batchBytesMax: limit('max.message.bytes'),
-    beforeMsMax: hasAppendTime ? Infinity : limit('message.timestamp.before.max.ms', differenceMs),
-    afterMsMax: hasAppendTime ? Infinity : limit('message.timestamp.after.max.ms', differenceMs),
+    beforeMsMax: hasAppendTime ? Infinity : limit('message.timestamp.before.max.ms', differenceMs()),
+    afterMsMax: hasAppendTime ? Infinity : limit('message.timestamp.after.max.ms', differenceMs(AFTER_MS_DEFAULT)),
     hasAppendTime,
     needsKeys: cleanup.includes('compact'),
     mayDeleteRecords: cleanup.includes('delete') || !cleanup.includes('compact'),
@@ -99,7 +100,7 @@ export function checkRecords (
       if (needsKeys && keyRangeOfRecord(cursor.data) == null) {
         throw new RecordError(KAFKA.invalidRecord, index, 'has no key, which a compacted topic requires')
       }
-      const time = timeOfRecord(cursor.data) ?? nowMs
+      const time = timeOfRecord(frame.bytes, cursor.dataOffset) ?? nowMs
       if (nowMs - time > beforeMsMax || time - nowMs > afterMsMax) {
         throw new RecordError(
           KAFKA.invalidTimestamp,

@@ -210,11 +210,10 @@ describe('a reader that names its zone', () => {
       expect(await fetch(kafka, 0)).to.deep.equal({ referredTo: master })
     })
 
-    it("can delete records while its zone's node is frozen", async () => {
-      const result = await deleteFirst(() => FAULTS.frozen!.begin())
+    it("is told that DeleteRecords has timed out until its zone's node has hidden the records too", async () => {
+      expect(await deleteFirst(() => FAULTS.frozen!.begin())).to.include({ errorCode: KAFKA.requestTimedOut })
       FAULTS.frozen!.end()
-
-      expect(result).to.include({ errorCode: KAFKA.none, lowWatermark: 1 })
+      expect(await deleteFirst(() => {})).to.include({ errorCode: KAFKA.none, lowWatermark: 1 })
     })
 
     it('stays with the follower through new segments and a new master', async () => {

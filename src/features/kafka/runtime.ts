@@ -71,8 +71,8 @@ export interface GatewayRuntime {
     recheck(): Promise<void>,
     /** Signs a command with this node's key, and resolves once this node has applied it. */
     submit: CatalogWriter['submit'],
-    /** Works like `submit`, and also waits until these nodes have applied the change, unless they are down or late. */
-    submitAndSpread(change: CatalogChange, nodes: ReadonlySet<string>): Promise<void>
+    /** Works like `submit`, and waits until these nodes have applied the change. Returns those that are up, but late. */
+    submitAndSpread(change: CatalogChange, nodes: ReadonlySet<string>): Promise<Set<string>>
   }
   readonly changeQuota: {
     /** Counts a change of the catalog against a peer's quota. @throws {QuotaError} */

@@ -73,17 +73,20 @@ export class CatalogStream implements CatalogWriter {
     return (await this.#submitInOrder(change)).height
   }
 
-  /** Works like `submit`, and also waits until these nodes have applied the change, unless they are down or late. */
-  async submitAndSpread (change: CatalogChange, nodes: ReadonlySet<string>): Promise<void> {
+  /** Works like `submit`, and waits until these nodes have applied the change. Returns those that are up, but late. */
+  async submitAndSpread (change: CatalogChange, nodes: ReadonlySet<string>): Promise<Set<string>> {
     const { client: { context: { connector, metadata } }, clock, peers, self } = this.#options
     const submitted = await this.#submitInOrder(change)
     const others = [...nodes].filter(node => node !== self && peers.isUp(node))
+    const unconfirmed = new Set<string>()
     await Promise.all(others.map(async node => {
       const late = (): Error => new DeadlineError(`${node} did not confirm the command`)
       await withDeadline(clock, SPREAD_TIMEOUT_MS, { late }, async signal => {
         await connector.confirmCommand(metadata.peer(node), submitted, signal)
-      }).catch(() => {/* the command is committed, so the node applies it when it catches up */})
+      }).catch(() => unconfirmed.add(node))
     }))
+
+    return unconfirmed
   }
 
   async #submitInOrder (change: CatalogChange): Promise<ConfirmCommandRequest> {

@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { expect } from 'chai'
 import { InvalidArgumentError } from '../../../src/base/errors.js'
+import { SMALL_TRIM_DELAY_MS } from '../../../src/features/kafka/admin/deleted-records-trimmer.js'
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { eventually } from '../../cluster/eventually.js'
 import { VirtualCluster } from '../../cluster/virtual-cluster.js'
@@ -164,6 +165,36 @@ describe('the administration of topics by Kafka clients', () => {
       await produce('usual', 'late', inMinutes(61)),
       await produce('unlimited', 'late', inMinutes(100_000))
     ]).to.deep.equal([0, -KAFKA.invalidTimestamp, 0])
+  })
+
+  it('trims small segments of deleted records after an hour, or after a restart', async () => {
+    const startsOf = async (): Promise<number[]> =>
+      await Promise.all(streams.map(async stream => await stream.heightOf('start')))
+    const streams: Stream[] = []
+    for (const [name, offset] of [['emptied', -1], ['halved', 2], ['cut', 1]] as const) {
+      await create(name)
+      const stream = await operator.openStream(name)
+      await produce(name, 'first')
+      await produce(name, 'second')
+      await stream.alter({ compression: 'none' }) // This seals the segment.
+      await produce(name, 'third')
+      await deleteBefore(name, offset)
+      streams.push(stream)
+    }
+    await cluster.sleep(SMALL_TRIM_DELAY_MS - 120_000)
+    expect(await startsOf()).to.deep.equal([0, 0, 0])
+    await cluster.sleep(240_000)
+
+    expect(await Promise.all(streams.map(async stream => (await stream.poll()).map(block => block.text()))))
+      .to.deep.equal([[], ['third'], ['first', 'second', 'third']])
+    kafka.close()
+    kafka = await connectKafka(cluster)
+    await deleteBefore('cut', -1)
+    await cluster.stopNode(0)
+    await cluster.startNode(0)
+    await cluster.sleep(120_000)
+    kafka = await connectKafka(cluster)
+    expect(await streams[2]!.poll()).to.deep.equal([])
   })
 
   it('keeps configs and the exact start across a restart, and seals only to trim a full segment', async () => {

@@ -3,12 +3,15 @@
  * segments, so the catalog stores the exact offset at which the partition now starts.
  */
 import { inParallel } from '../../../base/in-parallel.js'
+import { lruCache } from '../../../base/lru-cache.js'
 import { SingleFlight } from '../../../base/single-flight.js'
 import { idToHash, PARTITIONS_MAX } from '../../../chain/index.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA } from '../wire/errors.js'
 import { administeredPartition, isConfirmedLeader, startOf } from '../topics/topic-access.js'
 import { policyOf } from '../topics/topic-policy.js'
+import { DeletedRecordsTrimmer } from './deleted-records-trimmer.js'
+import type { TrimmerRuntime } from './deleted-records-trimmer.js'
 import type { Height, StreamId } from '../../../chain/index.js'
 import type { RequestOf, ResponseOf } from '../wire/apis.js'
 import type { GatewayRuntime } from '../runtime.js'
@@ -23,20 +26,10 @@ const HIGH_WATERMARK = -1
  */
 const COMMAND_INTERVAL_MS = 250
 const TRIM_CONCURRENCY = 16
+/** the number of partitions whose confirmed starts are remembered: as many as a cluster can have */
+const CONFIRMED_MAX = 65_536
 
-type Runtime = Pick<
-  GatewayRuntime,
-  | 'self'
-  | 'access'
-  | 'catalog'
-  | 'catalogStream'
-  | 'client'
-  | 'clock'
-  | 'logger'
-  | 'segments'
-  | 'sealHistory'
-  | 'shards'
->
+type Runtime = TrimmerRuntime & Pick<GatewayRuntime, 'self' | 'access' | 'catalogStream'>
 
 type AskedPartition = ItemOf<ItemOf<RequestOf<'DeleteRecords'>['topics']>['partitions']>
 type Result = Omit<ItemOf<ItemOf<ResponseOf<'DeleteRecords'>['topics']>['partitions']>, 'partitionIndex'>
@@ -46,7 +39,10 @@ export class DeleteRecords {
     DeleteRecords: async (request, session) => await this.#delete(request, session)
   }
 
+  readonly trimmer: DeletedRecordsTrimmer
   readonly #runtime: Runtime
+  /** for each partition, the last start that all its followers that were up have confirmed */
+  readonly #confirmed = lruCache<StreamId, Height>(CONFIRMED_MAX)
   /** the new start of each stream, which the next command stores in the catalog */
   readonly #pending = new Map<StreamId, Height>()
   readonly #storing = new SingleFlight(async () => {
@@ -56,6 +52,7 @@ export class DeleteRecords {
 
   constructor (runtime: Runtime) {
     this.#runtime = runtime
+    this.trimmer = new DeletedRecordsTrimmer(runtime)
   }
 
   async #delete ({ topics }: RequestOf<'DeleteRecords'>, session: Session): Promise<ResponseOf<'DeleteRecords'>> {
@@ -78,15 +75,7 @@ export class DeleteRecords {
         })
       )
     })))
-    await inParallel(moved, TRIM_CONCURRENCY, async stream => {
-      await this.#trim(stream).catch((err: unknown) => {
-        this.#runtime.logger('kafka')(
-          'could not trim stream %s, and the next DeleteRecords will retry: %e',
-          stream,
-          err
-        )
-      })
-    })
+    await inParallel(moved, TRIM_CONCURRENCY, async stream => await this.trimmer.trimIfLarge(stream))
 
     return { topics: results }
   }
@@ -113,15 +102,17 @@ export class DeleteRecords {
     if (height < 0 || height > end) {
       return { errorCode: KAFKA.offsetOutOfRange }
     }
-    if (height > start) {
-      this.#pending.set(stream, Math.max(height, this.#pending.get(stream) ?? 0))
+    // A repeated request must wait for the followers too, although the start has already moved.
+    const hidden = height > start ? height : Math.min(height, catalog.byStream(stream)?.kafkaStart ?? 0)
+    const isConfirmed = (): boolean => hidden <= (this.#confirmed.get(stream) ?? 0)
+    if (!isConfirmed()) {
+      this.trimmer.postpone(stream)
+      this.#pending.set(stream, Math.max(hidden, this.#pending.get(stream) ?? 0))
       await this.#storing.run()
     }
-    const lowWatermark = startOf(this.#runtime, stream)
 
-    // The partition's new start may have been sent to the catalog in another request's command. If that command has
-    // failed, the start hasn't moved, and the client gets a timeout.
-    return lowWatermark < height ? { errorCode: KAFKA.requestTimedOut } : { lowWatermark }
+    // The partition's new start may also have been sent to the catalog in another request's command, which has failed.
+    return isConfirmed() ? { lowWatermark: startOf(this.#runtime, stream) } : { errorCode: KAFKA.requestTimedOut }
   }
 
   async #store (): Promise<void> {
@@ -130,33 +121,21 @@ export class DeleteRecords {
       return
     }
     await clock.delay(Math.max(0, Math.ceil(this.#storedAtMs + COMMAND_INTERVAL_MS - clock.nowMs())))
-    const starts = [...this.#pending].map(([stream, height]) => ({ streamId: idToHash(stream), height }))
-    // Followers serve consumers too, so they must know the new start before the client gets its answer.
-    const shards = [...this.#pending.keys()].flatMap(stream => segments.newest(stream)?.shards ?? [])
-    const replicas = new Set(shards.map(({ peerId }) => peerId))
+    const pending = [...this.#pending]
     this.#pending.clear()
     this.#storedAtMs = clock.nowMs()
-    while (starts.length > 0) {
-      await catalogStream.submitAndSpread({ kafkaStartsMoved: { starts: starts.splice(0, PARTITIONS_MAX) } }, replicas)
-    }
-  }
-
-  /**
-   * Trims the whole segments before the partition's start, once they hold half a segment's capacity together. This
-   * threshold is needed because trimming seals the open segment. Without the threshold, each call would trim one small
-   * segment and create another small segment.
-   */
-  async #trim (stream: StreamId): Promise<void> {
-    const { client, segments, sealHistory, shards } = this.#runtime
-    const owner = shards.tail(stream)
-    const oldest = await sealHistory.find(stream, { number: 0 })
-    const kept = await sealHistory.find(stream, { height: startOf(this.#runtime, stream) })
-    if (owner == null || kept == null || kept.number === oldest?.number) {
-      return
-    }
-    const { capacity } = (oldest == null ? undefined : await segments.descriptorOf(oldest.segment)) ?? owner.descriptor
-    if (kept.baseBytes - (oldest?.baseBytes ?? 0) >= capacity / 2) {
-      await (await client.openPartition(stream)).trim({ before: kept.baseHeight })
+    const replicasOf = (stream: StreamId): string[] => segments.newest(stream)?.shards.map(({ peerId }) => peerId) ?? []
+    while (pending.length > 0) {
+      const some = pending.splice(0, PARTITIONS_MAX)
+      const starts = some.map(([stream, height]) => ({ streamId: idToHash(stream), height }))
+      // Followers serve consumers too, so they must know the new start before the client gets its answer.
+      const replicas = new Set(some.flatMap(([stream]) => replicasOf(stream)))
+      const late = await catalogStream.submitAndSpread({ kafkaStartsMoved: { starts } }, replicas)
+      for (const [stream, height] of some) {
+        if (!replicasOf(stream).some(peer => late.has(peer))) {
+          this.#confirmed.set(stream, height)
+        }
+      }
     }
   }
 }

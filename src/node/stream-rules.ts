@@ -20,10 +20,15 @@ export function weakensDurability (settings: Settings, asked: StreamChange): boo
 /** Passes a frame to the owner of its segment, with the check of its conditions. */
 export type WriteFrame = (owner: SegmentOwner, request: JudgedAppend) => Promise<ShardAppendResult>
 
+/** What the rules for ids need to know of a request besides its records. */
+export type IdsRequest = Omit<AppendRequest, 'frame' | 'follows'>
+
 /** Handles the appends whose records have ids. */
 export interface IdRules {
   /** Returns true if a frame without ids must be passed to `append` too, because its producer's last frame waits. */
   holdsBack(request: AppendRequest): boolean
+  /** Returns the index of a record whose id belongs to a record with other data; undefined if there is none. */
+  findConflict(owner: SegmentOwner, request: IdsRequest, records: readonly Uint8Array[]): Promise<number | undefined>
   /** Calls `write` unless an id is in use. @throws {RepeatedIdsError} */
   append(owner: SegmentOwner, request: AppendRequest, write: WriteFrame): Promise<ShardAppendResult>
 }

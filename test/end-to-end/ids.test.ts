@@ -350,6 +350,21 @@ describe('a record with an id', () => {
       expect(await valuesOf(stream)).to.deep.equal(['1', '2', '3', '4', 'plain'])
     })
 
+    it('writes nothing of a batch of several frames whose last record has a conflicting id', async () => {
+      const stream = await create({ segmentBytes: 2 ** 20, frameBytesMax: 16_384 })
+      await produce(stream, numbers(300))
+      const large = numbers(100).map(number => `${1_000 + Number(number)} ${'x'.repeat(400)}`)
+      const others = numbers(300).map(number => `${2_000 + Number(number)}`)
+      const batches = [[...large, '1 changed'], [...large, '1000 changed'], [...others, ...numbers(300), '1 changed']]
+
+      for (const batch of batches) {
+        expect(await produce(stream, batch)).to.deep.equal([KAFKA.invalidRecord, -1])
+      }
+      expect(await valuesOf(stream)).to.deep.equal(numbers(300))
+      expect(await produce(stream, [...large, '1'])).to.deep.equal([KAFKA.none, -1])
+      expect(await valuesOf(stream)).to.deep.equal([...numbers(300), ...large])
+    })
+
     it('lets an idempotent producer continue after repeats, also with a new leader', async () => {
       const stream = await create()
       await stream.append({ value: '1' }, { id: '1' })

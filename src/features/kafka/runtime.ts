@@ -20,6 +20,7 @@ import type { Directory } from '../../directory/directory.js'
 import type { PasswordVault } from '../passwords/password-vault.js'
 import type { CommittedPosition } from '../groups/rules/types.js'
 import type { CopyCensus } from '../redundancy/node/copy-census.js'
+import type { IdsRequest } from '../../node/stream-rules.js'
 import type { Assignments } from '../../node/services/stream-creator.js'
 import type { AddPartitionsRequest, CreateStreamRequest, StreamCreated } from '../../protocols/admin/service.js'
 import type { AppendRequest, StoredFrame } from '../../protocols/append/service.js'
@@ -111,7 +112,9 @@ export interface GatewayRuntime {
        * frame that contains them. The frame reaches the segment's owner before anything is awaited, so calls keep their
        * order.
        */
-      place(request: AppendRequest, peer: string): Promise<StoredFrame>
+      place(request: AppendRequest, peer: string): Promise<StoredFrame>,
+      /** Returns the index of a record whose id belongs to a record with other data; undefined if there is none. */
+      findIdConflict(request: IdsRequest, records: readonly Uint8Array[]): Promise<number | undefined>
     },
     readonly read: Pick<NodeReadService, 'read' | 'readTail' | 'countSent'>
   }

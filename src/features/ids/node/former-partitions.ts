@@ -8,7 +8,7 @@ import { intendedCount } from '../../../cluster/state/partitions.js'
 import { IDS } from '../protocol/calls.js'
 import type { Settings } from '../../../chain/index.js'
 import type { Core } from '../../../node/feature.js'
-import type { AppendRequest } from '../../../protocols/append/service.js'
+import type { IdsRequest } from '../../../node/stream-rules.js'
 import type { FoundId } from '../protocol/ids.pb.js'
 import type { FrameId } from './id-index.js'
 
@@ -28,7 +28,7 @@ export interface NewId extends FrameId {
 /** Returns the records with these ids in other partitions, if the stream has grown within its window. */
 export async function findInFormerPartitions (
   { catalog, client, clock }: FormerPartitionsOptions,
-  request: AppendRequest,
+  request: IdsRequest,
   settings: Settings,
   ids: readonly NewId[]
 ): Promise<FoundId[]> {

@@ -9,7 +9,6 @@ import { AckTimeoutError, BusyError, MalformedRecordError, NotMasterError } from
 import { throwFirstFailure } from '../../../base/in-parallel.js'
 import { Turns } from '../../../base/turns.js'
 import {
-  BlockCursor,
   bytesEqual,
   ID_BYTES_MAX,
   ID_HEADER,
@@ -27,7 +26,7 @@ import { contentHashOf, wordOf } from '../rules/id-entries.js'
 import { findInFormerPartitions } from './former-partitions.js'
 import { orBusy } from './id-indexes.js'
 import type { SegmentOwner, ShardAppendResult } from '../../../actors/shard/segment-owner.js'
-import type { IdRules, WriteFrame } from '../../../node/stream-rules.js'
+import type { IdRules, IdsRequest, WriteFrame } from '../../../node/stream-rules.js'
 import type { RepeatedId } from '../../../protocols/append/repeated-ids.js'
 import type { AppendRequest } from '../../../protocols/append/service.js'
 import type { FormerPartitionsOptions, NewId } from './former-partitions.js'
@@ -37,6 +36,9 @@ import type { Counter, Meter } from '../../../base/meter.js'
 
 /** how long a Kafka batch with `acks=0` waits for the ids to be loaded, in ms: its client won't send it again */
 const UNACKNOWLEDGED_WAIT_MS = 60_000
+
+/** the most ids that `findConflict` searches at once. Each further search for them finds the same candidates again */
+const SEARCHED_IDS_MAX = 8 * REPEATED_IDS_MAX
 
 export type IdAppendsOptions = FormerPartitionsOptions & { readonly indexes: IdIndexes, readonly meter: Meter }
 
@@ -66,15 +68,15 @@ export class IdAppends implements IdRules {
     const index = indexes.of(owner)
     // A pipeline must copy every record, so its ids are only noted.
     const isCopy = pipelineOfProducer(request.producerName) != null
-    const ids = idsIn(request, index, isCopy)
+    const ids = idsIn(frame.data(), request, index, isCopy)
     const turns = this.#ids.get(index) ?? new Turns<number>()
     this.#ids.set(index, turns)
 
     const ofProducer = this.#producers.take(frame.sequence === 0 ? [] : [producerKeyOf(request)])
     const ofIds = turns.take(ids.map(({ digest }) => wordOf(digest, 0)))
     try {
-      const waitMs = request.client != null && request.ack === 'none' ? UNACKNOWLEDGED_WAIT_MS : undefined
-      throwFirstFailure(await Promise.allSettled([ofProducer.ready, ofIds.ready, indexes.loaded(index, waitMs)]))
+      const loaded = indexes.loaded(index, loadWaitMsOf(request))
+      throwFirstFailure(await Promise.allSettled([ofProducer.ready, ofIds.ready, loaded]))
 
       // If the producer itself has written these sequences, the owner appends nothing, and returns their positions.
       const last = frame.sequence === 0 ? undefined : index.master().lastBlockOf(frame.producer) ?? request.recalled
@@ -95,14 +97,47 @@ export class IdAppends implements IdRules {
     }
   }
 
+  async findConflict (
+    owner: SegmentOwner,
+    request: IdsRequest,
+    records: readonly Uint8Array[]
+  ): Promise<number | undefined> {
+    const { indexes } = this.#options
+    const index = indexes.of(owner)
+    const ids = idsIn(records, request, index, false)
+    await indexes.loaded(index, loadWaitMsOf(request))
+    let conflict = repeatsAmong(ids, Infinity).find(({ differs }) => differs)
+    // A search returns a limited number of repeats, so each part is searched until it has no more.
+    for (let from = 0; from < ids.length && conflict == null; from += SEARCHED_IDS_MAX) {
+      for (let left = ids.slice(from, from + SEARCHED_IDS_MAX); left.length > 0 && conflict == null;) {
+        const repeats = await this.#storedRepeats(index, request, left)
+        const repeated = new Set(repeats.map(repeat => repeat.index))
+        conflict = repeats.find(({ differs }) => differs)
+        left = repeats.length === 0 ? [] : left.filter(id => !repeated.has(id.index))
+      }
+    }
+
+    return conflict?.index
+  }
+
   /** @throws {RepeatedIdsError} if the stream, or an earlier record of the frame, has one of the ids */
   async #refuseRepeats (index: IdIndex, request: AppendRequest, ids: readonly NewId[]): Promise<void> {
+    const stored = await this.#storedRepeats(index, request, ids)
+    const repeats = stored.length > 0 ? stored : repeatsAmong(ids, REPEATED_IDS_MAX)
+    if (repeats.length > 0) {
+      this.#repeated.add(Math.min(repeats.length, REPEATED_IDS_MAX))
+      throw repeatedIdsError(repeats.slice(0, REPEATED_IDS_MAX))
+    }
+  }
+
+  /** Returns the records whose ids the stream has. If there are any, it may return only some. */
+  async #storedRepeats (index: IdIndex, request: IdsRequest, ids: readonly NewId[]): Promise<RepeatedId[]> {
     let found = await orBusy(index, index.find(ids))
     if (found.length === 0) {
       found = await orBusy(index, findInFormerPartitions(this.#options, request, index.settings, ids))
     }
     const byIndex = new Map(found.map(one => [one.index, one]))
-    const repeats: RepeatedId[] = found.length === 0 ? repeatsAmong(ids) : []
+    const repeats: RepeatedId[] = []
     for (const { index, data } of ids) {
       const one = byIndex.get(index)
       if (one != null) {
@@ -111,11 +146,13 @@ export class IdAppends implements IdRules {
         repeats.push({ index, differs, first: one.first, earlier: 0 })
       }
     }
-    if (repeats.length > 0) {
-      this.#repeated.add(Math.min(repeats.length, REPEATED_IDS_MAX))
-      throw repeatedIdsError(repeats.slice(0, REPEATED_IDS_MAX))
-    }
+
+    return repeats
   }
+}
+
+function loadWaitMsOf ({ client, ack }: IdsRequest): number | undefined {
+  return client != null && ack === 'none' ? UNACKNOWLEDGED_WAIT_MS : undefined
 }
 
 /** Passes a frame to the master. The frame gets no position after another master's, or after this call has ended. */
@@ -150,11 +187,17 @@ function producerKeyOf ({ stream, frame }: AppendRequest): string {
 }
 
 /** @throws {MalformedRecordError} for an invalid id, or a record whose repeats could reach other partitions */
-function idsIn ({ frame, hasIds }: AppendRequest, { digestOf, settings }: IdIndex, isCopy: boolean): NewId[] {
+function idsIn (
+  records: Iterable<Uint8Array>,
+  { hasIds }: IdsRequest,
+  { digestOf, settings }: IdIndex,
+  isCopy: boolean
+): NewId[] {
   const needsKey = !isCopy && hasIds !== true && partitionCountOf(settings) > 1
   const ids: NewId[] = []
-  for (const cursor = new BlockCursor(frame); cursor.next();) {
-    const { index, data } = cursor
+  let index = -1
+  for (const data of records) {
+    index++
     const id = idOfRecord(data)
     if (id == null) {
       continue
@@ -181,7 +224,7 @@ function idsIn ({ frame, hasIds }: AppendRequest, { digestOf, settings }: IdInde
 }
 
 /** Returns the first records whose ids an earlier record of the same frame has. */
-function repeatsAmong (ids: readonly NewId[]): RepeatedId[] {
+function repeatsAmong (ids: readonly NewId[], countMax: number): RepeatedId[] {
   const repeats: RepeatedId[] = []
   if (new Set(ids.map(({ digest }) => wordOf(digest, 0))).size === ids.length) {
     return repeats
@@ -191,7 +234,7 @@ function repeatsAmong (ids: readonly NewId[]): RepeatedId[] {
     const first = firsts.get(toHex(id.digest))
     if (first == null) {
       firsts.set(toHex(id.digest), { id })
-    } else if (repeats.length < REPEATED_IDS_MAX) {
+    } else if (repeats.length < countMax) {
       first.contentHash ??= contentHashOf(first.id.data)
       const losesSignature = signatureOfRecord(id.data) != null && signatureOfRecord(first.id.data) == null
       const differs = losesSignature || !bytesEqual(first.contentHash, contentHashOf(id.data))

@@ -153,8 +153,13 @@ export class IdBatches {
     let left = records
     let follows = written ?? 0
     let countMax = Infinity
+    let isChecked = !batch.hasIds
     while (left.length > 0) {
       const frame = this.#frameOf(batch, left.slice(0, countMax), written != null)
+      if (frame.count < left.length && !isChecked) {
+        await this.#refuseConflicts(batch, left)
+        isChecked = true
+      }
       try {
         const height = await this.#place(batch, frame, follows)
         for (const [index, record] of left.slice(0, frame.count).entries()) {
@@ -172,6 +177,14 @@ export class IdBatches {
         }
         left = others
       }
+    }
+  }
+
+  /** Checks all records that need several frames, so that none is written if a later one fails the batch. */
+  async #refuseConflicts ({ request }: IdBatch, records: readonly BatchRecord[]): Promise<void> {
+    const index = await this.#options.services.append.findIdConflict(request, records.map(({ data }) => data))
+    if (index != null) {
+      throw conflictOf(records[index]!)
     }
   }
 
@@ -226,14 +239,19 @@ export class IdBatches {
   }
 }
 
+function conflictOf ({ index }: BatchRecord): RecordError {
+  const problem = 'has the id of an earlier record with another key or value. Give each record an id of its own'
+
+  return new RecordError(KAFKA.invalidRecord, index, problem)
+}
+
 /** Notes the heights of the repeats that an error names, and returns the other records. @throws {RecordError} */
 function withoutRepeats (records: readonly BatchRecord[], err: RepeatedIdsError, partition: number): BatchRecord[] {
   const repeats = repeatsIn(err, records.length)
   for (const { index, differs, first } of repeats.values()) {
     const record = records[index]!
     if (differs) {
-      const problem = 'has the id of an earlier record with another key or value. Give each record an id of its own'
-      throw new RecordError(KAFKA.invalidRecord, record.index, problem)
+      throw conflictOf(record)
     }
     record.height = first?.partition === partition ? first.height : undefined
   }

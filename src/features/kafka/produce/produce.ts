@@ -546,7 +546,7 @@ export class Produce {
     try {
       return await this.#idBatches.write({ frames, hasIds, numbers, session, request, writeWhole })
     } catch (err) {
-      if (batch.codec !== 0 && !(err instanceof NotMasterError)) {
+      if (err instanceof RecordError || (batch.codec !== 0 && !(err instanceof NotMasterError))) {
         this.#options.budget.charge(session, batchBytes) // because no quota counts a rejected batch
       }
       throw err

@@ -217,11 +217,11 @@ describe('compressed streams', () => {
 
   it('give each batch the time of its append if the topic has LogAppendTime', async () => {
     const stream = await create('timed', { admins: ['*'] })
-    await produce('timed', Codec.zstd, valuesOf(0, 10), valuesOf(10, 10))
     const configs = [{ name: 'message.timestamp.type', value: 'LogAppendTime', configOperation: 0 }]
     await brokers[0]!.ask('IncrementalAlterConfigs', 0, {
       resources: [{ resourceType: 2, resourceName: 'timed', configs }]
     })
+    await produce('timed', Codec.zstd, valuesOf(0, 10), valuesOf(10, 10))
     const blocks = await stream.poll({ fresh: true })
     const { batches, codecs } = await eventually('the leader knows it', async () => {
       const fetched = await fetch('timed')

@@ -155,6 +155,20 @@ describe('the administration of topics by Kafka clients', () => {
     expect((await offsetAt('strict', 2000)).offset).to.equal(0)
   })
 
+  it("only changes a topic's type of timestamps while no partition has records", async () => {
+    const change = { 'message.timestamp.type': 'LogAppendTime' }
+    await create('typed', {}, 2)
+    const stream = await operator.openStream('typed')
+    await stream.partitions[1]!.append({ value: 'record' })
+
+    expect(await alter('typed', change)).to.equal(KAFKA.invalidConfig)
+    expect(await alter('typed', { 'message.timestamp.type': 'CreateTime' })).to.equal(KAFKA.none)
+    await kafka.ask('DeleteRecords', 2, {
+      topics: [{ name: 'typed', partitions: [{ partitionIndex: 1, offset: -1 }] }]
+    })
+    expect(await alter('typed', change)).to.equal(KAFKA.none)
+  })
+
   it('refuses a timestamp that is over an hour ahead, unless the topic allows it', async () => {
     await create('usual')
     await create('unlimited', { 'message.timestamp.after.max.ms': '9223372036854775807' })

@@ -19,6 +19,7 @@ import {
   describeNode,
   describeTopic,
   differencesOf,
+  hasAppendTime,
   overriddenBy,
   RETENTION_CONFIGS,
   settingsFor,
@@ -350,6 +351,9 @@ export class ConfigAdmin {
     const configs = checkConfigs([...wanted].map(([name, value]) => ({ name, value })))
     const named = changes.map(({ name }) => name)
     const stored = configsFrom(whole.kafkaConfigs)
+    if (hasAppendTime(configs) !== hasAppendTime(stored)) {
+      await this.#demandEmpty(whole)
+    }
     let opened: Partition | undefined
     const partition = async (): Promise<Partition> => {
       opened ??= await client.openPartition(whole.stream)
@@ -392,6 +396,21 @@ export class ConfigAdmin {
     if (entries.length > 0) {
       await catalogStream.submit({ kafkaConfigsSet: { streamId: idToHash(whole.stream), entries } })
     }
+  }
+
+  /** The type of timestamps isn't stored with the records. @throws {KafkaError} if a change would affect any */
+  async #demandEmpty (whole: NamedStream): Promise<void> {
+    const { catalog, client } = this.#runtime
+    await inParallel(catalog.partitionsOf(whole.stream), CONCURRENCY, async ({ stream, kafkaStart = 0 }) => {
+      const partition = await client.openPartition(stream)
+      const { height = -1 } = await partition.tail({ fresh: true })
+      if (height >= kafkaStart) {
+        throw new KafkaError(
+          KAFKA.invalidConfig,
+          `message.timestamp.type of ${whole.name} can't be changed, because that would change the times of its records. Set it on a new or empty topic`
+        )
+      }
+    })
   }
 }
 

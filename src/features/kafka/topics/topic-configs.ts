@@ -103,6 +103,11 @@ export function differencesOf (before: Configs, after: Configs): KafkaConfigs['e
     .filter(name => before.get(name) !== after.get(name)).map(name => ({ name, value: after.get(name) }))
 }
 
+/** Returns true if Kafka clients get the time of a record's append instead of the producer's timestamp. */
+export function hasAppendTime (configs: Configs): boolean {
+  return configs.get('message.timestamp.type') === 'LogAppendTime'
+}
+
 /** Returns the items of `cleanup.policy`. */
 export function cleanupOf (configs: Configs): string[] {
   return itemsOf(configs.get('cleanup.policy') ?? 'delete')

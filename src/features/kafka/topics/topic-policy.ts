@@ -2,7 +2,7 @@
 import { BlockCursor, FRAME_BYTES_MAX, keyRangeOfRecord, timeOfRecord } from '../../../chain/index.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { AFTER_MS_DEFAULT } from './config-definitions.js'
-import { cleanupOf, configsFrom, messageBytesDefault } from './topic-configs.js'
+import { cleanupOf, configsFrom, hasAppendTime, messageBytesDefault } from './topic-configs.js'
 import type { Frame, Settings } from '../../../chain/index.js'
 import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
@@ -49,14 +49,14 @@ function parse (stored: KafkaConfigs): TopicPolicy {
     const value = configs.has(name) ? Number(configs.get(name)) : otherwise
     return Number.isSafeInteger(value) ? value : Infinity
   }
-  const hasAppendTime = configs.get('message.timestamp.type') === 'LogAppendTime'
+  const isAppendTime = hasAppendTime(configs)
   const differenceMs = (otherwise?: number): number => limit('message.timestamp.difference.max.ms', otherwise)
 
   return {
     batchBytesMax: limit('max.message.bytes'),
-    beforeMsMax: hasAppendTime ? Infinity : limit('message.timestamp.before.max.ms', differenceMs()),
-    afterMsMax: hasAppendTime ? Infinity : limit('message.timestamp.after.max.ms', differenceMs(AFTER_MS_DEFAULT)),
-    hasAppendTime,
+    beforeMsMax: isAppendTime ? Infinity : limit('message.timestamp.before.max.ms', differenceMs()),
+    afterMsMax: isAppendTime ? Infinity : limit('message.timestamp.after.max.ms', differenceMs(AFTER_MS_DEFAULT)),
+    hasAppendTime: isAppendTime,
     needsKeys: cleanup.includes('compact'),
     mayDeleteRecords: cleanup.includes('delete') || !cleanup.includes('compact'),
     replicasMin: limit('min.insync.replicas', 1)

@@ -6,6 +6,7 @@ import { SMALL_TRIM_DELAY_MS } from '../../../src/features/kafka/admin/deleted-r
 import { KAFKA } from '../../../src/features/kafka/wire/errors.js'
 import { eventually } from '../../cluster/eventually.js'
 import { VirtualCluster } from '../../cluster/virtual-cluster.js'
+import { takeLines } from '../../node-logs.js'
 import { batchOf } from './raw-client.js'
 import { connectKafka } from './virtual-brokers.js'
 import { gatewayWithSockets } from '../../simulation/node/sim-socket.js'
@@ -209,6 +210,17 @@ describe('the administration of topics by Kafka clients', () => {
     await cluster.sleep(120_000)
     kafka = await connectKafka(cluster)
     expect(await streams[2]!.poll()).to.deep.equal([])
+  })
+
+  it('warns of the configs that would free space in Kafka, and have no effect here', async () => {
+    takeLines()
+    await create('rolled', { 'segment.ms': '600000', 'local.retention.bytes': '-2' })
+    await alter('rolled', { 'local.retention.bytes': '1000000' })
+
+    expect(takeLines().match(/(?<=warn kafka: ).* has no effect/g)).to.deep.equal([
+      'the config segment.ms of topic rolled has no effect',
+      'the config local.retention.bytes of topic rolled has no effect'
+    ])
   })
 
   it('keeps configs and the exact start across a restart, and seals only to trim a full segment', async () => {

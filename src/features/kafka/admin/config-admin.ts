@@ -24,7 +24,8 @@ import {
   RETENTION_CONFIGS,
   settingsFor,
   SOURCE,
-  synonymsOf
+  synonymsOf,
+  warnOfIgnoredConfigs
 } from '../topics/topic-configs.js'
 import { allTopics, isTopicName } from '../topics/topics.js'
 import { configsToChange, describeShareConfigs, groupConfigsCommand } from '../share/group-configs.js'
@@ -66,6 +67,7 @@ type Runtime = Pick<
   | 'changeQuota'
   | 'client'
   | 'clock'
+  | 'logger'
   | 'members'
   | 'refusals'
   | 'shards'
@@ -395,6 +397,7 @@ export class ConfigAdmin {
     await setArchiveConfigs(this.#runtime, whole.stream, configs, [...named, ...entries.map(({ name }) => name)])
     if (entries.length > 0) {
       await catalogStream.submit({ kafkaConfigsSet: { streamId: idToHash(whole.stream), entries } })
+      warnOfIgnoredConfigs(this.#runtime.logger('kafka'), whole.name, entries)
     }
   }
 

@@ -16,7 +16,8 @@ import {
   describeTopic,
   REPLICATION_DEFAULT,
   settingsFor,
-  storedConfigs
+  storedConfigs,
+  warnOfIgnoredConfigs
 } from '../topics/topic-configs.js'
 import { allTopics, isReserved, isTopicId, isTopicName, partitionsOf, topicById, topicId } from '../topics/topics.js'
 import { formatCount } from '../../../base/format-count.js'
@@ -37,7 +38,7 @@ const NONCE_BYTES = 16
 
 type Runtime = Pick<
   GatewayRuntime,
-  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'hub' | 'members'
+  'self' | 'access' | 'catalog' | 'catalogStream' | 'client' | 'clock' | 'creator' | 'hub' | 'logger' | 'members'
 >
 
 type NewTopic = ItemOf<RequestOf<'CreateTopics'>['topics']>
@@ -140,6 +141,7 @@ export class TopicAdmin {
     if (!validateOnly) {
       const stream = await this.#create(settings, count, configs, peer, assigned)
       await setArchiveConfigs(this.#runtime, stream, configs, archiving)
+      warnOfIgnoredConfigs(this.#runtime.logger('kafka'), name, storedConfigs(configs).entries)
     }
 
     const id = validateOnly ? clock.randomHex(NONCE_BYTES) : topicId(partitionsOf(catalog, name))

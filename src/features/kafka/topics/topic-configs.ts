@@ -10,6 +10,7 @@ import { checkConfigsSize } from '../../../cluster/state/kafka-configs.js'
 import { CONFIG_TYPE, HEARTBEAT_EVERY_MS, itemsOf, SESSION_MS, TOPIC_CONFIGS } from './config-definitions.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { resolveCompact } from '../../../client/stream-settings.js'
+import type { Logger } from '../../../base/log.js'
 import type { Compact, Compression, Settings } from '../../../chain/index.js'
 import type { KafkaConfigs } from '../../../chain/pb/catalog.pb.js'
 import type { RetentionOptions } from '../../../client/stream-settings.js'
@@ -39,6 +40,11 @@ const COMPRESSION_OF = new Map<string | undefined, Compression>([
 ])
 /** matches the broker configs that have no default in Kafka, and therefore aren't listed as synonyms */
 const UNSET_IN_BROKERS = /^log\.(flush\.interval|retention|roll|roll\.jitter)\.ms$/
+/** what to do instead of setting these configs */
+const IGNORED_CONFIGS = new Map([
+  ['local.retention.bytes', 'Use local.retention.ms'],
+  ['segment.ms', 'Use segment.bytes. A retention seals a quiet segment automatically']
+])
 const OFFSETS_RETENTION_MINUTES = 7 * 24 * 60
 
 /** The values of the configs that are set on a topic, by name. */
@@ -106,6 +112,16 @@ export function differencesOf (before: Configs, after: Configs): KafkaConfigs['e
 /** Returns true if Kafka clients get the time of a record's append instead of the producer's timestamp. */
 export function hasAppendTime (configs: Configs): boolean {
   return configs.get('message.timestamp.type') === 'LogAppendTime'
+}
+
+/** Logs a warning for each new config that has no effect, although its author probably relies on it to free space. */
+export function warnOfIgnoredConfigs (log: Logger, topic: string, changes: KafkaConfigs['entries']): void {
+  for (const { name, value } of changes) {
+    const remedy = IGNORED_CONFIGS.get(name)
+    if (remedy != null && value != null && value !== TOPIC_CONFIGS.get(name)!.default) {
+      log.warn('the config %s of topic %s has no effect. %s', name, topic, remedy)
+    }
+  }
 }
 
 /** Returns the items of `cleanup.policy`. */

@@ -905,6 +905,21 @@ describe('grants in the catalog', () => {
     expect(partOf(decodeState(encodeState(state)), streams).byId.get(id)!.assigned).to.deep.equal({ peers: [NODE] })
   })
 
+  it('only a node ends a reassignment, for the current nodes, and until the next one', () => {
+    const { id, streamId } = hashOf(streamGenesis(ALICE, 'a'))
+    const assign = (): CatalogCommand => signed(ALICE, { shardsAssigned: { streamId, peers: [NODE] } })
+    const reach = (author: string, peer: string): CatalogCommand =>
+      signed(author, { assignmentsReached: { streams: [{ streamId: id, peers: [peer] }] } })
+    const isReachedAfter = (command: CatalogCommand): boolean => {
+      apply(state, command)
+      return partOf(decodeState(encodeState(state)), streams).byId.get(id)!.isAssignmentReached === true
+    }
+    apply(state, grant(OPERATOR, ALICE, 'create', 'a'), streamNamed(ALICE, 'a'), assign())
+
+    expect([reach(ALICE, NODE), reach(NODE, BOB), reach(NODE, NODE), assign()].map(isReachedAfter))
+      .to.deep.equal([false, false, true, false])
+  })
+
   it('groups and removed streams have no access lists of their own', () => {
     const group = groupStreamName('a', 'billing')
     const { streamId } = hashOf(streamGenesis(ALICE, 'a'))

@@ -32,6 +32,8 @@ export interface NamedStream {
   readonly allowedGrowth?: Settings
   /** the nodes that an admin has chosen for it, the preferred master first */
   readonly assigned?: PeerList
+  /** it has had all its segments on these nodes since they were chosen */
+  readonly isAssignmentReached?: true
   /** an admin has ordered the lock of the stream of which this is partition 0 */
   readonly isLockOrdered?: true
 }

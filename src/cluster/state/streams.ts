@@ -277,8 +277,24 @@ export const streams: CatalogModule<Streams> = {
       }
 
       return checkAdmin(named, 'assign', standing) ?? checkAssigned(named, peers, standing) ?? (() => {
-        replace(part, { ...named, assigned: { peers } })
+        const { isAssignmentReached: _, ...others } = named
+        replace(part, { ...others, assigned: { peers } })
       })
+    },
+
+    assignmentsReached: (part, command, { author, cluster, isNode }) => {
+      if (!isNode(author)) {
+        return new NotAllowedError(author, 'end the reassignments of', `cluster ${cluster}`)
+      }
+
+      return () => {
+        for (const { streamId, peers } of command.streams) {
+          const named = part.byId.get(streamId)
+          if (named?.assigned?.peers.join() === peers.join()) {
+            replace(part, { ...named, isAssignmentReached: true })
+          }
+        }
+      }
     },
 
     /** Retires the surplus cells of the node that has signed. Streams that are assigned to them stay on that node. */
@@ -492,7 +508,7 @@ export function recordOf (named: NamedStream): StreamRecord {
 /** Adds what a record has beyond the genesis and the height. */
 function withRecord (named: NamedStream, record: StreamRecord): NamedStream {
   const { purgeAt, roomBytes, quotaBytes, payer, hasReturned, kafkaConfigs, kafkaStart, archiving } = record
-  const { allowedGrowth, assigned, isLockOrdered } = record
+  const { allowedGrowth, assigned, isAssignmentReached, isLockOrdered } = record
 
   return {
     ...named,
@@ -506,6 +522,7 @@ function withRecord (named: NamedStream, record: StreamRecord): NamedStream {
     ...(archiving == null ? {} : { archiving }),
     ...(allowedGrowth == null ? {} : { allowedGrowth }),
     ...(assigned == null ? {} : { assigned }),
+    ...(isAssignmentReached === true ? { isAssignmentReached } : {}),
     ...(isLockOrdered === true ? { isLockOrdered } : {})
   }
 }
@@ -516,7 +533,14 @@ function withRecord (named: NamedStream, record: StreamRecord): NamedStream {
 function withFormer (named: NamedStream, { record }: FormerEntry): NamedStream {
   const archiving = record.archiving && { ...record.archiving, archivedBelow: 0, proposed: undefined }
 
-  return withRecord(named, { ...record, archiving, purgeAt: undefined, allowedGrowth: undefined })
+  // Its assigned nodes have to get its segments again.
+  return withRecord(named, {
+    ...record,
+    archiving,
+    purgeAt: undefined,
+    allowedGrowth: undefined,
+    isAssignmentReached: false
+  })
 }
 
 function checkFormer (former: FormerEntry, rules: readonly Rule[], context: ApplyContext): CatenaryError | undefined {

@@ -126,6 +126,28 @@ describe('a reassignment of a partition with sealed segments', () => {
     })
   }
 
+  for (const isWatched of [true, false]) {
+    it(`isn't listed again when a node fails after its end, which ${isWatched ? 'a' : 'no'} client has seen`, async () => {
+      await create([1])
+      await reassign([2, 3, 4])
+      if (isWatched) {
+        await cluster.comesTo([], moves)
+      } else {
+        await cluster.comesTo(['2,3,4'], holders)
+        await cluster.pass(11_000) // The leader looks every ten seconds.
+      }
+      cluster.machines[2]!.die(true)
+      await cluster.pass(1_000)
+      expect(await moves()).to.deep.equal([])
+      await cluster.pass(60_000)
+
+      expect(await moves()).to.deep.equal([])
+      expect(await reassign(null)).to.equal(KAFKA.noReassignmentInProgress)
+      await reassign([2, 5])
+      expect(await moves()).to.have.length(1)
+    })
+  }
+
   it('stays listed while an added replica is down, and keeps its copies if it is canceled then', async () => {
     await create([1])
     await reassign([1, 2, 3])

@@ -43,6 +43,7 @@ export class SimGateway {
   readonly producers: TransactionalProducers
   readonly #runtime: GatewayRuntime
   readonly #staging: Staging
+  readonly #reassignments: Reassignments
   readonly #handlers: Readonly<Record<string, (request: never, session: Session) => unknown>>
 
   constructor (runtime: GatewayRuntime) {
@@ -50,6 +51,7 @@ export class SimGateway {
     this.#staging = new Staging(runtime)
     const metadata = new Metadata(runtime, { listenersOf: () => ['node:9092'], create: async () => {} })
     this.groups = new Groups(runtime, metadata)
+    this.#reassignments = new Reassignments(runtime, metadata)
     this.producers = new TransactionalProducers(runtime, async () => {})
     runtime.services.transaction.offsetsCommitter = async request => {
       await this.groups.commitPending(request)
@@ -63,7 +65,7 @@ export class SimGateway {
       ...new ListOffsets(runtime, reading).handlers,
       ...new TopicAdmin(runtime).handlers,
       ...metadata.handlers,
-      ...new Reassignments(runtime, metadata).handlers,
+      ...this.#reassignments.handlers,
       ...this.groups.handlers,
       ...this.producers.handlers
     }
@@ -71,10 +73,12 @@ export class SimGateway {
 
   start (): void {
     this.groups.start()
+    this.#reassignments.reached.start()
   }
 
   stop (): void {
     this.groups.stop()
+    void this.#reassignments.reached.stop()
   }
 
   /** Handles an encoded request, as `exchange` passes it. */

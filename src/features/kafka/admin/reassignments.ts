@@ -9,6 +9,7 @@ import { idToHash, namedBySeal, SHARDS_MAX } from '../../../chain/index.js'
 import { activeMembers, areOnSameNodes } from '../../../placement/holders.js'
 import { covers } from '../../redundancy/count-copies.js'
 import { COMMAND_BYTES } from './config-admin.js'
+import { ReachedAssignments } from './reached-assignments.js'
 import { distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError } from '../wire/errors.js'
 import { administeredPartition, demandNodeAdmin, topicAsked } from '../topics/topic-access.js'
@@ -35,7 +36,17 @@ const LOOK_BACK_SEGMENTS = 1_024
 
 type Runtime = Pick<
   GatewayRuntime,
-  'self' | 'access' | 'catalog' | 'catalogStream' | 'changeQuota' | 'client' | 'clock' | 'hub' | 'members'
+  | 'self'
+  | 'access'
+  | 'catalog'
+  | 'catalogStream'
+  | 'changeQuota'
+  | 'client'
+  | 'clock'
+  | 'hub'
+  | 'logger'
+  | 'members'
+  | 'shards'
 >
 type Request = RequestOf<'AlterPartitionReassignments'>
 type Asked = ItemOf<ItemOf<Request['topics']>['partitions']> & { readonly topic: string }
@@ -86,12 +97,14 @@ export class Reassignments {
     ListPartitionReassignments: async (request, session) => await this.#list(request, session)
   }
 
+  readonly reached: ReachedAssignments
   readonly #runtime: Runtime
   readonly #metadata: Pick<Metadata, 'counts' | 'idsOf' | 'leaderOf' | 'replicasOf' | 'shardsOf'>
 
   constructor (runtime: Runtime, metadata: Metadata) {
     this.#runtime = runtime
     this.#metadata = metadata
+    this.reached = new ReachedAssignments(runtime, metadata)
   }
 
   async #alter (request: Request, session: Session): Promise<ResponseOf<'AlterPartitionReassignments'>> {
@@ -126,7 +139,9 @@ export class Reassignments {
     let moving = partitions
     while (moving.length > 0 && clock.nowMs() < untilMs && !signal.aborted) {
       await this.#metadata.counts.recount(moving.map(({ stream }) => stream))
-      moving = moving.flatMap(({ stream }) => catalog.byStream(stream) ?? []).filter(named => !this.#hasArrived(named))
+      const current = moving.flatMap(({ stream }) => catalog.byStream(stream) ?? [])
+      moving = current.filter(named => !this.#hasArrived(named))
+      await this.reached.record(current)
       if (moving.length > 0) {
         await clock.delay(MOVES_EVERY_MS, signal)
       }
@@ -215,8 +230,8 @@ export class Reassignments {
    * move. If a former node has left, is leaving, or no longer has the records from before the move, the cluster chooses
    * the nodes instead.
    *
-   * If all assigned nodes that are up have those records, the move may have ended long ago, and only look unfinished
-   * because a node is down. The cluster then chooses the nodes, and the replication isn't lowered, so that a
+   * If all assigned nodes that are up have those records, the move may have ended without being recorded, and only look
+   * unfinished because a node is down. The cluster then chooses the nodes, and the replication isn't lowered, so that a
    * cancellation never deletes copies on which an operator relies.
    */
   async #layoutBefore (named: NamedStream, partition: Partition, signal: AbortSignal): Promise<Layout> {
@@ -276,7 +291,7 @@ export class Reassignments {
       .flatMap(({ name }) =>
         partitionsOf(catalog, name).map((named, partitionIndex) => ({ name, named, partitionIndex }))
       )
-      .filter(({ named }) => (named.assigned?.peers.length ?? 0) > 0)
+      .filter(({ named }) => (named.assigned?.peers.length ?? 0) > 0 && named.isAssignmentReached !== true)
       .filter(({ name, partitionIndex }) => asked == null || asked.get(name)?.has(partitionIndex) === true)
     // Looking up a leader also makes this node learn the partition's newest segment.
     await Promise.all(assigned.map(async ({ named }) => await this.#metadata.leaderOf(named.stream, session)))
@@ -292,6 +307,9 @@ export class Reassignments {
       const removingReplicas = this.#metadata.idsOf(move.removing)
       return { name, partition: { partitionIndex, replicas, addingReplicas, removingReplicas } }
     })
+
+    // A move that is reported as ended must not be listed again.
+    await this.reached.record(assigned.map(({ named }) => named))
 
     return {
       topics: [...groupBy(moving, ({ name }) => name)].map(([name, ofTopic]) => ({

@@ -449,6 +449,7 @@ export class Metadata {
       shards,
       replication,
       assigned: named.assigned?.peers,
+      isAssignmentReached: named.isAssignmentReached,
       leader,
       count: this.counts.get(named.stream),
       members: members.cells(),

@@ -16,6 +16,8 @@ export interface PartitionFacts {
   readonly replication: number
   /** the nodes that an admin has chosen for it */
   readonly assigned: readonly string[] | undefined
+  /** true if the move to these nodes has ended */
+  readonly isAssignmentReached?: boolean | undefined
   readonly leader: string | undefined
   /** the result of counting the partition's copies; undefined if they couldn't be counted yet */
   readonly count: CopyCount | undefined
@@ -52,7 +54,10 @@ export function replicasOf (known: PartitionFacts): Replicas {
   const active = activeMembers(members).filter(({ peerId }) => assigned.includes(peerId))
   const isAssigned = assigned.length === shards.length && active.length === assigned.length
 
-  return isAssigned ? assignedReplicas(facts, assigned) : placedReplicas(facts)
+  // After a move has ended, another node only stands in for an assigned node that is down.
+  const hasStandIn = facts.isAssignmentReached === true && !isPlacedOn(shards, assigned)
+
+  return isAssigned && !hasStandIn ? assignedReplicas(facts, assigned) : placedReplicas(facts)
 }
 
 /**
@@ -116,7 +121,7 @@ function assignedReplicas (facts: PartitionFacts, assigned: readonly string[]): 
   // The partition may have reached its new nodes just after the copies were counted.
   const hasMoved = count != null && (count.hasMoved || !areOnSameNodes(count.newest.shards, shards))
   // A replica that has had every segment from the start is not being added, even if it is down or lags.
-  const isCopying = hasMoved && !assigned.every(hasHistory)
+  const isCopying = hasMoved && facts.isAssignmentReached !== true && !assigned.every(hasHistory)
   if (isPlaced && !isCopying) {
     return { all: assigned, inSync: assigned.filter(peer => count == null ? peer === leader : hasAll(peer)) }
   }

@@ -72,7 +72,7 @@ export interface GatewayRuntime {
     recheck(): Promise<void>,
     /** Signs a command with this node's key, and resolves once this node has applied it. */
     submit: CatalogWriter['submit'],
-    /** Works like `submit`, and waits until these nodes have applied the change. Returns those that are up, but late. */
+    /** Works like `submit`, and waits until these nodes have applied it. Returns those that are up, but late. */
     submitAndSpread(change: CatalogChange, nodes: ReadonlySet<string>): Promise<Set<string>>
   }
   readonly changeQuota: {

@@ -37,7 +37,7 @@ import type { Counter, Meter } from '../../../base/meter.js'
 /** how long a Kafka batch with `acks=0` waits for the ids to be loaded, in ms: its client won't send it again */
 const UNACKNOWLEDGED_WAIT_MS = 60_000
 
-/** the most ids that `findConflict` searches at once. Each further search for them finds the same candidates again */
+/** the most ids in one search of `findConflict`. Each further search for them finds the same candidates again */
 const SEARCHED_IDS_MAX = 8 * REPEATED_IDS_MAX
 
 export type IdAppendsOptions = FormerPartitionsOptions & { readonly indexes: IdIndexes, readonly meter: Meter }

@@ -19,7 +19,7 @@ export type TrimmerRuntime = Pick<
 
 export class DeletedRecordsTrimmer extends Job {
   readonly #runtime: TrimmerRuntime
-  /** when each partition's trim is due, by the monotonic clock. After a restart or an election, it is due immediately */
+  /** when each partition's trim is due, by the monotonic clock. Without an entry, it is due immediately */
   readonly #dueAtMs = new Map<StreamId, number>()
   /** the start for which each partition that this node leads was last trimmed */
   readonly #trimmedFor = new Map<StreamId, Height>()

@@ -27,7 +27,7 @@ export class ReachedAssignments extends Job {
     this.#metadata = metadata
   }
 
-  /** Records those partitions whose assigned nodes had all records when their copies were last counted. Never rejects. */
+  /** Records those partitions whose assigned nodes had all records at the last count of copies. Never rejects. */
   async record (partitions: readonly NamedStream[]): Promise<void> {
     const { catalogStream, logger } = this.#runtime
     const reached = partitions.filter(named => this.#isOnItsNodes(named) && this.#hasAllRecords(named))

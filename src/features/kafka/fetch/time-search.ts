@@ -240,10 +240,12 @@ async function greatestIn (
 
 /** Returns one of the newest records that aren't erased, in a partition whose records have their blocks' times. */
 async function newestIn (partition: Searched): Promise<TimedOffset> {
-  const end = await firstWrittenSince(partition, Infinity)
+  let to = await firstWrittenSince(partition, Infinity)
   let newest = NONE
-  for (let to = end, count = 1; newest === NONE && to > partition.start; to -= count, count *= 2) {
-    newest = (await greatestIn(partition, Math.max(partition.start, to - count), to)).found
+  for (let count = 1; newest === NONE && to > partition.start; count *= 2) {
+    const from = Math.max(partition.start, to - count)
+    newest = (await greatestIn(partition, from, to)).found
+    to = from
   }
 
   return newest

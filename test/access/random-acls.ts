@@ -57,14 +57,17 @@ export function randomAcls (generator: Random, prefix: string, count: number): R
   const aclsOf = (user: string, names: readonly string[], length: number): PlainAcl[] =>
     Array.from({ length }, () => {
       const type = pick(TYPES)
+      const operation = pick<OperationName>(OPERATIONS_OF[type])
+      // No request needs these operations, so a DENY is refused. An ALLOW implies DESCRIBE.
+      const mayDeny = !['group WRITE', 'transactionalId READ'].includes(`${type} ${operation}`)
       return {
         user,
         type,
-        operation: pick<OperationName>(OPERATIONS_OF[type]),
+        operation,
         pattern: type === 'cluster'
           ? '*'
           : pick([...names, '*', '*', SHARED, 'ord*', `${SHARED}.*`, 'order', 'other*']),
-        isDenial: random(generator) < 0.25,
+        isDenial: random(generator) < 0.25 && mayDeny,
         host: random(generator) < 0.3 ? pick(HOSTS) : '*'
       }
     })

@@ -179,6 +179,13 @@ describe('a refused command', () => {
       .to.deep.equal(['partition 1 differs: key index yes', 'partition 1 differs: erasable no'])
   })
 
+  it('leaves nothing hidden: stream info shows a setting that only the first partition has', async () => {
+    const stream = await create('larger-first')
+    await stream.partitions[0]!.alter({ blockBytesMax: 2 * 1024 * 1024 })
+
+    expect((await run('stream info larger-first')).stdout).to.contain('partition 1 differs: block size default')
+  })
+
   it("is one that would compact records that were written while the stream wasn't erasable", async () => {
     const both = { compact: true, erasable: false }
     expect(await failureOf(create('both', both))).to.be.instanceOf(InvalidDescriptorError)

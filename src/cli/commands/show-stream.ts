@@ -67,7 +67,7 @@ function differenceOf (own: Settings, first: Settings): { differs?: Record<strin
   const expected = rowsOf(first)
   const actual = rowsOf(own)
   // A setting that is off has no row.
-  const differing = Object.keys({ ...expected, ...actual }).filter(setting => actual[setting] !== expected[setting])
+  const differing = Object.keys({ ...actual, ...expected }).filter(setting => actual[setting] !== expected[setting])
     .map(setting => [setting, actual[setting] ?? (setting === 'block size' ? 'default' : 'no')] as const)
 
   return differing.length === 0 ? {} : { differs: Object.fromEntries(differing) }

@@ -209,6 +209,18 @@ tests:
         alertname: CatenaryErasureUnusual
         exp_alerts:
           - { exp_labels: { instance: "a:9464", severity: warning }, exp_annotations: { summary: "Erasures of the last day that could not be canceled, or were of over 10,000 blocks: 1", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" } }
+  - name: CatenaryCatalogLimitNear fires
+    interval: 1m
+    input_series:
+      - series: 'catenary_catalog_usage_ratio{instance="a:9464",limit="erased_heights"}'
+        values: '0.81x30'
+      - series: 'catenary_catalog_usage_ratio{instance="a:9464",limit="streams"}'
+        values: '0.79x30'
+    alert_rule_test:
+      - eval_time: 25m
+        alertname: CatenaryCatalogLimitNear
+        exp_alerts:
+          - { exp_labels: { instance: "a:9464", limit: erased_heights, severity: warning }, exp_annotations: { summary: "The catalog has used over 80 % of its limit for erased_heights", runbook: "docs/operations/runbooks.md#catenarycataloglimitnear" } }
   - name: CatenaryCompactionLate fires
     interval: 1m
     input_series:

@@ -83,6 +83,11 @@ groups:
         expr: catenary_erasures_immediate > 0
         labels: { severity: warning }
         annotations: { summary: "Erasures of the last day that could not be canceled, or were of over 10,000 blocks: {{ $value }}", runbook: "docs/operations/runbooks.md#catenaryerasureunusual" }
+      - alert: CatenaryCatalogLimitNear
+        expr: catenary_catalog_usage_ratio > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations: { summary: "The catalog has used over 80 % of its limit for {{ $labels.limit }}", runbook: "docs/operations/runbooks.md#catenarycataloglimitnear" }
       - alert: CatenaryCompactionLate
         expr: catenary_compaction_overdue_seconds > 3600 or increase(catenary_compaction_failures_total[6h]) > 5
         for: 5m

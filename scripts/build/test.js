@@ -30,6 +30,7 @@ const SUITES = {
     'end-to-end/partitioned-stream.test.ts',
     'faults/compaction.test.ts',
     'faults/large-cluster.test.ts',
+    'faults/many-erasures.test.ts',
     'faults/partition-growth.test.ts',
     'faults/restoring-archives.test.ts',
     'faults/restoring-clusters.test.ts',

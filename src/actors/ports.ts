@@ -69,8 +69,9 @@ export interface ShardCatalog {
    * Undefined if there are none. For a companion, they are those of its stream.
    *
    * @param since - only those that became due at this height in the catalog or later @default 0
+   * @param within - only the ranges that have some of these heights @default all
    */
-  dueErasures(stream: StreamId, since?: Height): readonly HeightRange[] | undefined
+  dueErasures(stream: StreamId, since?: Height, within?: HeightRange): readonly HeightRange[] | undefined
   /** for each stream with erased data: the last height in the catalog at which some became due */
   readonly lastDue: ReadonlyMap<StreamId, Height>
   /** Returns the number of the stream's first segment that isn't archived. No node has to hold earlier ones. */

@@ -1,3 +1,4 @@
+import { firstIndexIn } from '../base/first-index.js'
 import type { Height } from './numbers.js'
 
 /** Heights `[from, to)`. */
@@ -76,4 +77,23 @@ export function countOf (runs: readonly Run[]): number {
 /** Returns true if the height is in one of the runs. */
 export function isIn (runs: readonly Run[], height: Height): boolean {
   return runs.some(({ from, to }) => from <= height && height < to)
+}
+
+/** Like `isIn`, for ascending runs without overlaps. It stays fast for millions of runs. */
+export function isInAscending (runs: readonly Run[], height: Height): boolean {
+  const run = runs[firstIndexIn(runs, ({ to }) => to > height)]
+
+  return run != null && run.from <= height
+}
+
+/** Returns the fewest runs with the heights of both lists. It only sorts the part of `runs` that `added` touches. */
+export function union (runs: readonly Run[], added: readonly Run[]): readonly Run[] {
+  if (added.length === 0) {
+    return runs
+  }
+  const first = firstIndexIn(runs, ({ to }) => to >= added[0]!.from)
+  const end = firstIndexIn(runs, ({ from }) => from > added.at(-1)!.to)
+  const touched = joined([...runs.slice(first, end), ...added].sort((a, b) => a.from - b.from))
+
+  return runs.slice(0, first).concat(touched, runs.slice(end))
 }

@@ -86,6 +86,12 @@ export class Removal extends Job {
 
     const { purged } = catalog.allStreams
     if (purged.size !== this.#announced.size) {
+      // The catalog forgets the oldest ids.
+      for (const stream of this.#announced) {
+        if (!purged.has(stream)) {
+          this.#announced.delete(stream)
+        }
+      }
       for (const stream of purged) {
         if (!this.#announced.has(stream)) {
           this.#announced.add(stream)

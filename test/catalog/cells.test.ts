@@ -11,6 +11,7 @@ import {
   partOf
 } from '../../src/cluster/state/catalog-state.js'
 import { caveatsOf } from '../../src/cluster/state/caveats.js'
+import { clusterLevel } from '../../src/cluster/state/level.js'
 import { FORMER_CELLS_MAX, members } from '../../src/cluster/state/members.js'
 import { failureOf } from '../cluster/eventually.js'
 import { peerIdOf, signerOf, verify } from '../simulation/node/keys.js'
@@ -179,5 +180,11 @@ describe("the catalog's cells", () => {
 
     expect(partOf(state, members).removed.size).to.equal(FORMER_CELLS_MAX)
     expect(outcomes(signed(NODE, cellAdmitted(NEW, 1)))).to.deep.equal([INVALID])
+
+    // From level 3 on, a cell whose directory is deleted no longer counts.
+    apply(state, signed(NODE, { nodeForgotten: { peerId: peerIdOf(100) } }))
+    expect(outcomes(signed(NODE, cellAdmitted(NEW, 1)))).to.deep.equal([INVALID])
+    partOf(state, clusterLevel).level = 3
+    expect(apply(state, signed(NODE, cellAdmitted(NEW, 1)))).to.deep.equal([undefined])
   })
 })

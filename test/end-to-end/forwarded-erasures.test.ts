@@ -192,7 +192,7 @@ describe('an erasure in the source of a pipeline', function () {
     await source.erase([heights[1]!], { delayMs: 0 })
     const together = (await source.erasures.list()).map(erasure => ({ ...erasure, due: 999 }))
     const { erasures } = source.parts.first
-    erasures.list = erasures.confirmedDue = async () => together
+    erasures.summary = erasures.confirmedDue = async () => together
     const partition = target.parts.first
     const erase = partition.erase.bind(partition)
     let calls = 0

@@ -89,6 +89,18 @@ describe('a group at its limits', () => {
     expect([...state.targets]).to.deep.equal(targets.slice(0, -1))
   })
 
+  it('forgets purged targets before its list of targets is full, but not afterwards', () => {
+    begin(0)
+    const targets = Array.from({ length: GROUP_TARGETS_MAX - 1 }, (_, index) => `stream ${index}`)
+    has({ type: 'writing', targets })
+    has({ type: 'writing', targets: ['new'], purged: targets.slice(0, 1) })
+    expect([...state.targets]).to.deep.equal([...targets.slice(1), 'new'])
+
+    has({ type: 'writing', targets: ['last', 'missed'] })
+    has({ type: 'writing', targets: ['later'], purged: targets.slice(1) })
+    expect([...state.targets]).to.deep.equal([...targets.slice(1), 'new', 'last'])
+  })
+
   it('does not count blocks that handlers reject as failures', () => {
     begin(20, { maxDeliveries: 3 })
     has({ type: 'credit', session: A, blocks: 20 })

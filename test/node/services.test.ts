@@ -317,6 +317,7 @@ describe('the group service', () => {
       level: 2,
       whyGone: () => undefined,
       dueErasures: () => undefined,
+      isPurged: () => false,
       byName: () => ({ stream }) as NamedStream,
       byStream: () => undefined,
       partitionCount: () => 1,

@@ -313,7 +313,7 @@ async function blocksIn (
       below
     }, signal)
     // an erased record has no key any longer, so the copies of all erased ones are wanted
-    const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.list({ signal }))) : []
+    const erased = derived ? rangesOfErasures(dueOf(await stream.erasures.summary({ signal }))) : []
     found.push({
       stream,
       blocks: [...trimmed, ...kept],

@@ -4,6 +4,7 @@ import { countOf } from '../../chain/heights.js'
 import { verifySignature } from '../../transport/signatures.js'
 import { formatCount, formatTime } from '../syntax/sizes.js'
 import { onlyGiven } from '../../base/undefined-options.js'
+import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import type { ProvenErasures, VerifyProofOptions } from '../../chain/index.js'
 import type { Output } from '../output/terminal.js'
 
@@ -60,6 +61,9 @@ function linesOf ({ stream, name, erasures, statements, missing, removed }: Prov
     `stream    ${name}, ${stream}`,
     ...erasures.map(({ height, reference, ranges, by, requestedAt }) => {
       const blocks = formatCount(countOf(ranges), 'block')
+      if (isMerged({ height })) {
+        return `erasures  ${reference}: ${blocks}, requested from ${formatTime(requestedAt)} on`
+      }
       return `erasure   ${height}${reference === '' ? '' : ` (${reference})`}: ${blocks}, requested at ${
         formatTime(requestedAt)
       } by ${by}`

@@ -22,6 +22,7 @@ import {
 } from '../../chain/index.js'
 import { runsOf } from '../../chain/heights.js'
 import { encodeRuns } from '../../chain/run-codec.js'
+import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import { RESTORE_REFERENCE } from '../../protocols/admin/restore-reference.js'
 import { allErasures, erasuresAt, erasureVotes } from '../read/erasure-pages.js'
 import { hashAt } from '../read/hash-at.js'
@@ -44,7 +45,7 @@ import type {
   Settings,
   StreamId
 } from '../../chain/index.js'
-import type { Erasure } from '../../protocols/admin/service.js'
+import type { Erasure, ListErasuresRequest } from '../../protocols/admin/service.js'
 import type { PeerAddresses } from '../../protocols/directory/service.js'
 import type { ClientContext } from '../client-context.js'
 import type { CallOptions } from '../options.js'
@@ -363,7 +364,7 @@ export class PartitionErasures {
   async evidence ({ statements }: ErasureReport, options: CallOptions = {}): Promise<ErasureEvidence> {
     return await this.#context.calls.run(SIGNAL_OPTIONS.evidence.of(options).signal, async signal => {
       const asOf = Math.min(...statements.map(({ asOf }) => asOf))
-      const erasures = (await this.list({ signal })).filter(({ due }) => due != null && due < asOf)
+      const erasures = (await this.summary(signal)).filter(({ due }) => due != null && due < asOf)
       const digest = digestOfErasures(erasures)
       if (statements.length === 0 || !statements.every(({ erasuresDigest }) => bytesEqual(erasuresDigest, digest))) {
         throw new BusyError('The nodes have not stated the same erasures yet. Wait until they have destroyed the data')
@@ -410,7 +411,22 @@ export class PartitionErasures {
   /** Lists all erasures in the order of their requests, including canceled ones. */
   async list (options: CallOptions = {}): Promise<Erasure[]> {
     const { signal } = SIGNAL_OPTIONS.erasures.of(options)
+    const recent = await this.summary(signal)
+    if (!recent.some(isMerged)) {
+      return recent
+    }
+    const older = await allErasures(async after => await this.#page(after, signal, { merged: true }), Infinity)
+    // Requests that were merged between the two lists are in both.
+    const byHeight = new Map([...recent, ...older].map(erasure => [erasure.height, erasure]))
 
+    return [...byHeight.values()].filter(erasure => !isMerged(erasure)).sort((a, b) => a.height - b.height)
+  }
+
+  /**
+   * Like `list`, but the older requests are one entry with all their heights, which comes last. The nodes needn't read
+   * the catalog's blocks for it. @internal
+   */
+  async summary (signal: AbortSignal | undefined): Promise<Erasure[]> {
     return await allErasures(async after => await this.#page(after, signal))
   }
 
@@ -569,18 +585,22 @@ export class PartitionErasures {
   async #listedByAny (signal: AbortSignal | undefined): Promise<Erasure[]> {
     const lists = await erasuresAt(this.#context, this.#context.metadata.peers.map(({ peerId }) => peerId), signal)
 
-    // If no node has answered, `list` retries, or throws an error that explains why.
-    return lists.length === 0 ? await this.list({ signal }) : lists.flat()
+    // If no node has answered, `summary` retries, or throws an error that explains why.
+    return lists.length === 0 ? await this.summary(signal) : lists.flat()
   }
 
-  async #page (after: Height, signal: AbortSignal | undefined): Promise<readonly Erasure[]> {
+  async #page (
+    after: Height,
+    signal: AbortSignal | undefined,
+    selection: Pick<ListErasuresRequest, 'merged'> = {}
+  ): Promise<readonly Erasure[]> {
     const { connector, stream } = this.#context
 
     return await askAnyNode(
       this.#context,
       'list the erasures',
       signal,
-      async (peer, signal) => await connector.listErasures(peer, { stream, after }, signal)
+      async (peer, signal) => await connector.listErasures(peer, { stream, after, ...selection }, signal)
     )
   }
 }

@@ -27,6 +27,11 @@ export class StreamErasures {
       .sort((a, b) => a.height - b.height)
   }
 
+  /** Like `list`, but each partition's older requests are one entry, and the list isn't ordered. @internal */
+  async summary (options: CallOptions): Promise<Erasure[]> {
+    return (await this.#each(options, async ({ erasures }) => await erasures.summary(options.signal))).flat()
+  }
+
   /**
    * Cancels an erasure, given by the height of its request in the catalog.
    *

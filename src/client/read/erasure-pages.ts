@@ -8,6 +8,8 @@ import type { Height, HeightRange } from '../../chain/index.js'
 import type { Erasure } from '../../protocols/admin/service.js'
 import type { ReaderContext } from './read-plan.js'
 
+/** more requests than a catalog's state can have: the pending ones, as many that became due together, and older ones */
+const LISTED_MAX = 3 * ERASURES_MAX
 /** time limit for reading all pages of one node's list of erasures, in ms */
 const LIST_TIMEOUT_MS = 30_000
 /** how long the client keeps asking the same shards before it checks whether the stream has a newer segment, in ms */
@@ -24,7 +26,7 @@ export interface ErasureVotes {
 
 interface ListOptions {
   /**
-   * limits the lists to erasures of blocks in this range. Nodes then answer without first catching up with the catalog
+   * Only asks which heights in this range are erased. Nodes then answer without first catching up with the catalog.
    */
   readonly heights?: HeightRange | undefined
   /** returns true if the lists so far are enough, so that the remaining nodes aren't waited for */
@@ -40,13 +42,16 @@ export function rangesOfErasures (erasures: readonly Erasure[]): HeightRange[] {
  * Returns the erasures of all pages.
  *
  * @param pageAfter - returns the erasures whose requests come after this height in the catalog
- * @throws {ProtocolError} if a node lists more erasures than a catalog can have
+ * @throws {ProtocolError} if a node lists more than `countMax` erasures, or a page doesn't follow the previous one
  */
-export async function allErasures (pageAfter: (height: Height) => Promise<readonly Erasure[]>): Promise<Erasure[]> {
+export async function allErasures (
+  pageAfter: (height: Height) => Promise<readonly Erasure[]>,
+  countMax = LISTED_MAX
+): Promise<Erasure[]> {
   const all: Erasure[] = []
   for (let page = await pageAfter(0); page.length > 0; page = await pageAfter(all.at(-1)!.height)) {
-    if (all.push(...page) > ERASURES_MAX) {
-      throw new ProtocolError(`A node lists more than ${ERASURES_MAX} erasures`)
+    if (page.at(-1)!.height <= (all.at(-1)?.height ?? 0) || all.push(...page) > countMax) {
+      throw new ProtocolError(`A node lists more than ${all.length} erasures, or the same ones again`)
     }
   }
 

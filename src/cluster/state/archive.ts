@@ -11,6 +11,7 @@ import { members, nodeOfPeer } from './members.js'
 import { recoveries } from './recoveries.js'
 import { checkAdmin, checkWhole } from './stream-checks.js'
 import { lowerArchivedBelow, setArchiving, streams } from './streams.js'
+import { AGELESS_LEVEL } from '../../base/level.js'
 import { nodesOf } from '../../base/members.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { Timestamp } from '../../chain/index.js'
@@ -115,7 +116,10 @@ function progressOf (
   context: ApplyContext
 ): Partial<ArchivingRecord> {
   const { author, part } = context
-  const { archivedBelow: before = 0, proposed: earlier } = part(streams).byId.get(streamId)!.archiving ?? {}
+  const { archivedBelow: before = 0, proposed } = part(streams).byId.get(streamId)!.archiving ?? {}
+  // A peer that the catalog no longer knows may have been a cell of the author's own node.
+  const isKnown = (peer: string): boolean => context.isNode(peer) || part(members).removed.has(peer)
+  const earlier = proposed != null && (context.level < AGELESS_LEVEL || isKnown(proposed.by)) ? proposed : undefined
   let archivedBelow = before
   if (!context.isNode(author) || nodesOf(part(members).members.values()).length === 1) {
     archivedBelow = below

@@ -336,7 +336,6 @@ function checkShare (state: CatalogState, signed: Signed, change: CatalogChange)
   if (judged.size < AUTHORS_JUDGED_MAX || isOrdered(state, signed, change) || isRevocation(state, change)) {
     return undefined
   }
-  const recent = [...judged.values()].filter(issuedAt => isRecent(issuedAt, timestamp))
   const isOther = !isPrivileged(state, author)
   const minutes = `within ${ISSUED_WITHIN_MICROS / 60_000_000} minutes`
   if (hasUsedShare(state, author)) {
@@ -344,7 +343,7 @@ function checkShare (state: CatalogState, signed: Signed, change: CatalogChange)
   }
   const most = isOther ? OTHERS_JUDGED_MAX : JUDGED_MAX
 
-  return recent.length < most
+  return judged.size < most || [...judged.values()].filter(issuedAt => isRecent(issuedAt, timestamp)).length < most
     ? undefined
     : new BusyError(`Over ${most} commands were given to cluster ${cluster} ${minutes}`)
 }

@@ -38,6 +38,14 @@ export interface NamedStream {
   readonly isLockOrdered?: true
 }
 
+export interface AgingIds {
+  readonly ids: Set<StreamId>
+  /** all of them were purged by this time */
+  readonly purgedUntil: Timestamp
+  /** The forgotten streams were purged by this time, so no new genesis may be older. It is 0 if there are none. */
+  readonly forgottenUntil: Timestamp
+}
+
 export interface Streams {
   /** includes removed streams */
   readonly byId: Map<StreamId, NamedStream>
@@ -45,6 +53,8 @@ export interface Streams {
   readonly byName: Map<string, NamedStream>
   /** ids that only a restore can use again */
   readonly purged: Set<StreamId>
+  /** the older ones of `purged`, which the catalog forgets next; undefined until it has many */
+  aging?: AgingIds | undefined
   /** the ids of partition 1 and later ones, by the id of partition 0; derived from their geneses */
   readonly laterPartitions: Map<StreamId, StreamId[]>
 }

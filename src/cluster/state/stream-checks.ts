@@ -30,7 +30,8 @@ export function checkUnused (part: Streams, added: readonly NamedStream[]): Cate
     if (holder != null && genesis.partitionOf == null) {
       return new StreamExistsError(name, holder.stream)
     }
-    if (holder == null && (part.byId.has(stream) || part.purged.has(stream))) {
+    const mayBeForgotten = genesis.createdAt < (part.aging?.forgottenUntil ?? 0)
+    if (holder == null && (part.byId.has(stream) || part.purged.has(stream) || mayBeForgotten)) {
       return new InvalidArgumentError(`Stream ${stream} was removed: create a new one`)
     }
   }

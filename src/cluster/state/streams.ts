@@ -23,6 +23,7 @@ import {
   streamIdOf
 } from '../../chain/index.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
+import { AGELESS_LEVEL } from '../../base/level.js'
 import { isOperator, ruleKey } from '../../access/rules.js'
 import { access, checkOwnRules, checkUntil, markGone, rulesOf, setLists } from './access.js'
 import { sorted } from './catalog-module.js'
@@ -55,14 +56,15 @@ import {
   mayFind
 } from './stream-checks.js'
 import { checkCellLimit, limitCells, members } from './members.js'
-import type { Height, StreamId } from '../../chain/index.js'
+import type { Height, StreamId, Timestamp } from '../../chain/index.js'
 import type { Rule } from '../../access/rules.js'
 import type { ArchivingRecord, FormerEntry, StreamRecord } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
 import type { NamedStream, Streams } from './named-stream.js'
 
-/** maximum number of streams, including those that can be undeleted, and of purged ids */
+/** maximum number of streams, including those that can be undeleted */
 export const STREAMS_MAX = 65_536
+/** The most ids of purged streams that the catalog keeps. From level 3 on, it then forgets the older half. */
 export const PURGED_MAX = 1_048_576
 /** maximum storage of a stream, so that sums remain exact */
 const ROOM_BYTES_MAX = 2 ** 52
@@ -375,7 +377,7 @@ export const streams: CatalogModule<Streams> = {
     /**
      * Purges a stream and what was removed with it after the grace period, as a node reports; an earlier undelete wins.
      */
-    streamPurged: (part, { streamId }, { author, cluster, isNode, timestamp, part: partOf }) => {
+    streamPurged: (part, { streamId }, { author, cluster, level, isNode, timestamp, part: partOf }) => {
       const named = byHash(part, streamId)
       if (!isNode(author)) {
         return new NotAllowedError(author, 'purge streams of', `cluster ${cluster}`)
@@ -394,7 +396,7 @@ export const streams: CatalogModule<Streams> = {
         ...namedPartitionsOf(part, named),
         ...belongingTo(part, named).map(({ stream }) => stream)
       ])
-      if (part.purged.size + purged.size > PURGED_MAX) {
+      if (level < AGELESS_LEVEL && part.purged.size + purged.size > PURGED_MAX) {
         return new CatalogFullError('ids of purged streams', PURGED_MAX)
       }
 
@@ -404,6 +406,9 @@ export const streams: CatalogModule<Streams> = {
           part.laterPartitions.delete(stream)
           part.purged.add(stream)
           setLists(partOf(access), stream, undefined)
+        }
+        if (level >= AGELESS_LEVEL) {
+          agePurged(part, timestamp)
         }
       }
     },
@@ -432,7 +437,9 @@ export const streams: CatalogModule<Streams> = {
         name === partitionName(whole.name, partitionIndex(made)) &&
         made.genesis.descriptor.settings.content === whole.genesis.descriptor.settings.content
       if (!part.purged.has(stream) && !isAdded) {
-        return new InvalidArgumentError(`${name} (${stream}) is not a purged stream of this cluster`)
+        return new InvalidArgumentError(
+          `${name} (${stream}) is not among the purged streams that this cluster remembers. Restore it as a copy, with a prefix`
+        )
       }
       if (partOf(erasures).dropped.has(stream)) {
         return new InvalidArgumentError(
@@ -464,6 +471,7 @@ export const streams: CatalogModule<Streams> = {
 
       return () => {
         part.purged.delete(stream)
+        part.aging?.ids.delete(stream)
         addPartition(part, made)
         add(part, { ...former == null ? withPayer(part, made) : withFormer(made, former), hasReturned: true })
         setLists(partOf(access), stream, { name, writers, readers, admins, partitionOf })
@@ -472,17 +480,20 @@ export const streams: CatalogModule<Streams> = {
     }
   },
 
-  encode: ({ byId, purged }) => PbStreamsPart.encode({
+  encode: ({ byId, purged, aging }) => PbStreamsPart.encode({
     streams: sorted(byId).map(recordOf),
-    purged: [...purged].sort().map(id => idToHash(id))
+    purged: hashesOf([...purged].filter(id => aging?.ids.has(id) !== true)),
+    aging: aging && { ...aging, ids: hashesOf(aging.ids) }
   }),
 
   decode: bytes => {
-    const { streams, purged } = PbStreamsPart.decode(bytes)
+    const { streams, purged, aging } = PbStreamsPart.decode(bytes)
+    const older = aging?.ids.map(hash => hashToId(hash)) ?? []
     const part: Streams = {
       byId: new Map(),
       byName: new Map(),
-      purged: new Set(purged.map(hash => hashToId(hash))),
+      purged: new Set([...older, ...purged.map(hash => hashToId(hash))]),
+      ...aging == null ? {} : { aging: { ...aging, ids: new Set(older) } },
       laterPartitions: new Map()
     }
     for (const record of streams) {
@@ -496,6 +507,23 @@ export const streams: CatalogModule<Streams> = {
 
     return part
   }
+}
+
+function hashesOf (ids: Iterable<StreamId>): Uint8Array[] {
+  return [...ids].sort().map(id => idToHash(id))
+}
+
+/**
+ * Forgets the aging ids once half of `PURGED_MAX` were purged after them, and lets those age instead. A node has
+ * deleted a stream long before it has applied that many further purges.
+ */
+function agePurged (part: Streams, now: Timestamp): void {
+  const { purged, aging } = part
+  if (purged.size - (aging?.ids.size ?? 0) < PURGED_MAX / 2) {
+    return
+  }
+  aging?.ids.forEach(stream => purged.delete(stream))
+  part.aging = { ids: new Set(purged), purgedUntil: now, forgottenUntil: aging?.purgedUntil ?? 0 }
 }
 
 /** Returns all that the catalog has for a stream, other than permissions, in the form in which it is stored. */

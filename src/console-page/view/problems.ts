@@ -6,6 +6,9 @@ import { wholeNodes } from './whole-nodes.js'
 import type { GroupRow, Mark, PipelineRow } from '../messages.js'
 import type { NodeRow, StreamRow } from '../worker/overview.js'
 
+/** the threshold of the alert `CatenaryCatalogLimitNear` */
+const CATALOG_SHARE_HIGH = 0.8
+
 export interface Problem {
   readonly isSevere: boolean
   readonly title: string
@@ -69,6 +72,15 @@ export function problemsIn (
         command: unusuallyErased.length === 0 ? undefined : `catenary stream erasures ${unusuallyErased[0]}`,
         link: hashOf({ page: 'events' }),
         runbook: 'CatenaryErasureUnusual'
+      }]
+      : [],
+    ...nodes.some(({ health }) => (health?.catalogShare ?? 0) > CATALOG_SHARE_HIGH)
+      ? [{
+        isSevere: false,
+        title: 'The catalog is near one of its limits.',
+        text: 'The metric catenary_catalog_usage_ratio names the limit. A higher level of the cluster may remove it.',
+        command: 'catenary cluster upgrade --dry-run',
+        runbook: 'CatenaryCatalogLimitNear'
       }]
       : [],
     ...ofLevel(nodes),

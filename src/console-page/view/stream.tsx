@@ -14,6 +14,7 @@ import { streamStateOf } from './stream-state.js'
 import { Detail } from './block-detail.js'
 import { Blocks } from './block-list.js'
 import { grantRows } from '../../access/grant-rows.js'
+import { isMerged } from '../../protocols/admin/merged-erasure.js'
 import type { ComponentChildren, JSX } from 'preact'
 import type { BlockRow, StreamView } from '../messages.js'
 import type { StreamErasure } from '../../client/partitions/stream-erasures.js'
@@ -201,11 +202,11 @@ function Erasures (
       </h2>
       <Table
         labelledBy='erasures'
-        rows={erasures.toReversed()}
-        keyOf={({ height }) => `${height}`}
+        rows={[...erasures.filter(isMerged), ...erasures.filter(erasure => !isMerged(erasure))].reverse()}
+        keyOf={({ height, partition }) => `${partition} ${height}`}
         empty=''
         columns={[
-          { title: 'Erasure', cell: ({ height }) => height },
+          { title: 'Erasure', cell: erasure => isMerged(erasure) ? 'older ones' : erasure.height },
           {
             title: 'Blocks',
             cell: ({ blocks, ranges, partition }) =>

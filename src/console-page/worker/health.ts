@@ -33,6 +33,8 @@ export interface Health {
   readonly damagedObjects: number
   readonly hasInvalidClaim: boolean
   readonly unusualErasures: number
+  /** the highest used share of one of the catalog's limits */
+  readonly catalogShare: number
   /** how long a compaction has been overdue */
   readonly compactionSeconds: number
   /** times within the last hour that a group may have missed tombstones */
@@ -103,6 +105,7 @@ export function healthOf ({ values, everyMs }: Series): Health {
     damagedObjects: last('archive_damaged_segments'),
     hasInvalidClaim: last('archive_invalid_claim') > 0,
     unusualErasures: last('erasures_immediate'),
+    catalogShare: Math.max(0, ...lastOfEach('catalog_usage_ratio')),
     compactionSeconds: last('compaction_overdue_seconds'),
     missedDeletes: Math.round(grown('group_missed_deletes_total', Infinity)),
     backupAgeMs: known('backup_age_seconds').length === 0 ? undefined : last('backup_age_seconds') * 1000,

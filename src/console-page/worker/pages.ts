@@ -221,7 +221,7 @@ export class Pages {
         // a refresh of the partitions would need a majority of the catalog
         const erasures =
           (await stream.parts.each(async ({ erasures }, index) =>
-            (await erasures.list({ signal })).map(erasure => ({ ...erasure, partition: base + index }))
+            (await erasures.summary(signal)).map(erasure => ({ ...erasure, partition: base + index }))
           )).flat()
             .sort((a, b) => a.height - b.height)
         const dueCount = erasures.filter(({ due }) => due != null).length

@@ -4,6 +4,7 @@
 const OF_WHOLE_NODE = new Set([
   'catenary_backup_age_seconds',
   'catenary_build_info',
+  'catenary_catalog_usage_ratio',
   'catenary_erasures_immediate',
   'catenary_kafka_certificate_left_seconds',
   'catenary_level',

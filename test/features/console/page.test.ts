@@ -257,7 +257,8 @@ describe("the console's page", () => {
       certificateSeconds: 3_600,
       issuerSeconds: 601,
       backupAgeMs: 37 * 3_600_000,
-      unusualErasures: 1
+      unusualErasures: 1,
+      catalogShare: 0.81
     }
     expect(
       problemsIn(
@@ -325,6 +326,7 @@ describe("the console's page", () => {
       ['Node …b is running out of disk space.', 'CatenaryRoomLow'],
       ['Node …c is running out of disk space.', 'CatenaryRoomLow'],
       ['An unusual erasure was requested within the last 24 hours.', 'CatenaryErasureUnusual'],
+      ['The catalog is near one of its limits.', 'CatenaryCatalogLimitNear'],
       ['An upgrade is unfinished.', 'CatenaryUpgradeUnfinished'],
       ['The last backup is 37 h old.', 'CatenaryBackupOld'],
       ['Pipeline copy to archive has stopped.', 'CatenaryPipelineStopped'],

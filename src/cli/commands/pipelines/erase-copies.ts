@@ -11,7 +11,7 @@ import {
 } from '../../../base/errors.js'
 import { hasKey, wholeNameOf } from '../../../chain/index.js'
 import { derivedFrom } from '../../../features/pipelines/client/derived.js'
-import { isIn, joined, runsOf } from '../../../chain/heights.js'
+import { isInAscending, joined, runsOf } from '../../../chain/heights.js'
 import { formatCount } from '../../syntax/sizes.js'
 import { openPartitionById } from '../../options/open-stream.js'
 import { writeTombstone } from '../../../client/admin/key-erasure.js'
@@ -86,9 +86,9 @@ export async function findCopies (
           signal
         )
         const made = all.filter(({ height, sourceHeight }) =>
-          isIn(ranges, sourceHeight) && !known.some(other => isIn(other.ranges, height))
+          isInAscending(ranges, sourceHeight) && !known.some(other => isInAscending(other.ranges, height))
         )
-        if (all.some(({ sourceHeight }) => !isIn(ranges, sourceHeight))) {
+        if (all.some(({ sourceHeight }) => !isInAscending(ranges, sourceHeight))) {
           const whole = wholeNameOf(stream.settings)
           unsearched.add(
             `${whole} has records with this key that were made of blocks that ${

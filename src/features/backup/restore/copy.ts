@@ -13,7 +13,7 @@ import {
   pipelineProducerName,
   wholeNameOf
 } from '../../../chain/index.js'
-import { isIn, joined } from '../../../chain/heights.js'
+import { isInAscending, joined } from '../../../chain/heights.js'
 import { partOf } from '../../../cluster/state/catalog-state.js'
 import { erasures, erasuresOf } from '../../../cluster/state/erasures.js'
 import { streams } from '../../../cluster/state/streams.js'
@@ -284,7 +284,7 @@ async function copyBlocks (
     if (generation != null) {
       for await (const survivors of survivorsOf(folder, generation)) {
         for (const { height, timestamp, data, bytes, codec } of survivors) {
-          if (height >= next && !isIn(erased, height)) {
+          if (height >= next && !isInAscending(erased, height)) {
             writer.switchCodec(codec)
             writer.write(copyOf(data, timestamp), height + 1)
             await writer.drained(IN_FLIGHT_BYTES, signal)
@@ -304,7 +304,7 @@ async function copyBlocks (
         if (frame.kind === BlockKind.data && frame.end > next) {
           writer.switchCodec(frame.codec)
           for (const cursor = frame.cursor(); cursor.next();) {
-            if (cursor.height >= next && !cursor.isErased && !isIn(erased, cursor.height)) {
+            if (cursor.height >= next && !cursor.isErased && !isInAscending(erased, cursor.height)) {
               writer.write(copyOf(cursor.data, frame.timestamp), cursor.height + 1)
             }
           }

@@ -14,7 +14,7 @@ import {
   toHex
 } from '../../../chain/index.js'
 import { InvalidArgumentError, LostBlocksError, TrimmedError } from '../../../base/errors.js'
-import { isIn, runsOf } from '../../../chain/heights.js'
+import { isInAscending, runsOf } from '../../../chain/heights.js'
 import { fenceOf } from '../../../client/partitions/partitions.js'
 import { SourceCutError } from './source-feed.js'
 import { heightAfter, localFrames } from '../../../node/services/local-frames.js'
@@ -53,7 +53,7 @@ export function groupSource (id: StreamId, node: GroupSourceOptions): GroupSourc
       const blocks = await failedBlocksOf(await node.client.openPartition(id, { signal }), heights, signal)
       // The blocks may come from a node that doesn't know of an erasure yet, so erased blocks are also removed here.
       const erased = node.catalog.dueErasures(id) ?? []
-      return new Map([...blocks].filter(([height]) => !isIn(erased, height)))
+      return new Map([...blocks].filter(([height]) => !isInAscending(erased, height)))
     },
     search: async (range, keys, signal) => await searchSource(id, node, range, keys, signal),
     follow: (from, order, signal) => followSource(id, node, from, order, signal)

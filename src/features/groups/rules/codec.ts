@@ -124,7 +124,7 @@ function commandToPb (command: GroupCommand): PbCommand {
         }
       }
     case 'targets':
-      return { ...none, targets: command.targets }
+      return { ...none, targets: command.targets, purgedTargets: command.purged }
     case 'paused':
       return { ...none, paused: command.reason }
     case 'resumed':
@@ -158,6 +158,7 @@ function commandFromPb (
     suspended,
     restored,
     targets,
+    purgedTargets,
     snapshot
   }: PbCommand
 ): GroupCommand {
@@ -228,7 +229,7 @@ function commandFromPb (
     }
   }
   if (targets != null) {
-    return { type: 'targets', targets }
+    return { type: 'targets', targets, ...purgedTargets == null ? {} : { purged: purgedTargets } }
   }
   if (snapshot != null) {
     return { type: 'snapshot', snapshot: snapshotFromPb(snapshot) }

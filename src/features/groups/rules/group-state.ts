@@ -286,6 +286,7 @@ export class GroupState {
         this.settings = command.settings
         break
       case 'targets':
+        command.purged?.forEach(target => this.targets.delete(target))
         command.targets.forEach(target => this.targets.add(target))
         break
       case 'paused':

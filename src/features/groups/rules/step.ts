@@ -83,16 +83,9 @@ export function step (state: GroupState, event: GroupEvent, broken?: GroupRule):
     case 'handled':
       acknowledgeHandled(work, event.blocks)
       break
-    case 'writing': {
-      const targets = event.targets.filter(id => !state.targets.has(id)).slice(
-        0,
-        GROUP_TARGETS_MAX - state.targets.size
-      )
-      if (targets.length > 0) {
-        put(work, { type: 'targets', targets })
-      }
+    case 'writing':
+      noteTargets(work, event)
       break
-    }
     case 'move':
       move(work, event)
       break
@@ -384,5 +377,19 @@ function notifyPaused ({ state, answers }: Work): void {
       session.toldPause = pause
       answers.push({ type: 'paused', session: id, pause })
     }
+  }
+}
+
+/**
+ * Remembers the streams that a transaction writes to. Purged streams only make room when the list is about to become
+ * full, because a full list also says that further targets may be missing.
+ */
+function noteTargets (work: Work, { targets: all, purged = [] }: Extract<GroupEvent, { type: 'writing' }>): void {
+  const known = work.state.targets
+  const added = all.filter(id => !known.has(id))
+  const dropped = known.size < GROUP_TARGETS_MAX && known.size + added.length >= GROUP_TARGETS_MAX ? purged : []
+  const targets = added.slice(0, GROUP_TARGETS_MAX - known.size + dropped.length)
+  if (targets.length > 0) {
+    put(work, { type: 'targets', targets, ...dropped.length === 0 ? {} : { purged: dropped } })
   }
 }

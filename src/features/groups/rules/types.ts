@@ -117,7 +117,7 @@ export type GroupCommand =
   /** These dead letters may be victims of an outage, so each is delivered once more. */
   | { readonly type: 'restored', readonly runs: readonly Run[] }
   /** Transactions that acknowledge the group's blocks may write to these streams, in addition to those known so far. */
-  | { readonly type: 'targets', readonly targets: readonly StreamId[] }
+  | { readonly type: 'targets', readonly targets: readonly StreamId[], readonly purged?: readonly StreamId[] }
   | { readonly type: 'snapshot', readonly snapshot: GroupSnapshot }
 
 /** A key, and the height from which its blocks are deferred. */
@@ -283,7 +283,7 @@ export type GroupEvent =
   /** a transaction that is committed has handled these blocks */
   | { readonly type: 'handled', readonly blocks: readonly HandledBlock[] }
   /** A transaction that acknowledges blocks of this group, and writes to these streams, is about to be decided. */
-  | { readonly type: 'writing', readonly targets: readonly StreamId[] }
+  | { readonly type: 'writing', readonly targets: readonly StreamId[], readonly purged?: readonly StreamId[] }
   | { readonly type: 'move', readonly to: SourcePosition }
   /** `retry` delivers these dead letters again. `skip` skips these blocks, whether or not they are dead letters. */
   | { readonly type: 'retry' | 'skip', readonly heights: readonly Height[] }

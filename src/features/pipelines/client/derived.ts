@@ -1,6 +1,6 @@
 /** Finds the blocks that pipelines and dead-letter streams have made of a stream's blocks. */
 import { BlockCursor, hashToId, pipelineProducerId, pipelineProducerName, toHex } from '../../../chain/index.js'
-import { isIn } from '../../../chain/heights.js'
+import { isInAscending } from '../../../chain/heights.js'
 import { ANY_HORIZON } from '../../../client/read/stream-reads.js'
 import type { Height, HeightRange, StreamId } from '../../../chain/index.js'
 import type { Partition } from '../../../client/partition.js'
@@ -83,7 +83,7 @@ export async function derivedFrom (
       // The sequence of a pipeline's block is the height of its source block plus one.
       for (const cursor = new BlockCursor(frame); cursor.next();) {
         if (
-          ((withErased || !cursor.isErased) && isIn(ranges, cursor.sequence - 1)) ||
+          ((withErased || !cursor.isErased) && isInAscending(ranges, cursor.sequence - 1)) ||
           (!cursor.isErased && isAlsoWanted?.(cursor.data, cursor.sequence - 1) === true)
         ) {
           const token = `${segment}.${hashToId(frame.hashOf(cursor.index))}`

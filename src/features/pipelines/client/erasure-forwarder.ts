@@ -7,10 +7,11 @@ import PQueue from 'p-queue'
 import { pause } from '../../../base/deadline.js'
 import { NotAllowedError } from '../../../base/errors.js'
 import { warn } from '../../../base/warn.js'
-import { countOf, isIn, without } from '../../../chain/heights.js'
+import { countOf, isInAscending, without } from '../../../chain/heights.js'
 import { DELAY_MS, dueOf } from '../../../client/admin/erasures.js'
 import { rangesOfErasures } from '../../../client/read/erasure-pages.js'
 import { isRetryable } from '../../../client/routing/attempts.js'
+import { isMerged } from '../../../protocols/admin/merged-erasure.js'
 import { derivedFrom } from './derived.js'
 import { inParallel } from '../../../base/in-parallel.js'
 import { checkErasure, deleteUncoveredKeys } from '../../../client/admin/key-erasure.js'
@@ -130,7 +131,7 @@ export class ErasureForwarder {
         for (const { target, left } of found.filter(({ canceled }) => !canceled.has(this.#referenceOf(erasure)))) {
           await this.#request(
             target,
-            left.filter(({ sourceHeight }) => isIn(erasure.ranges, sourceHeight)),
+            left.filter(({ sourceHeight }) => isInAscending(erasure.ranges, sourceHeight)),
             erasure,
             signal
           )
@@ -167,12 +168,12 @@ export class ErasureForwarder {
       target,
       signal
     )
-    const requests = await target.erasures.list({ signal })
+    const requests = await target.erasures.summary(signal)
     const requested = rangesOfErasures(requests)
 
     return {
       target,
-      left: copies.filter(({ height }) => !isIn(requested, height)),
+      left: copies.filter(({ height }) => !isInAscending(requested, height)),
       canceled: new Set(requests.flatMap(request => request.canceled == null ? [] : [request.reference]))
     }
   }
@@ -184,11 +185,12 @@ export class ErasureForwarder {
    */
   async #open (signal: AbortSignal): Promise<Erasure[]> {
     const { source } = this.#options
-    if ((dueOf(await source.erasures.list({ signal })).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
+    if ((dueOf(await source.erasures.summary(signal)).at(-1)?.due ?? -1) === this.#erasedTo - 1) {
       return []
     }
     const due = await source.erasures.confirmedDue(signal)
-    if (!due.some(erasure => erasure.due === this.#erasedTo - 1)) {
+    const last = this.#erasedTo - 1
+    if (!due.some(erasure => erasure.due === last || (isMerged(erasure) && erasure.due! > last))) {
       // The source no longer lists the last erasure that was forwarded, which means that the source's nodes were
       // restored from older disks. Their catalog then uses the same heights again, so all erasures are forwarded again.
       this.#erasedTo = 0
@@ -197,8 +199,10 @@ export class ErasureForwarder {
     return due.filter(erasure => erasure.due! >= this.#erasedTo)
   }
 
-  #referenceOf ({ height }: Erasure): string {
-    return `${this.#options.source.id.slice(0, 16)}/${height}`
+  #referenceOf (erasure: Erasure): string {
+    const source = this.#options.source.id.slice(0, 16)
+
+    return isMerged(erasure) ? `${source}/up-to-${erasure.due}` : `${source}/${erasure.height}`
   }
 
   /**
@@ -212,7 +216,7 @@ export class ErasureForwarder {
     signal: AbortSignal
   ): Promise<void> {
     const reference = this.#referenceOf(erasure)
-    let delayMs = Math.min(DELAY_MS, (erasure.dueAt - erasure.requestedAt) / 1000)
+    let delayMs = Math.min(DELAY_MS, Math.floor((erasure.dueAt - erasure.requestedAt) / 1000))
     if (target.settings.keyIndex === true) {
       // A refused erasure must not delete a key.
       await checkErasure(target, copies, { signal })

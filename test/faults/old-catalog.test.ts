@@ -1,0 +1,166 @@
+/** From level 3 on, no limit of the catalog is reached merely because a cluster gets old. */
+import { expect } from 'chai'
+import { decodeGenesis, encodeGenesis, hashToId } from '../../src/chain/index.js'
+import { encodeRuns } from '../../src/chain/run-codec.js'
+import { decodeState, encodeState, foundCatalog, partOf } from '../../src/cluster/state/catalog-state.js'
+import {
+  dueSince,
+  ERASURE_DELAY_MS,
+  ERASURE_DELAY_MS_MAX,
+  erasures,
+  erasuresOf,
+  RUNS_BYTES_MAX,
+  SETTLED_KEPT
+} from '../../src/cluster/state/erasures.js'
+import { clusterLevel } from '../../src/cluster/state/level.js'
+import { members, REMOVED_MAX } from '../../src/cluster/state/members.js'
+import { requestAt } from '../../src/cluster/state/merged-erasures.js'
+import { PURGED_MAX, streams } from '../../src/cluster/state/streams.js'
+import { catalogUsage } from '../../src/cluster/state/usage.js'
+import { ERASURES_MAX } from '../../src/protocols/admin/service.js'
+import {
+  ALICE,
+  applyAt,
+  BOB,
+  catalogGenesis,
+  hashOf,
+  NODE,
+  OPERATOR,
+  SECOND,
+  signed,
+  START,
+  streamGenesis
+} from '../catalog/commands.js'
+import type { CatalogChange, StreamId } from '../../src/chain/index.js'
+import type { CatalogState } from '../../src/cluster/state/catalog-state.js'
+import type { Erasures } from '../../src/cluster/state/erasures.js'
+
+describe('an old catalog', () => {
+  let state: CatalogState
+  let now: number
+  let orders: ReturnType<typeof hashOf>
+
+  /** Applies a command, and returns the name of its error. A minute passes, so that the catalog keeps few nonces. */
+  function give (change: CatalogChange, author = OPERATOR): string | undefined {
+    now += 60 * SECOND
+    return applyAt(state, now, signed(author, change, now))?.name
+  }
+
+  function name (genesis: Uint8Array): string | undefined {
+    return applyAt(state, now, { change: { streamsNamed: { geneses: [genesis] } } })?.name
+  }
+
+  function create (called: string): ReturnType<typeof hashOf> & { readonly genesis: Uint8Array } {
+    const genesis = encodeGenesis({ ...decodeGenesis(streamGenesis(OPERATOR, called)), createdAt: now })
+    expect(name(genesis)).to.equal(undefined)
+    return { ...hashOf(genesis), genesis }
+  }
+
+  function purge ({ streamId }: ReturnType<typeof hashOf>): void {
+    expect([give({ streamRemoved: { streamId, graceMs: 0 } }), give({ streamPurged: { streamId } }, NODE)])
+      .to.deep.equal([undefined, undefined])
+  }
+
+  function erase (from: number, delayMs = 0, { streamId } = orders): string | undefined {
+    const runs = encodeRuns([{ from, to: from + 1 }])
+    return give({ erasureRequested: { streamId, runs, delayMs, reference: '', lastHash: streamId } })
+  }
+
+  function eraseMany (count: number, heightOf: (index: number) => number): void {
+    for (let index = 0; index < count; index++) {
+      expect(erase(heightOf(index))).to.equal(undefined)
+    }
+  }
+
+  const part = (): Erasures => partOf(state, erasures)
+
+  beforeEach(() => {
+    state = foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level: 3 }))
+    now = START
+    orders = create('orders')
+  })
+
+  it('erases again once it has level 3, and then keeps only the newest requests', () => {
+    partOf(state, clusterLevel).level = 2
+    eraseMany(ERASURES_MAX, index => index)
+    expect([erase(ERASURES_MAX), catalogUsage(state).get('erasure_requests')]).to.deep.equal(['CatalogFullError', 1])
+
+    partOf(state, clusterLevel).level = 3
+    expect([erase(ERASURES_MAX), catalogUsage(state).get('erasure_requests')]).to.deep.equal([undefined, 0])
+    expect(part().all.size).to.equal(SETTLED_KEPT)
+    expect(dueSince(part(), orders.id, 0)).to.deep.equal([{ from: 0, to: ERASURES_MAX + 1 }])
+  })
+
+  it('knows the heights of merged requests and when these became due, also in a snapshot', () => {
+    const pending = state.end
+    erase(1, ERASURE_DELAY_MS_MAX)
+    const canceled = state.end
+    erase(3, ERASURE_DELAY_MS)
+    give({ erasureCanceled: { erasure: canceled } })
+    const first = state.end
+    const count = 2 * SETTLED_KEPT
+    eraseMany(count, index => 10 + 2 * index)
+    const runsFrom = (index: number): unknown =>
+      Array.from({ length: count - index }, (_, at) => ({ from: 10 + 2 * (index + at), to: 11 + 2 * (index + at) }))
+
+    expect(partOf(decodeState(encodeState(state)), erasures)).to.deep.equal(part())
+    expect([part().all.size, part().all.has(pending)]).to.deep.equal([SETTLED_KEPT + 1, true])
+    expect(requestAt(part().merged.get(orders.id)!, 0)).to.deep.equal({ height: canceled, canceled: canceled + 1 })
+    expect(erasuresOf(part(), orders.id).at(-1)).to.include({ blocks: SETTLED_KEPT, due: first + SETTLED_KEPT - 1 })
+    expect([0, first + 5].map(since => dueSince(part(), orders.id, since))).to.deep.equal([runsFrom(0), runsFrom(5)])
+    expect(dueSince(part(), orders.id, first + 1, { from: 0, to: 13 })).to.deep.equal([{ from: 12, to: 13 }])
+  })
+
+  it('makes room by dropping the merged heights of a purged stream, which do not count as used', () => {
+    eraseMany(2 * SETTLED_KEPT + 1, index => 2 * index)
+    expect(catalogUsage(state).get('erased_heights')).to.equal(part().runsBytes / RUNS_BYTES_MAX)
+    purge(orders)
+    expect(catalogUsage(state).get('erased_heights')).to.equal(0)
+
+    const others = RUNS_BYTES_MAX - part().runsBytes
+    part().runsBytes += others
+    expect(erase(4, 0, create('other'))).to.equal(undefined)
+    expect([part().merged.size, part().settled.length, part().runsBytes - others]).to.deep.equal([0, 1, 2])
+  })
+
+  it('keeps purging, forgets the oldest ids, and still refuses their geneses', () => {
+    const { purged } = partOf(state, streams)
+    let invented = 0
+    const invent = (): StreamId => {
+      const hash = Buffer.alloc(32)
+      hash.writeUInt32BE(++invented)
+      return hashToId(hash)
+    }
+    const [oldest, middle, newest] = ['oldest', 'middle', 'newest'].map(called => {
+      for (let count = 0; called !== 'newest' && count < PURGED_MAX / 2; count++) {
+        purged.add(invent())
+      }
+      const stream = create(called)
+      purge(stream)
+      return stream
+    })
+
+    expect([oldest!, middle!, newest!].map(({ id }) => purged.has(id))).to.deep.equal([false, true, true])
+    expect(purged.size).to.equal(PURGED_MAX / 2 + 2)
+    state = decodeState(encodeState(state))
+    expect([oldest!, middle!].map(({ genesis }) => name(genesis))).to.deep.equal(Array(2).fill('InvalidArgumentError'))
+    expect(give({ streamReturned: { genesis: middle!.genesis } })).to.equal(undefined)
+    expect(partOf(state, streams).aging!.ids.size).to.equal(PURGED_MAX / 2)
+  })
+
+  it('keeps removing nodes, and first drops the oldest one whose data is deleted', () => {
+    const { removed, forgotten } = partOf(state, members)
+    for (let count = 0; count < REMOVED_MAX; count++) {
+      removed.set(`node ${count}`, count)
+    }
+    forgotten.add('node 7')
+    for (const peerId of [ALICE, BOB]) {
+      give({ nodeAdmitted: { peerId, incarnation: new Uint8Array(16), zone: '', addresses: [], name: '' } })
+      expect(give({ nodeRemoved: { peerId, draining: 0 } })).to.equal(undefined)
+    }
+
+    expect(['node 7', 'node 0', 'node 1', ALICE, BOB].map(peer => removed.has(peer)))
+      .to.deep.equal([false, false, true, true, true])
+    expect([removed.size, forgotten.size]).to.deep.equal([REMOVED_MAX, 0])
+  })
+})

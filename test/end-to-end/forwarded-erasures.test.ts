@@ -173,10 +173,10 @@ describe('an erasure in the source of a pipeline', function () {
     await source.erase([heights[0]!], { delayMs: 0 })
     await source.erase([heights[1]!], { delayMs: 0 })
     const refusal = new NotErasableError(1, 'its segment is not erasable')
-    const partition = target.parts.first
-    const erase = partition.erase.bind(partition)
-    partition.erase = async () => {
-      partition.erase = erase
+    const copies = target.parts.first.erasures
+    const erase = copies.requestPart.bind(copies)
+    copies.requestPart = async () => {
+      copies.requestPart = erase
       throw refusal
     }
     const first = forwarder()
@@ -193,10 +193,10 @@ describe('an erasure in the source of a pipeline', function () {
     const together = (await source.erasures.list()).map(erasure => ({ ...erasure, due: 999 }))
     const { erasures } = source.parts.first
     erasures.summary = erasures.confirmedDue = async () => together
-    const partition = target.parts.first
-    const erase = partition.erase.bind(partition)
+    const copies = target.parts.first.erasures
+    const erase = copies.requestPart.bind(copies)
     let calls = 0
-    partition.erase = async (...given) =>
+    copies.requestPart = async (...given) =>
       ++calls === 2 ? await Promise.reject(new BusyError('not now')) : erase(...given)
     const first = forwarder()
 

@@ -1,7 +1,8 @@
 /**
  * Finds out whether grants give a peer a right, for `Access`, which also applies the ACLs. Nodes of the cluster may
  * read and describe everything, and write its catalog and the streams of groups. Other peers' permissions on a group's
- * stream are those on the stream that the group reads, except for anything that would change its content.
+ * stream are those on the stream that the group reads, except that they can't write to it. The changes that no admin
+ * may make to an internal stream are not a matter of permissions: see `StreamKind.allows`.
  */
 import { governingName, kindOf } from '../chain/index.js'
 import { NEEDED } from './rights.js'
@@ -38,8 +39,8 @@ const OF_SHARDS: readonly NativeRight[] = [
   'maintain'
 ]
 
-/** the rights that clients can have on a companion, which only nodes change */
-const OF_COMPANIONS: readonly NativeRight[] = ['find', 'read', 'audit', 'restore']
+/** the rights that clients can have on a companion, which only nodes write, and which has no groups */
+const OF_COMPANIONS: readonly NativeRight[] = ['find', 'read', 'audit', 'restore', 'lock', 'alter', 'manage', 'trim']
 
 interface Subjects {
   readonly isAll: boolean
@@ -172,8 +173,8 @@ export class GrantJudge {
       // every client has to find its coordinator, whose stream contains records of all others
       return right === 'find' ? this.gives(grantee, 'describe', {}) : right !== 'append' && isOperator(rules, peer, at)
     }
-    if (writtenBy === 'nodes' && (right === 'append' || right === 'create' || right === 'trim')) {
-      return right !== 'trim' && isOperator(rules, peer, at) // to restore groups from a backup
+    if (writtenBy === 'nodes' && (right === 'append' || right === 'create')) {
+      return isOperator(rules, peer, at) // to restore groups from a backup
     }
 
     const may = (one: GrantedRight, object: RightsObject = { pattern: ALL }): boolean =>

@@ -15,6 +15,25 @@ const ID_LOG = `${GROUPS}~ids`
 /** The streams of the coordinators of transactions are named by this prefix and a number. */
 export const TRANSACTION_STREAM_PREFIX = `${GROUPS}transactions-`
 
+/**
+ * A change that an admin can ask for. `interval` is that durability, and `lists` are the stream's own writers, readers
+ * and admins. `tuning` stands for the settings that can't lose anything: sizes, compression, and the durability `sync`.
+ */
+export type AdminChange =
+  | 'lock'
+  | 'trim'
+  | 'retention'
+  | 'interval'
+  | 'compaction'
+  | 'erasure'
+  | 'removal'
+  | 'replication'
+  | 'tuning'
+  | 'partitions'
+  | 'assignment'
+  | 'archive'
+  | 'lists'
+
 /** The rules for one kind of stream. */
 export interface StreamKind {
   readonly name: 'user' | 'catalog' | 'group' | 'pipeline' | 'companion' | 'coordinator' | 'ids'
@@ -46,6 +65,13 @@ export interface StreamKind {
    * whose id and heights it refers to
    */
   readonly backup: 'copy' | 'withParent' | 'omit'
+  /**
+   * The changes that an admin may make to the stream. The catalog judges its commands by this list, so a new answer for
+   * one of them needs a new level.
+   */
+  readonly allows: 'all' | readonly AdminChange[]
+  /** for the error that refuses any other change: what the stream is for, and what to do instead */
+  readonly advice: string
 }
 
 const USER: StreamKind = {
@@ -57,10 +83,27 @@ const USER: StreamKind = {
   chargedTo: 'itself',
   isListed: true,
   isArchived: true,
-  backup: 'copy'
+  backup: 'copy',
+  allows: 'all',
+  advice: ''
 }
-const CATALOG: StreamKind = { ...USER, name: 'catalog', holds: 'state', isListed: false, isArchived: false }
-const PIPELINE: StreamKind = { ...CATALOG, name: 'pipeline', parentOf: targetOfPipelineStream, backup: 'withParent' }
+const CATALOG: StreamKind = {
+  ...USER,
+  name: 'catalog',
+  holds: 'state',
+  isListed: false,
+  isArchived: false,
+  allows: [],
+  advice: "It has the cluster's members, streams and permissions. Change those with their own commands"
+}
+const PIPELINE: StreamKind = {
+  ...CATALOG,
+  name: 'pipeline',
+  parentOf: targetOfPipelineStream,
+  backup: 'withParent',
+  allows: ['removal', 'replication', 'tuning', 'lists'],
+  advice: 'It has the position of a pipeline. To end the pipeline, use catenary pipeline delete'
+}
 const GROUP: StreamKind = {
   name: 'group',
   holds: 'state',
@@ -70,7 +113,15 @@ const GROUP: StreamKind = {
   chargedTo: 'parent',
   isListed: false,
   isArchived: false,
-  backup: 'withParent'
+  backup: 'withParent',
+  allows: ['removal', 'replication', 'tuning'],
+  advice: 'It has the state of a consumer group. Use catenary group to pause, reset or delete the group'
+}
+/** A stream with the state of many of Kafka's consumer groups, which has no parent. */
+const KAFKA_GROUPS: StreamKind = {
+  ...GROUP,
+  allows: ['replication', 'tuning'],
+  advice: "It has the offsets of Kafka's groups. Use kafka-consumer-groups to reset or delete a group"
 }
 /**
  * The companion of a compacted stream, which holds the survivors: the records that a compaction has kept. The survivors
@@ -81,7 +132,9 @@ const SURVIVORS: StreamKind = {
   name: 'companion',
   holds: 'survivors',
   parentOf: name => name.slice(0, -COMPANION.length),
-  chargedTo: 'contents'
+  chargedTo: 'contents',
+  allows: [],
+  advice: 'It has the records that compactions have kept. Change the compacted stream instead'
 }
 /**
  * The stream in which a coordinator keeps the records of all clients' unfinished transactions. It isn't backed up,
@@ -92,10 +145,16 @@ const COORDINATOR: StreamKind = {
   name: 'coordinator',
   permissions: 'operators',
   chargedTo: 'contents',
-  backup: 'omit'
+  backup: 'omit',
+  allows: ['replication', 'tuning'],
+  advice: 'It has the records of unfinished transactions. To end one, use catenary transaction abort'
 }
 /** The id log of a partition, which has the digests of its records' ids. */
-const IDS: StreamKind = { ...GROUP, name: 'ids' }
+const IDS: StreamKind = {
+  ...GROUP,
+  name: 'ids',
+  advice: "It has the ids of a stream's records, and deletes them after the id window. Change that stream instead"
+}
 
 /** Returns the kind of the stream that has this name. */
 export function kindOf (name: string): StreamKind {
@@ -103,7 +162,10 @@ export function kindOf (name: string): StreamKind {
     if (name.endsWith(ID_LOG)) {
       return IDS
     }
-    return name.startsWith(TRANSACTION_STREAM_PREFIX) ? COORDINATOR : GROUP
+    if (name.startsWith(TRANSACTION_STREAM_PREFIX)) {
+      return COORDINATOR
+    }
+    return name.startsWith(GROUPS) ? KAFKA_GROUPS : GROUP
   }
   if (targetOfPipelineStream(name) != null) {
     return PIPELINE

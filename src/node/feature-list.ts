@@ -1,4 +1,6 @@
 import { InvalidArgumentError } from '../base/errors.js'
+import { checkAllowed } from '../chain/admin-changes.js'
+import { adminChangesOf } from '../protocols/admin/settings-change.js'
 import type { ColdStorage } from '../actors/sealed/cold-storage.js'
 import type { SegmentOwner, ShardAppendResult } from '../actors/shard/segment-owner.js'
 import type { Allowance } from '../actors/lifecycle/change-rules.js'
@@ -72,10 +74,14 @@ export class FeatureList {
   }
 
   /**
-   * Applies a change to a stream. Each feature's rule wraps the rules of the later features, and the last rule calls
-   * `apply`.
+   * Applies a change to a stream, if its kind allows that. Each feature's rule wraps the rules of the later features,
+   * and the last rule calls `apply`.
    */
   async change<T> (owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T> {
+    const { settings } = owner.descriptor
+    const changes = change.type === 'settings' ? adminChangesOf(change.change) : [change.type]
+    checkAllowed(settings.name, ...changes)
+
     return await this.#features.reduceRight(
       (inner, { rules }) => {
         const around = rules?.change?.bind(rules)

@@ -94,6 +94,21 @@ describe('a voter', () => {
       after: 'lock',
       asked: { lock: true }
     }],
+    ["an admin's lock of a group's stream", UNASKED, {
+      before: withSettings({ name: 'jobs/groups/workers' }),
+      after: 'lock',
+      asked: { lock: true }
+    }],
+    ["an admin's trim of a group's stream", UNASKED, {
+      before: withSettings({ name: 'jobs/groups/workers' }),
+      after: { firstKept },
+      asked: { trimBefore: 50 }
+    }],
+    ["an admin's durability interval for an id log", UNASKED, {
+      before: withSettings({ name: 'jobs/groups/~ids' }),
+      after: withSettings({ name: 'jobs/groups/~ids', durability: 'interval' }),
+      asked: { change: { durability: 'interval' } }
+    }],
     ['the request of a peer without the right', DENIED, { after: 'lock', asked: { lock: true, author: 'node' } }],
     ['a retention from a peer that may only alter', DENIED, {
       after: retaining({ bytes: 1 }),

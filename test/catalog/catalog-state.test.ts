@@ -936,10 +936,22 @@ describe('grants in the catalog', () => {
     const removed = signed(ALICE, { streamRemoved: { streamId, graceMs: 1000 } })
     expect(apply(state, listed(OPERATOR, NODE, group), removed, listed(ALICE, ALICE, 'a')).map(err => err?.name)).to
       .deep.equal([
-        'StreamNotFoundError',
+        'InvalidArgumentError',
         undefined,
         'StreamNotFoundError'
       ])
+  })
+
+  it("a stream of Kafka's groups can only be removed below level 3, where older nodes accept that", () => {
+    const name = groupStreamName('', 'kafka-0')
+    const { streamId } = hashOf(streamGenesis(NODE, name))
+    const outcomesAt = (level: number): Array<string | undefined> => {
+      const founded = foundCatalog(catalogGenesis({ operators: [OPERATOR], open: false, level }))
+      const removed = signed(OPERATOR, { streamRemoved: { streamId, graceMs: 0 } })
+      return apply(founded, streamNamed(NODE, name), removed).map(err => err?.name)
+    }
+
+    expect([2, 3].map(outcomesAt)).to.deep.equal([[undefined, undefined], [undefined, 'InvalidArgumentError']])
   })
 
   it('a revocation applies to all streams that match its pattern, including their own access lists', () => {

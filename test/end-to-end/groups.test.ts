@@ -512,8 +512,8 @@ describe('a consumer group', () => {
       'NotAllowedError'
     )
     const own = await client.openStream('bytes/groups/any')
-    expect(await refused(own.trim({ before: 'end' }))).to.have.property('name', 'NotAllowedError')
-    expect(await refused(own.alter({ retention: { bytes: 1 } }))).to.have.property('name', 'NotAllowedError')
+    expect(String(await refused(own.trim({ before: 'end' })))).to.include('it is an internal stream')
+    expect(String(await refused(own.alter({ retention: { bytes: 1 } })))).to.include('it is an internal stream')
     expect(() => stream.group('')).to.throw(InvalidArgumentError)
     expect(await refused(stream.group('ahead', { from: 5_000 }).create())).to.be.instanceOf(InvalidArgumentError)
     expect(await refused(client.openStream('bytes/groups/ahead')), 'nothing is left of it').to.have.property(

@@ -435,13 +435,17 @@ describe('a compacted stream', () => {
     const companion = await client.openStream(`${stream.name}/compacted`)
     for (const change of [
       async () => await client.createStream('other/compacted'),
-      async () => await companion.append('x'),
+      async () => await companion.append('x')
+    ]) {
+      expect(await rejection(change())).to.be.instanceOf(NotAllowedError)
+    }
+    for (const change of [
       async () => await companion.trim({ before: 'end' }),
       async () => await companion.alter({ replication: 1 }),
       async () => await companion.lock(),
       async () => await companion.remove()
     ]) {
-      expect(await rejection(change())).to.be.instanceOf(NotAllowedError)
+      expect(String(await rejection(change()))).to.include('it is an internal stream')
     }
     expect(await catenary('stream list')).not.to.contain('/compacted')
     await stream.lock()

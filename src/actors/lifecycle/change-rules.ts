@@ -6,19 +6,20 @@ import { BusyError, InvalidArgumentError, NotAllowedError } from '../../base/err
 import {
   areSameKeys,
   areSameSettings,
-  CATALOG_NAME,
   changesOf,
   isSameGeneration,
   newGenerationOf,
   partitionCountOf
 } from '../../chain/index.js'
+import { whyNotAllowed } from '../../chain/admin-changes.js'
 import { whyNotShards } from '../../placement/holders.js'
-import { withChange } from '../../protocols/admin/settings-change.js'
+import { adminChangesOf, withChange } from '../../protocols/admin/settings-change.js'
 import { rightToChange } from '../../protocols/admin/stream-request.js'
 import { mayTrimBefore } from '../sealed/retention.js'
 import { formatCount } from '../../base/format-count.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type {
+  AdminChange,
   ChangeKind,
   CheckedGeneration,
   Descriptor,
@@ -92,13 +93,18 @@ function whyNotRequest (
   { request, may }: VoterView
 ): CatenaryError | undefined {
   const { settings: { name }, number, requestsFrom = 0, lastRecovery } = descriptor
-  if (request == null || name === CATALOG_NAME || (successor != null && successor.requestsFrom !== number + 1)) {
+  if (request == null || (successor != null && successor.requestsFrom !== number + 1)) {
     return unasked(name, 'changed')
   }
   const { author, lock, trimBefore, change = {} } = request
   const right = lock === true ? 'lock' : rightToTrimOrAlter(trimBefore, change)
   if (!may(author, right)) {
     return new NotAllowedError(author, right, name, 'admin')
+  }
+  // A client signs its request before the master can refuse it, so a malicious master could still use the request.
+  const refusal = whyNotAllowed(name, ...changesAskedBy(request))
+  if (refusal != null) {
+    return refusal
   }
 
   // A request counts only once, and only for the history that it was signed for. The segment's number alone doesn't
@@ -107,6 +113,18 @@ function whyNotRequest (
   return request.number < requestsFrom || request.number > number || request.gaps !== (lastRecovery?.gaps ?? 0)
     ? new BusyError(`The request for segment ${request.number} of ${name} was used or overtaken. Sign a new one`)
     : undefined
+}
+
+function changesAskedBy ({ lock, trimBefore, change = {} }: StreamRequest): AdminChange[] {
+  const changes = adminChangesOf(change)
+  if (lock === true) {
+    changes.push('lock')
+  }
+  if (trimBefore != null) {
+    changes.push('trim')
+  }
+
+  return changes
 }
 
 /** Returns the right that a request needs if it doesn't lock the stream. */

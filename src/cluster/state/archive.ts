@@ -4,6 +4,7 @@
  */
 import { InvalidArgumentError, NotAllowedError, StreamNotFoundError } from '../../base/errors.js'
 import { ArchivePart as PbArchivePart } from '../../chain/pb/catalog.pb.js'
+import { whyNotAllowed } from '../../chain/admin-changes.js'
 import { kindOf } from '../../chain/index.js'
 import { isOperator } from '../../access/rules.js'
 import { access } from './access.js'
@@ -17,7 +18,7 @@ import type { CatenaryError } from '../../base/errors.js'
 import type { Timestamp } from '../../chain/index.js'
 import type { ArchivedStream, ArchivingRecord } from '../../chain/pb/catalog.pb.js'
 import type { ApplyContext, CatalogModule } from './catalog-module.js'
-import type { NamedStream, Streams } from './named-stream.js'
+import type { Streams } from './named-stream.js'
 
 const KEEP_LOCAL_MS_DEFAULT = 24 * 3_600_000
 /** number of claims that are kept: the master writes one every hour, and may fail to delete the older ones */
@@ -58,7 +59,7 @@ export const archive: CatalogModule<Archive> = {
       }
 
       return checkAdmin(named, 'configure', context) ?? checkWhole(part, named, 'configure') ??
-        checkArchivable(named) ?? (() => {
+        whyNotAllowed(named.name, 'archive') ?? (() => {
           setArchiving(part, streamId, {
             ...isOff == null ? {} : { isOff },
             ...archiveAfterMs == null ? {} : { archiveAfterMs },
@@ -106,7 +107,7 @@ export function detachArchive (part: Archive, all: Streams): void {
 function isProgress ({ streamId, archivedBelow, recovery }: ArchivedStream, { part }: ApplyContext): boolean {
   const named = part(streams).byId.get(streamId)
 
-  return named != null && checkArchivable(named) == null && archivedBelow > (named.archiving?.archivedBelow ?? 0) &&
+  return named != null && kindOf(named.name).isArchived && archivedBelow > (named.archiving?.archivedBelow ?? 0) &&
     recovery === part(recoveries).get(streamId)?.last.recovery.id
 }
 
@@ -129,12 +130,6 @@ function progressOf (
   const highest = earlier == null || below > earlier.below ? { by: author, below } : earlier
 
   return { archivedBelow, proposed: highest.below > archivedBelow ? highest : undefined }
-}
-
-function checkArchivable ({ name }: NamedStream): CatenaryError | undefined {
-  return !kindOf(name).isArchived
-    ? new InvalidArgumentError(`${name} is never archived: it is the state of a cluster, a group or a pipeline`)
-    : undefined
 }
 
 function checkOperator (words: string, { author, cluster, part, timestamp }: ApplyContext): CatenaryError | undefined {

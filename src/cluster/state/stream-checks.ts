@@ -8,12 +8,14 @@ import {
   StreamNotFoundError
 } from '../../base/errors.js'
 import { governingName, isPeerId, kindOf, parentOf, PEERS_MAX, sourceOfGroupStream } from '../../chain/index.js'
+import { internalStreamError, whyNotAllowed } from '../../chain/admin-changes.js'
 import { ALL, grantedPipelineName, isOperator, findGrant } from '../../access/rules.js'
 import { whyNotShards } from '../../placement/holders.js'
 import { isUserId } from '../../access/users.js'
 import { access } from './access.js'
 import { members } from './members.js'
 import { firstPartitionOf, partitionCount } from './partitions.js'
+import { LOSSES_LEVEL } from '../../base/level.js'
 import { countNodes } from '../../base/members.js'
 import type { CatenaryError } from '../../base/errors.js'
 import type { ApplyContext } from './catalog-module.js'
@@ -62,12 +64,18 @@ export function checkAssigned (
   peers: readonly string[],
   { part }: ApplyContext
 ): CatenaryError | undefined {
-  return kindOf(name).holds === 'data' &&
-      countNodes(peers.flatMap(peer => part(members).members.get(peer) ?? [])) === peers.length
-    ? undefined
-    : new InvalidArgumentError(
-      `${name} can't be assigned to these nodes: that needs a stream with data, and different members, no two of which are cells of one node`
+  if (countNodes(peers.flatMap(peer => part(members).members.get(peer) ?? [])) !== peers.length) {
+    return new InvalidArgumentError(
+      `${name} can't be assigned to these nodes: that needs different members, no two of which are cells of one node`
     )
+  }
+
+  return whyNotAllowed(name, 'assignment')
+}
+
+/** Checks that a stream's kind may be removed. Below `LOSSES_LEVEL`, that includes the streams of Kafka's groups. */
+export function checkRemovable ({ name }: NamedStream, { level }: ApplyContext): CatenaryError | undefined {
+  return level < LOSSES_LEVEL && kindOf(name).name === 'group' ? undefined : whyNotAllowed(name, 'removal')
 }
 
 /** Checks the creator's permission for a new stream, a pipeline's stream, or further partitions. */
@@ -222,25 +230,15 @@ export function checkAdmin (
   words: string,
   { author, timestamp, part, holderOf }: ApplyContext
 ): CatenaryError | undefined {
-  if (kindOf(name).holds === 'survivors') {
-    return new NotAllowedError(author, words, `${stream}, which only changes together with its stream`)
-  }
   const source = governingName(name)
+  const object = { pattern: source, stream: source === name ? stream : holderOf(source) }
+  if (findGrant(part(access), author, 'admin', object, { at: timestamp, byName: true }) == null) {
+    const isKnown = mayFind({ stream, name }, { author, timestamp, part })
+    return new NotAllowedError(author, words, isKnown ? name : stream, 'admin')
+  }
 
-  return findGrant(
-      part(access),
-      author,
-      'admin',
-      { pattern: source, stream: source === name ? stream : holderOf(source) },
-      { at: timestamp, byName: true }
-    ) == null
-    ? new NotAllowedError(
-      author,
-      words,
-      mayFind({ stream, name }, { author, timestamp, part }) ? name : stream,
-      'admin'
-    )
-    : undefined
+  // No command applies to a companion alone, not even one that is harmless for other internal streams.
+  return kindOf(name).holds === 'survivors' ? internalStreamError(name, 'changed or removed alone') : undefined
 }
 
 /** Returns true if the author may learn that the stream exists, and its name: that requires some permission for it. */

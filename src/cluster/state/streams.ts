@@ -22,6 +22,7 @@ import {
   partitionName,
   streamIdOf
 } from '../../chain/index.js'
+import { whyNotAllowed } from '../../chain/admin-changes.js'
 import { StreamsPart as PbStreamsPart } from '../../chain/pb/catalog.pb.js'
 import { AGELESS_LEVEL } from '../../base/level.js'
 import { isOperator, ruleKey } from '../../access/rules.js'
@@ -49,6 +50,7 @@ import {
   checkMayAddPartitions,
   checkMayCreate,
   checkPeers,
+  checkRemovable,
   checkShards,
   checkUnused,
   checkWhole,
@@ -169,11 +171,8 @@ export const streams: CatalogModule<Streams> = {
       if (named == null || named.purgeAt != null) {
         return new StreamNotFoundError('to lock')
       }
-      if (named.stream === standing.cluster || kindOf(named.name).holds !== 'data') {
-        return new InvalidArgumentError(`${named.name} has no partitions of its own, so its master has to lock it`)
-      }
 
-      return checkAdmin(named, 'lock', standing) ?? checkWhole(part, named, 'lock') ?? (() => {
+      return checkAdmin(named, 'lock', standing) ?? whyNotAllowed(named.name, 'lock') ?? checkWhole(part, named, 'lock') ?? (() => {
         replace(part, { ...named, isLockOrdered: true })
       })
     },
@@ -183,16 +182,10 @@ export const streams: CatalogModule<Streams> = {
       if (named == null || named.purgeAt != null) {
         return new StreamNotFoundError(named?.name ?? 'to remove')
       }
-      if (named.stream === standing.cluster) {
-        return new InvalidArgumentError("The catalog can't be removed")
-      }
-      if (kindOf(named.name).name === 'coordinator') {
-        return new InvalidArgumentError(`${named.name} can't be removed: it has the records of unfinished transactions`)
-      }
       if (graceMs > GRACE_MS_MAX) {
         return new InvalidArgumentError(`A grace of ${graceMs} ms is over the limit of ${GRACE_MS_MAX}`)
       }
-      const wrong = checkAdmin(named, 'remove', standing) ?? checkWhole(part, named, 'remove')
+      const wrong = checkAdmin(named, 'remove', standing) ?? checkRemovable(named, standing) ?? checkWhole(part, named, 'remove')
       if (wrong != null) {
         return wrong
       }
@@ -244,11 +237,7 @@ export const streams: CatalogModule<Streams> = {
     /** Changes the stream's own lists; omitted ones stay unchanged. */
     streamListed: (part, { streamId, writers, readers, admins }, standing) => {
       const named = byHash(part, streamId)
-      // a group has the permissions of its source
-      if (
-        named == null || named.purgeAt != null || named.stream === standing.cluster ||
-        ['group', 'coordinator', 'ids'].includes(kindOf(named.name).name)
-      ) {
+      if (named == null || named.purgeAt != null) {
         return new StreamNotFoundError('to change the lists of')
       }
       const rules = standing.part(access)
@@ -256,7 +245,7 @@ export const streams: CatalogModule<Streams> = {
       const isMore = ([[writers, own.writers], [readers, own.readers], [admins, own.admins]] as const).some((
         [list, now]
       ) => list?.peers.some(peer => !now.includes(peer)) === true)
-      const wrong = checkAdmin(named, 'change the lists of', standing) ??
+      const wrong = checkAdmin(named, 'change the lists of', standing) ?? whyNotAllowed(named.name, 'lists') ??
         checkWhole(part, named, 'change the lists of') ?? (isMore
           ? checkUntil(rules, undefined, 'admin', { pattern: named.name, stream: named.stream }, standing)
           : undefined) ??

@@ -1,5 +1,5 @@
 import { BusyError, InvalidArgumentError, StreamLockedError } from '../../base/errors.js'
-import { idLogName, kindOf, partitionCountOf } from '../../chain/index.js'
+import { idLogName, partitionCountOf } from '../../chain/index.js'
 import { served } from '../../node/served.js'
 import { masteredOwner } from '../../node/services/mastered-owner.js'
 import { IdAppends } from './node/id-appends.js'
@@ -48,10 +48,6 @@ export const ids: Feature = {
       rules: {
         ids: new IdAppends({ ...core, indexes }),
         async change (owner, asked, apply) {
-          const { name } = owner.descriptor.settings
-          if (asked.type === 'lock' && kindOf(name).name === 'ids') {
-            throw new InvalidArgumentError(`${name} can't be locked, because its stream saves its ids there`)
-          }
           if (asked.type === 'trim' && mayHaveIds(owner.stream)) {
             await saveAnyIds(owner, asked.before)
           }

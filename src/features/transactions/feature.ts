@@ -1,4 +1,3 @@
-import { InvalidArgumentError } from '../../base/errors.js'
 import { kindOf } from '../../chain/index.js'
 import { served } from '../../node/served.js'
 import { groups } from '../groups/feature.js'
@@ -6,7 +5,7 @@ import { ResidueEraser } from './node/residue-eraser.js'
 import { NodeTransactionService } from './node/transaction-service.js'
 import { TRANSACTION } from './protocol/calls.js'
 import type { Feature, NodeFeature } from '../../node/feature.js'
-import type { StreamChange, StreamRules } from '../../node/stream-rules.js'
+import type { StreamRules } from '../../node/stream-rules.js'
 
 export interface TransactionsFeature extends NodeFeature {
   readonly transaction: NodeTransactionService
@@ -31,17 +30,10 @@ export const transactions: Feature<TransactionsFeature> = {
   }
 }
 
-/**
- * Returns the rules that protect the coordinators' streams from losing staged records, and that inform the coordinators
- * when a target stream changes.
- */
+/** Returns the rules that inform the coordinators when a target stream changes. */
 function rulesOf (service: NodeTransactionService): StreamRules {
   return {
-    async change ({ stream, descriptor: { settings: { name, partitions } } }, asked, apply) {
-      const loss = lossBy(asked)
-      if (loss != null && kindOf(name).name === 'coordinator') {
-        throw new InvalidArgumentError(`${name} can't be ${loss}: it has the records of unfinished transactions`)
-      }
+    async change ({ stream, descriptor: { settings: { partitions } } }, asked, apply) {
       if (asked.type === 'lock') {
         return await service.closingFor(stream, apply)
       }
@@ -66,16 +58,4 @@ function rulesOf (service: NodeTransactionService): StreamRules {
     checkGrowth: async stream => await service.checkGrowth(stream),
     beforeFence: async (stream, partitions) => await service.beforeFence(stream, partitions)
   }
-}
-
-/**
- * If a change locks a stream or deletes its blocks, returns the words that describe the change in an error message.
- * Returns undefined for any other change.
- */
-function lossBy (asked: StreamChange): string | undefined {
-  if (asked.type === 'settings') {
-    return asked.change.retention == null ? undefined : 'given a retention'
-  }
-
-  return asked.type === 'lock' ? 'locked' : 'trimmed'
 }

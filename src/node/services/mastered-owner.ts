@@ -1,4 +1,6 @@
-import { InvalidArgumentError, NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
+import { NotMasterError, StreamLockedError, StreamNotFoundError } from '../../base/errors.js'
+import { internalStreamError } from '../../chain/admin-changes.js'
+import { CATALOG_NAME } from '../../chain/index.js'
 import type { ShardManager } from '../../actors/lifecycle/shard-manager.js'
 import type { SegmentOwner } from '../../actors/shard/segment-owner.js'
 import type { Members } from '../../base/members.js'
@@ -19,7 +21,7 @@ export interface MasteredOwnerOptions {
 /**
  * Returns the owner of the stream's open segment, if this node is its master.
  *
- * @param what - a word for the error message "The catalog can't be …", such as `locked`
+ * @param what - a word for the error message "catalog can't be …", such as `locked`
  * @throws {NotMasterError} {@link StreamLockedError} {@link StreamNotFoundError}
  * @throws {InvalidArgumentError} for the catalog
  */
@@ -31,7 +33,7 @@ export async function masteredOwner (
 ): Promise<SegmentOwner> {
   const owner = shards.tail(stream)
   if (stream === cluster) {
-    throw new InvalidArgumentError(`The catalog can't be ${what}`)
+    throw internalStreamError(CATALOG_NAME, what)
   }
   if (owner == null) {
     if (shards.isLocked(stream)) {

@@ -1,6 +1,31 @@
 import { areSameSettings } from '../../chain/index.js'
-import type { Descriptor, Settings } from '../../chain/index.js'
+import type { AdminChange, Descriptor, Settings } from '../../chain/index.js'
 import type { SettingsChange } from './service.js'
+
+/** The kind of change to which each setting belongs. The durability `interval` is an exception. */
+const CHANGE_OF_SETTING: Record<keyof SettingsChange, AdminChange> = {
+  replication: 'replication',
+  segmentBytes: 'tuning',
+  frameBytesMax: 'tuning',
+  blockBytesMax: 'tuning',
+  compression: 'tuning',
+  durability: 'tuning',
+  retention: 'retention',
+  erasable: 'erasure',
+  keyIndex: 'compaction',
+  placedKeys: 'compaction',
+  compact: 'compaction',
+  writers: 'lists',
+  readers: 'lists',
+  admins: 'lists'
+}
+
+/** Returns the kinds of changes that new settings amount to. */
+export function adminChangesOf (change: SettingsChange): AdminChange[] {
+  return Object.entries(change)
+    .filter(([, value]) => value !== undefined)
+    .map(([setting, value]) => value === 'interval' ? 'interval' : CHANGE_OF_SETTING[setting as keyof SettingsChange])
+}
 
 /** Returns the settings after a change, without checking them. */
 export function withChange (settings: Settings, { retention, compact, ...change }: SettingsChange): Settings {

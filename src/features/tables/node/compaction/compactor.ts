@@ -7,6 +7,7 @@ import {
   isTemporary,
   NotMasterError
 } from '../../../../base/errors.js'
+import { checkAllowed } from '../../../../chain/admin-changes.js'
 import { companionName, firstKeptBy, SealReason, toHex } from '../../../../chain/index.js'
 import { decide, hasExpired, overdueMs } from '../../rules/schedule.js'
 import { hasData } from '../../../../node/services/stream-changes.js'
@@ -145,6 +146,7 @@ export class Compactor extends Job {
   ): Promise<CompactionResult | undefined> {
     const { settings } = owner.descriptor
     const { name, compact, erasable } = settings
+    checkAllowed(name, 'compaction')
     if (compact == null) {
       const mayAlter = erasable === true && (settings.keyIndex === true || mayGetKeyIndex(this.#options, owner.stream))
       throw new InvalidArgumentError(`${name} is not a compacted stream. ${howToGet('--compact', settings, mayAlter)}`)

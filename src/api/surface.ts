@@ -83,6 +83,7 @@ export type {
   InfoOptions,
   OpenStreamOptions,
   RecoverOptions,
+  DropOptions,
   RemoveStreamOptions,
   ScrubOptions,
   TrimOptions

@@ -699,6 +699,19 @@ export class LeaseLostError extends CatenaryError {
   }
 }
 
+/** A removal or a reset was refused, because it would drop dead letters that aren't copied to their stream yet. */
+export class DeadLettersError extends CatenaryError {
+  static override readonly declares: Declaration = {
+    name: 'DeadLettersError',
+    wireCode: 64,
+    category: 'conflict',
+    fields: { group: 'text', remedy: 'text' }
+  }
+  constructor (readonly group: string, readonly remedy: string) {
+    super(`Group ${group} has dead letters that would be lost, because they aren't copied yet. ${remedy}`)
+  }
+}
+
 /** A pipeline can't continue at this block, and skips none. `token` is empty if the problem isn't about one block. */
 export class PipelineStoppedError extends CatenaryError {
   static override readonly declares: Declaration = {

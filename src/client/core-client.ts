@@ -542,7 +542,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
    * @throws as `Stream.remove` does; {@link StreamNotFoundError}
    */
   async removeStream (nameOrId: string, options: RemoveStreamOptions = {}): Promise<StreamId> {
-    const { graceMs, signal } = REMOVE_OPTIONS.of(options)
+    const { signal, ...how } = REMOVE_OPTIONS.of(options)
     const listed = (await this.listStreams({ signal })).find(({ name, stream }) => [name, stream].includes(nameOrId))
     if (listed == null) {
       throw new StreamNotFoundError(nameOrId)
@@ -554,7 +554,7 @@ export class CoreClient<S extends CoreStream = CoreStream> {
         () => this.#context.metadata.unavailable(nameOrId),
         async signal => await this.#names.confirm({ name: nameOrId, stream: listed.stream }, signal)
       )
-    await this.#catalog.command({ streamRemoved: { streamId: idToHash(stream), graceMs } }, signal)
+    await this.#catalog.command({ streamRemoved: { streamId: idToHash(stream), ...how } }, signal)
     this.forget(stream)
 
     return stream

@@ -726,6 +726,7 @@ export class CoreStream<T = unknown, In = InputOf<T>> {
    *
    * @throws {NotAllowedError} unless the caller is an admin of the stream, and not only through a grant to everyone;
    * {@link StreamNotFoundError} if the stream is already removed
+   * @throws {DeadLettersError} if one of its groups has dead letters that aren't copied to their stream yet
    */
   async remove (options?: RemoveStreamOptions): Promise<void> {
     // The handle of a single partition is refused. Partition 0 has the id of the whole stream, so the nodes would

@@ -9,6 +9,7 @@ import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { ChangeKind, StreamId } from '../chain/index.js'
 import type { SaltedPassword } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
+import type { Losses, LossKinds } from './losses.js'
 import type { Served } from './served.js'
 import type { Service } from './service-list.js'
 import type { IdRules, StreamChange, StreamRules } from './stream-rules.js'
@@ -25,6 +26,11 @@ export interface NodeFeature {
    * any such copy is listed. The field is required, so that the author of each feature has to think about it.
    */
   readonly copies: 'none' | { left(): Promise<readonly string[]> }
+  /**
+   * What the feature does before something is lost. A new kind of loss doesn't compile until every feature has answered
+   * it.
+   */
+  readonly losses: Losses
   /**
    * returns a sentence for each condition under which one malicious node can do more harm than usual. The sentence
    * describes the condition and its remedy
@@ -74,13 +80,22 @@ export class FeatureList {
   }
 
   /**
-   * Applies a change to a stream, if its kind allows that. Each feature's rule wraps the rules of the later features,
-   * and the last rule calls `apply`.
+   * Applies a change to a stream, if its kind allows that, and no feature refuses what it may lose. Each feature's rule
+   * wraps the rules of the later features, and the last rule calls `apply`.
    */
   async change<T> (owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T> {
     const { settings } = owner.descriptor
     const changes = change.type === 'settings' ? adminChangesOf(change.change) : [change.type]
     checkAllowed(settings.name, ...changes)
+    if (changes.includes('interval') && settings.durability === 'sync') {
+      await this.beforeLoss('durability', owner)
+    }
+    if (changes.includes('retention')) {
+      await this.beforeLoss('records', { cause: 'retention', owner })
+    }
+    if (change.type === 'trim') {
+      await this.beforeLoss('records', { cause: 'trim', owner, before: change.before })
+    }
 
     return await this.#features.reduceRight(
       (inner, { rules }) => {
@@ -105,8 +120,14 @@ export class FeatureList {
     await Promise.all(this.#features.map(async ({ rules }) => await rules?.beforeFence?.(stream, partitions)))
   }
 
-  async beforeRemoval (stream: StreamId, signal: AbortSignal): Promise<void> {
-    await Promise.all(this.#features.map(async ({ rules }) => await rules?.beforeRemoval?.(stream, signal)))
+  /** Asks each feature in turn before a loss. @throws the error of the first feature that refuses it */
+  async beforeLoss<Kind extends keyof LossKinds> (kind: Kind, loss: LossKinds[Kind]): Promise<void> {
+    for (const { losses } of this.#features) {
+      const answer: 'unaffected' | ((loss: LossKinds[Kind]) => Promise<void>) = losses[kind]
+      if (answer !== 'unaffected') {
+        await answer(loss)
+      }
+    }
   }
 
   mayExpire (owner: SegmentOwner, before: RetentionBoundary): boolean {

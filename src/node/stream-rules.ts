@@ -2,7 +2,7 @@ import type { JudgedAppend, SegmentOwner, ShardAppendResult } from '../actors/sh
 import type { Allowance } from '../actors/lifecycle/change-rules.js'
 import type { VotingShard } from '../actors/lifecycle/seal-voter.js'
 import type { RetentionBoundary } from '../actors/maintenance/trimmer.js'
-import type { ChangeKind, Height, Settings, StreamId } from '../chain/index.js'
+import type { ChangeKind, Height, StreamId } from '../chain/index.js'
 import type { SettingsChange } from '../protocols/admin/service.js'
 import type { AppendRequest } from '../protocols/append/service.js'
 
@@ -11,11 +11,6 @@ export type StreamChange =
   | { readonly type: 'lock' }
   | { readonly type: 'trim', readonly before: Height }
   | { readonly type: 'settings', readonly change: SettingsChange, readonly isDryRun: boolean }
-
-/** Returns true if the change lets a power failure remove acknowledged blocks, which it couldn't before. */
-export function weakensDurability (settings: Settings, asked: StreamChange): boolean {
-  return asked.type === 'settings' && asked.change.durability === 'interval' && settings.durability === 'sync'
-}
 
 /** Passes a frame to the owner of its segment, with the check of its conditions. */
 export type WriteFrame = (owner: SegmentOwner, request: JudgedAppend) => Promise<ShardAppendResult>
@@ -37,7 +32,7 @@ export interface IdRules {
 export interface StreamRules {
   /**
    * Wraps a change of a stream. It throws to refuse the change. Otherwise it must call `apply` and return the result,
-   * and may do its own work before and after.
+   * and may do its own work before and after. What a change may lose belongs in `NodeFeature.losses` instead.
    */
   change?<T>(owner: SegmentOwner, change: StreamChange, apply: () => Promise<T>): Promise<T>
   /**
@@ -52,11 +47,10 @@ export interface StreamRules {
    * returned promise, which must not reject while the node runs.
    */
   beforeFence?(stream: StreamId, partitions: number): Promise<void>
-  /** Called on any node before an erasure or a compaction may remove some of the records that a stream has now. */
-  beforeRemoval?(stream: StreamId, signal: AbortSignal): Promise<void>
   /**
    * Returns false if a retention must keep the records before a position for now. The feature then begins to save what
-   * it needs of these records. It is called on the stream's master, which asks again for a later seal.
+   * it needs of these records. It is called on the stream's master, which asks again for a later seal. This isn't
+   * one of the `Losses`, because a seal can't wait for an answer.
    */
   mayExpire?(owner: SegmentOwner, before: RetentionBoundary): boolean
   /** Handles the appends that have a condition on keys (`expectKey`). */

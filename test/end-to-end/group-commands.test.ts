@@ -111,6 +111,37 @@ describe('the commands of groups and pipelines', () => {
     expect((await catenary(['group', 'list', 'hard'])).stdout).to.equal('')
   })
 
+  for (const command of ['group delete NAME workers', 'group reset NAME workers --to start', 'stream remove NAME']) {
+    it(`refuse ${command} while a dead letter isn't copied, unless it may be dropped`, async () => {
+      const name = `uncopied-${command.split(' ')[1]}`
+      const args = command.replace('NAME', name).split(' ')
+      const consume = [
+        'consume',
+        name,
+        '--group',
+        'workers',
+        '--from',
+        'start',
+        '--max-deliveries',
+        '1',
+        '--limit',
+        '1'
+      ]
+      await catenary(['stream', 'create', name, '--replication', '1'])
+      await catenary(['append', name], 'good\n')
+      await catenary([...consume, '--dead-letters', `${name}.dead`])
+      await catenary(['append', name], 'bad\ngood\n')
+      await catenary([...consume, '--exec', 'read line; [ "$line" = good ]'])
+
+      for (const refused of args[1] === 'reset' ? [args, [...args, '--dry-run']] : [args]) {
+        const { code, stderr } = await catenary(refused)
+        expect(code).to.equal(1)
+        expect(stderr).to.match(/^catenary: DeadLetters: Group workers .*--drop-dead-letters/)
+      }
+      expect((await catenary([...args, '--drop-dead-letters'])).code).to.equal(0)
+    })
+  }
+
   it('accept as many blocks as allowed, in any number of commands', async () => {
     await catenary(['stream', 'create', 'many', '--replication', '1'])
     await catenary(['append', 'many'], Array.from({ length: 12 }, (_, n) => `${n}\n`).join(''))

@@ -315,6 +315,8 @@ describe('the group service', () => {
     findMaster: async () => undefined,
     catalog: {
       level: 2,
+      allStreams: { byId: new Map(), byName: new Map(), purged: new Set(), laterPartitions: new Map() },
+      kafkaGroupConfigs: new Map(),
       whyGone: () => undefined,
       dueErasures: () => undefined,
       isPurged: () => false,

@@ -78,6 +78,7 @@ const SAMPLES: readonly CatenaryError[] = [
   new errors.QuotaError('streams', 10, '@team', 'team.*'),
   new errors.SettingsMismatchError('orders', ['partitions is 1, not 4']),
   new errors.GroupDiffersError('any', 'its order is strict'),
+  new errors.DeadLettersError('workers', 'Skip them'),
   new errors.LeaseLostError(7, 'no reason'),
   new errors.PipelineStoppedError('copy', `${stream}.${stream}`, 'it is too large'),
   new errors.NodeNotFoundError(peer),

@@ -2,7 +2,7 @@ import { StreamNotFoundError, StreamUnavailableError } from '../../base/errors.j
 import { compareNames, kindOf } from '../../chain/index.js'
 import { describeTime } from '../../base/times.js'
 import { parseHeights } from '../../client/partitions/position.js'
-import { durationOption, positionOption, textOption } from '../syntax/arguments.js'
+import { dropDeadLettersOption, durationOption, positionOption, textOption } from '../syntax/arguments.js'
 import { defineCommand } from '../command.js'
 import { archiveOptions, withArchive } from './backup/from-archive.js'
 import { isConfirmed } from '../output/confirm.js'
@@ -109,17 +109,19 @@ export const command = defineCommand('stream', 'create, list, alter, trim, erase
               'how long it can be undeleted, e.g. 24h or 7d; 0: not at all'
             ),
             default: '24h'
-          }),
-      run: ({ stream: name, grace: graceMs }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+          })
+          .option('drop-dead-letters', dropDeadLettersOption),
+      run: ({ stream: name, grace: graceMs, dropDeadLetters }) => async context => {
+        const { client, terminal: { interrupt: signal }, output } = context
         const stream = await client.openStream(name, { signal }).then(async stream => {
           stream.checkWhole('a removal')
-          await stream.remove({ graceMs, signal })
+          await stream.remove({ graceMs, dropDeadLetters, signal })
           return stream
         }, async (err: unknown) => {
           if (!(err instanceof StreamUnavailableError)) {
             throw err
           }
-          return { name, id: await client.removeStream(name, { graceMs, signal }) }
+          return { name, id: await client.removeStream(name, { graceMs, dropDeadLetters, signal }) }
         })
         await output.summary({ name: stream.name, stream: stream.id, graceMs }, [
           `removed ${stream.name}${

@@ -116,3 +116,9 @@ export function untilOption (describe: string): ValueOption<Date> {
     coerce: parseUntil
   }
 }
+
+export const dropDeadLettersOption = {
+  type: 'boolean',
+  default: false,
+  describe: "drop dead letters that aren't copied to their stream yet, instead of refusing"
+} as const

@@ -172,9 +172,10 @@ export const streams: CatalogModule<Streams> = {
         return new StreamNotFoundError('to lock')
       }
 
-      return checkAdmin(named, 'lock', standing) ?? whyNotAllowed(named.name, 'lock') ?? checkWhole(part, named, 'lock') ?? (() => {
-        replace(part, { ...named, isLockOrdered: true })
-      })
+      return checkAdmin(named, 'lock', standing) ?? whyNotAllowed(named.name, 'lock') ??
+        checkWhole(part, named, 'lock') ?? (() => {
+          replace(part, { ...named, isLockOrdered: true })
+        })
     },
 
     streamRemoved: (part, { streamId, graceMs = 0 }, standing) => {
@@ -185,7 +186,8 @@ export const streams: CatalogModule<Streams> = {
       if (graceMs > GRACE_MS_MAX) {
         return new InvalidArgumentError(`A grace of ${graceMs} ms is over the limit of ${GRACE_MS_MAX}`)
       }
-      const wrong = checkAdmin(named, 'remove', standing) ?? checkRemovable(named, standing) ?? checkWhole(part, named, 'remove')
+      const wrong = checkAdmin(named, 'remove', standing) ?? checkRemovable(named, standing) ??
+        checkWhole(part, named, 'remove')
       if (wrong != null) {
         return wrong
       }
@@ -625,7 +627,7 @@ function replace (part: Streams, named: NamedStream): void {
  * streams of their groups and of the pipelines that write to them. For a group, these are its other partitions'
  * streams.
  */
-function belongingTo (part: Streams, named: NamedStream): NamedStream[] {
+export function belongingTo (part: Streams, named: NamedStream): NamedStream[] {
   const { stream, name, purgeAt } = named
   const count = namedPartitionsOf(part, named).length
   const isOwn = (other: NamedStream): boolean => {

@@ -42,6 +42,8 @@ export function archive (store: ObjectStore | undefined): Feature {
           }
         },
         copies: archiving,
+        // The archive follows trims, erasures and purges afterwards.
+        losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' },
         caveats: async () => await archiving.caveats(),
         coldStorage
       }

@@ -13,7 +13,8 @@ export function webConsole (
     create: core => ({
       services: [new NodeConsole(core, { ...parseHttpAddress(address), names, dashboard })],
       protocols: [],
-      copies: 'none'
+      copies: 'none',
+      losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
     })
   }
 }

@@ -1,12 +1,11 @@
 import { served, servedStream } from '../../node/served.js'
-import { weakensDurability } from '../../node/stream-rules.js'
-import { checkMayLoseBlocks } from './node/check-durability.js'
 import { GroupMonitor } from './node/group-monitor.js'
 import { NodeGroupService } from './node/group-service.js'
 import { missedDeletes } from './node/group-source.js'
+import { checkMayLoseBlocks, checkShareGroupUnused } from './node/loss-checks.js'
 import { GROUP, SUBSCRIBE } from './protocol/calls.js'
 import type { Feature, NodeFeature } from '../../node/feature.js'
-import type { UnattendedGroup } from './node/group-monitor.js'
+import type { UnattendedGroup } from './node/dead-letter-guard.js'
 import type { CommittedPosition } from './rules/types.js'
 
 export interface GroupsFeature extends NodeFeature {
@@ -34,17 +33,20 @@ export const groups: Feature<GroupsFeature> = {
         new GroupMonitor({ ...core, services: { ...core.services, group }, positions, onUnattended })
       ],
       protocols: [served(GROUP, group), servedStream(SUBSCRIBE, (...asked) => group.subscribe(...asked))],
-      rules: {
-        async change ({ descriptor: { settings } }, asked, apply) {
-          if (weakensDurability(settings, asked)) {
-            await checkMayLoseBlocks(core, settings)
-          }
-          return await apply()
-        }
-      },
       // Groups hold no copies that an erasure would have to remove. The reason of a dead letter may quote its block,
       // but erasing the block destroys the key with which the reason is encrypted.
-      copies: 'none'
+      copies: 'none',
+      losses: {
+        // A group counts the records that it has missed, and a dead letter is copied even if its record is gone.
+        records: 'unaffected',
+        durability: async ({ descriptor }) => await checkMayLoseBlocks(core, descriptor.settings),
+        async stream (loss) {
+          await checkShareGroupUnused(core, loss)
+          if (!loss.dropDeadLetters) {
+            await group.deadLetters.secure(loss.removed)
+          }
+        }
+      }
     }
   }
 }

@@ -47,27 +47,30 @@ export const ids: Feature = {
       ],
       rules: {
         ids: new IdAppends({ ...core, indexes }),
-        async change (owner, asked, apply) {
-          if (asked.type === 'trim' && mayHaveIds(owner.stream)) {
-            await saveAnyIds(owner, asked.before)
-          }
-          if (asked.type === 'settings' && asked.change.retention != null && hasIdLog(core, owner.stream)) {
-            await saveIds(indexes, owner).catch(() => {/* `mayExpire` keeps the records whose ids aren't saved */})
-          }
-          return await apply()
-        },
         mayExpire: (owner, before) =>
           hasIdLog(core, owner.stream)
             ? indexes.mayExpire(owner, before)
-            : restored.mayExpire(owner, before.baseTimestamp),
-        async beforeRemoval (stream, signal) {
-          if (mayHaveIds(stream)) {
-            await askToSave(core, stream, signal)
-          }
-        }
+            : restored.mayExpire(owner, before.baseTimestamp)
       },
       // Indexes and id logs only have digests of ids, which must outlast an erasure.
-      copies: 'none'
+      copies: 'none',
+      losses: {
+        async records (loss) {
+          if (loss.cause === 'retention') {
+            if (hasIdLog(core, loss.owner.stream)) {
+              await saveIds(indexes, loss.owner).catch(() => {/* `mayExpire` keeps records with unsaved ids */})
+            }
+          } else if (loss.cause === 'trim') {
+            if (mayHaveIds(loss.owner.stream)) {
+              await saveAnyIds(loss.owner, loss.before)
+            }
+          } else if (mayHaveIds(loss.stream)) {
+            await askToSave(core, loss.stream, loss.signal)
+          }
+        },
+        durability: 'unaffected',
+        stream: 'unaffected' // A master whose id log was removed builds a new one from the records that remain.
+      }
     }
   }
 }

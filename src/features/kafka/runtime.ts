@@ -30,7 +30,7 @@ import type { NodeReadService } from '../../node/services/read-service.js'
 import type { CommitOffsetsRequest } from '../transactions/protocol/transaction.pb.js'
 import type { Storage } from '../../storage/segment-store.js'
 import type { Coordinating } from '../transactions/rules/ports.js'
-import type { UnattendedGroup } from '../groups/node/group-monitor.js'
+import type { DeadLetterGuard, UnattendedGroup } from '../groups/node/dead-letter-guard.js'
 import type { NodeGroupService } from '../groups/node/group-service.js'
 
 export interface GatewayRuntime {
@@ -142,6 +142,8 @@ export interface GatewayRuntime {
   readonly positions: Set<() => Iterable<CommittedPosition>>
   /** functions that are regularly told of each native group with dead letters and without members */
   readonly onUnattended: Set<(group: UnattendedGroup) => void>
+  /** refuses the loss of dead letters that aren't copied yet. The gateway sets its mover */
+  readonly deadLetters: Pick<DeadLetterGuard, 'mover' | 'secure'>
   readonly events: Pick<Events<Record<'catalog:changed' | 'caches:drop', unknown>>, 'on'>
   readonly verify: VerifySignature
   readonly clock: Clock

@@ -17,7 +17,8 @@ export function passwords (secret: string | undefined): Feature {
         protocols: [],
         // Catenary's own client always sets a password for all mechanisms.
         encryptPassword: password => vault.encrypt(password, true).encrypted,
-        copies: 'none'
+        copies: 'none',
+        losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
       }
     }
   }

@@ -31,7 +31,8 @@ export const redundancy: Feature<NodeFeature & { readonly census: CopyCensus }> 
         allowance: async ({ descriptor }, changes) =>
           changes.includes('settings') ? await inherited.allowance(descriptor) : {}
       },
-      copies: 'none'
+      copies: 'none',
+      losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
     }
   }
 }

@@ -67,7 +67,9 @@ export const tables: Feature = {
         appendIf: async (owner, request) => await conditions.append(owner, request)
       },
       // The core erases survivors and key indexes together with their segments.
-      copies: new MissedCompactions(core)
+      copies: new MissedCompactions(core),
+      // Key indexes and survivors have nothing that must outlast their records.
+      losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
     }
   }
 }

@@ -25,7 +25,9 @@ export const transactions: Feature<TransactionsFeature> = {
       services: [transaction, residue],
       protocols: [served(TRANSACTION, transaction)],
       rules: rulesOf(transaction),
-      copies: residue
+      copies: residue,
+      // A coordinator keeps its own copy of staged records, and drops those whose target was removed.
+      losses: { records: 'unaffected', durability: 'unaffected', stream: 'unaffected' }
     }
   }
 }

@@ -67,6 +67,7 @@ describe('the Kafka gateway', () => {
       members: { cells: () => [] },
       census: { count: async () => [], newestOf: () => undefined },
       onUnattended: new Set(),
+      deadLetters: {},
       positions: new Set(),
       services: { transaction: {} },
       events: new Events(),

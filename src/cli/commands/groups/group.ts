@@ -2,7 +2,7 @@ import { InvalidArgumentError } from '../../../base/errors.js'
 import { parseHeights } from '../../../client/partitions/position.js'
 import { listGroups } from './list-groups.js'
 import { peerInTable } from '../../output/addresses.js'
-import { everyOption, positionOption } from '../../syntax/arguments.js'
+import { dropDeadLettersOption, everyOption, positionOption } from '../../syntax/arguments.js'
 import { DEAD_LETTERS_FULL } from '../../../features/groups/rules/reasons.js'
 import { SHARE_PREFIX } from '../../../chain/share-prefix.js'
 import { defineCommand } from '../../command.js'
@@ -160,14 +160,18 @@ export const command = defineCommand('group', 'create, show and manage consumer 
       options: cli =>
         withGroup(cli)
           .option('to', { ...positionOption('where the group continues'), demandOption: true })
+          .option('drop-dead-letters', dropDeadLettersOption)
           .option('dry-run', { type: 'boolean', default: false, describe: 'only show what would change' }),
-      run: ({ stream: name, group, to, dryRun }) => async ({ client, terminal: { interrupt: signal }, output }) => {
+      run: ({ stream: name, group, to, dropDeadLetters, dryRun }) => async context => {
+        const { client, terminal: { interrupt: signal }, output } = context
         const stream = await client.openStream(name, { signal })
         const handle = stream.group(group)
         const { floor, leased } = await handle.info({ signal })
         const height = await placeToMoveTo(stream, group, to, signal)
-        if (!dryRun) {
-          await handle.reset(height, { signal })
+        if (dryRun) {
+          await handle.checkReset(height, { dropDeadLetters, signal })
+        } else {
+          await handle.reset(height, { dropDeadLetters, signal })
         }
         const words = `from ${placeWords(floor)} to ${height}${
           leased > 0 ? `, cancelling ${formatCount(leased, 'block')} in flight` : ''
@@ -220,12 +224,12 @@ export const command = defineCommand('group', 'create, show and manage consumer 
     }),
     defineCommand('delete <stream> <group>', 'delete a group permanently', {
       example: 'orders billing',
-      options: withGroup,
-      run: ({ stream, group }) => async context => {
+      options: cli => withGroup(cli).option('drop-dead-letters', dropDeadLettersOption),
+      run: ({ stream, group, dropDeadLetters }) => async context => {
         const signal = context.terminal.interrupt
         const source = await context.client.openStream(stream, { signal })
         source.checkWhole('deleting a group')
-        await source.group(group).delete({ signal })
+        await source.group(group).delete({ dropDeadLetters, signal })
         await context.output.summary({ group, deleted: true }, [`deleted group ${group}`])
       }
     })

@@ -1,9 +1,8 @@
 import { InvalidArgumentError, StreamNotFoundError } from '../../../base/errors.js'
 import { GroupConsumer, groupName } from './group-consumer.js'
-import { SHARE_PREFIX } from '../../../chain/share-prefix.js'
 import { GroupMembership } from './group-membership.js'
 import { GROUP_OPTIONS } from './group-options.js'
-import { CALL_OPTIONS } from '../../../client/options.js'
+import { CALL_OPTIONS, DROP_OPTIONS } from '../../../client/options.js'
 import { MemberPool } from './member-pool.js'
 import { formatHeights, isHeights, position } from '../../../client/partitions/position.js'
 import { PartitionGroup } from './partition-group.js'
@@ -12,7 +11,7 @@ import type { Height } from '../../../chain/index.js'
 import type { DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
 import type { MemberPlan, Membership, Supply } from './group-membership.js'
 import type { GroupOptions, GroupChanges } from './group-options.js'
-import type { CallOptions } from '../../../client/options.js'
+import type { CallOptions, DropOptions } from '../../../client/options.js'
 import type { CallLimits } from '../../../client/routing/router.js'
 import type { Partitions } from '../../../client/partitions/partitions.js'
 import type { ExactPosition, Heights, Place, Position } from '../../../client/partitions/position.js'
@@ -174,15 +173,11 @@ export class Group<T = unknown> extends GroupConsumer<T> {
   /**
    * Permanently deletes the group. Its members get a {@link StreamRemovedError}. A new group may use the name.
    *
+   * @throws {DeadLettersError} if the group has dead letters that aren't copied to their stream yet
    * @throws {InvalidArgumentError} for one of Kafka's share groups that is in use. Its clients would create the group
    *   again without noticing, and skip records
    */
-  async delete (options: CallOptions = {}): Promise<void> {
-    if (this.name.startsWith(SHARE_PREFIX) && (await this.info(options)).members > 0) {
-      throw new InvalidArgumentError(
-        `Group ${this.name} can't be deleted while Kafka's clients use it. Stop them, and try again a minute later`
-      )
-    }
+  async delete (options: DropOptions = {}): Promise<void> {
     await new PartitionGroup(this.#partitions.first, this.name).delete(options)
   }
 
@@ -211,12 +206,57 @@ export class Group<T = unknown> extends GroupConsumer<T> {
    * If partitions were ever added to the stream, the group is paused during the move. Otherwise a key's newer records
    * could be delivered from one partition before the partition with its older records has been moved. If the call
    * fails, the group stays paused, so repeat the call.
+   *
+   * @throws {DeadLettersError} if the group has dead letters from the new position on that aren't copied to their
+   *   stream yet
    */
-  async reset (to: Position, options: CallOptions = {}): Promise<ExactPosition> {
-    const place = position.needed.check(to, 'reset: position')
-    const { signal } = CALL_OPTIONS.group.of(options)
+  async reset (to: Position, options: DropOptions = {}): Promise<ExactPosition> {
+    const { signal, dropDeadLetters } = DROP_OPTIONS.of(options)
     const partitions = this.#partitions
-    const heights = await partitions.context.calls.run(signal, async signal => {
+    const heights = await this.#heightsOf(to, signal)
+    if (partitions.count > 1) {
+      await this.#checkReset(heights, options) // A refusal must leave no partition paused or moved.
+    }
+
+    const paused = partitions.counts.length === 1 ? [] : await this.#each({ signal }, async (group, options) => {
+      const { paused, resumesItself } = await group.info(options)
+      const isOurs = paused === '' || resumesItself || paused === MOVING
+      if (isOurs) {
+        await group.pause(MOVING, options)
+      }
+      return isOurs
+    })
+    const moved = await this.#each(
+      { signal },
+      async (group, options, partition) => group.reset(heights[partition] ?? 0, { ...options, dropDeadLetters })
+    )
+    if (paused.length > 0) {
+      await this.#each(
+        { signal },
+        async (group, options, partition) => paused[partition] === true ? group.resume(options) : undefined
+      )
+    }
+
+    return partitions.positionOf(moved)
+  }
+
+  /** Throws what `reset` would throw, and moves nothing. @internal */
+  async checkReset (to: Position, options: DropOptions): Promise<void> {
+    await this.#checkReset(await this.#heightsOf(to, options.signal), options)
+  }
+
+  async #checkReset (heights: Heights, { signal, dropDeadLetters }: DropOptions): Promise<void> {
+    await this.#each({ signal }, async (group, options, partition) => {
+      await group.checkReset(heights[partition] ?? 0, { ...options, dropDeadLetters })
+    })
+  }
+
+  /** Returns the heights to which a reset moves the group. */
+  async #heightsOf (to: Position, signal: AbortSignal | undefined): Promise<Heights> {
+    const place = position.needed.check(to, 'reset: position')
+    const partitions = this.#partitions
+
+    return await partitions.context.calls.run(signal, async signal => {
       await partitions.refresh(signal)
       const heights = await partitions.heightsOf(place, signal)
       // All heights are checked first, so that an invalid one leaves no partition paused or moved.
@@ -228,27 +268,6 @@ export class Group<T = unknown> extends GroupConsumer<T> {
       })
       return heights
     })
-
-    const paused = partitions.counts.length === 1 ? [] : await this.#each(options, async (group, options) => {
-      const { paused, resumesItself } = await group.info(options)
-      const isOurs = paused === '' || resumesItself || paused === MOVING
-      if (isOurs) {
-        await group.pause(MOVING, options)
-      }
-      return isOurs
-    })
-    const moved = await this.#each(
-      options,
-      async (group, options, partition) => group.reset(heights[partition] ?? 0, options)
-    )
-    if (paused.length > 0) {
-      await this.#each(
-        options,
-        async (group, options, partition) => paused[partition] === true ? group.resume(options) : undefined
-      )
-    }
-
-    return partitions.positionOf(moved)
   }
 
   async #withHeights (

@@ -1,7 +1,7 @@
-import { GroupDiffersError } from '../../../base/errors.js'
+import { GroupDiffersError, UpgradeNeededError } from '../../../base/errors.js'
 import { listOf, text, whole } from '../../../base/options.js'
 import { groupStreamName, idToHash } from '../../../chain/index.js'
-import { CALL_OPTIONS } from '../../../client/options.js'
+import { CALL_OPTIONS, DROP_OPTIONS } from '../../../client/options.js'
 import { place } from '../../../client/validators.js'
 import { groupName } from './group-consumer.js'
 import { UPDATE_OPTIONS } from './group-options.js'
@@ -11,7 +11,7 @@ import type { Height, StreamId } from '../../../chain/index.js'
 import type { LookupAnswer, PeerAddresses } from '../../../protocols/directory/service.js'
 import type { DialerOf } from '../../../protocols/wire/calls.js'
 import type { ControlRequest, DeadLetter, GroupMember, GroupReport } from '../protocol/service.js'
-import type { CallOptions } from '../../../client/options.js'
+import type { CallOptions, DropOptions } from '../../../client/options.js'
 import type { ReaderContext } from '../../../client/read/read-plan.js'
 import type { From } from '../../../client/validators.js'
 import type { GroupChanges } from './group-options.js'
@@ -82,11 +82,11 @@ export class PartitionGroup {
   }
 
   /** Permanently deletes the group. Its members get a {@link StreamRemovedError}. A new group may use the name. */
-  async delete (options: CallOptions = {}): Promise<void> {
-    const { signal } = CALL_OPTIONS.group.of(options)
+  async delete (options: DropOptions = {}): Promise<void> {
+    const { signal, dropDeadLetters } = DROP_OPTIONS.of(options)
     const { calls, command } = this.#source.context
     const { stream } = await calls.run(signal, async signal => await this.#contextOf(signal))
-    await command({ streamRemoved: { streamId: idToHash(stream), graceMs: 0 } }, signal)
+    await command({ streamRemoved: { streamId: idToHash(stream), graceMs: 0, dropDeadLetters } }, signal)
   }
 
   /**
@@ -118,15 +118,27 @@ export class PartitionGroup {
    * Moves the group to another position, forwards or back, and resolves with its height. Deliveries in progress are
    * cancelled.
    */
-  async reset (position: From, options: CallOptions = {}): Promise<Height> {
+  async reset (position: From, options: DropOptions = {}): Promise<Height> {
     const to = place.needed.check(position, 'reset: position')
-    const { signal } = CALL_OPTIONS.group.of(options)
+    const { signal, dropDeadLetters } = DROP_OPTIONS.of(options)
     const moveTo = to === 'start'
       ? 0
       : await this.#source.context.calls.run(signal, async signal => await this.#source.heightOf(to, { signal }))
-    await this.#control({ moveTo }, options)
+    await this.#control({ moveTo, dropDeadLetters }, { signal })
 
     return moveTo
+  }
+
+  /** Throws what a reset to this height would throw, and moves nothing. Below level 3, it checks nothing. */
+  async checkReset (moveTo: Height, options: DropOptions): Promise<void> {
+    const { signal, dropDeadLetters } = DROP_OPTIONS.of(options)
+    try {
+      await this.#control({ moveTo, dropDeadLetters, dryRun: true }, { signal })
+    } catch (err) {
+      if (!(err instanceof UpgradeNeededError) || dropDeadLetters) {
+        throw err
+      }
+    }
   }
 
   async #control (what: Control, options: CallOptions): Promise<void> {

@@ -270,16 +270,21 @@ export class GroupCoordinator {
     }
   }
 
-  /** Handles an event; resolves once it is committed. */
+  /**
+   * Handles an event; resolves once it is committed.
+   *
+   * @param check - throws to refuse the event. The state doesn't change between this call and the event
+   */
   async submit (
-    event: Extract<GroupEvent, { type: 'credit' | 'gone' | 'change' | 'pause' | 'resume' | 'move' | 'retry' | 'skip' }>
+    event: Extract<GroupEvent, { type: 'credit' | 'gone' | 'change' | 'pause' | 'resume' | 'move' | 'retry' | 'skip' }>,
+    check?: () => void
   ): Promise<void> {
     await this.#inTurn(async () => {
-      await this.#submit(event)
+      await this.#submit(event, check)
     })
   }
 
-  async #submit (event: Parameters<GroupCoordinator['submit']>[0]): Promise<void> {
+  async #submit (event: Parameters<GroupCoordinator['submit']>[0], check?: () => void): Promise<void> {
     this.#checkOpen()
     if (event.type === 'credit' && !this.#sessions.isConnected(event.session)) {
       // The heartbeat of a session that isn't connected is rejected. Otherwise a late heartbeat would let a member that
@@ -290,6 +295,7 @@ export class GroupCoordinator {
       this.#sessions.remove(event.session)
     }
     this.#time()
+    check?.()
     this.#step(event)
     const committed = this.log.committed()
     if (event.type === 'move' || (event.type === 'resume' && !this.#feed.isFollowing)) {

@@ -3,7 +3,7 @@
  * members, because a group whose consumers have stopped is the important case. The state of such a group is cached
  * until its stream changes.
  */
-import { SHARE_LEVEL, SHARE_PREFIX } from '../../../chain/share-prefix.js'
+import { shareGroupOf } from '../../../chain/share-prefix.js'
 import { groupOfStream, groupStreamName, kindOf, sourceOfGroupStream } from '../../../chain/index.js'
 import { lruCache } from '../../../base/lru-cache.js'
 import { Job } from '../../../actors/runtime/job.js'
@@ -20,6 +20,7 @@ import type { SegmentOwner } from '../../../actors/shard/segment-owner.js'
 import type { Clock } from '../../../base/clock.js'
 import type { Logger } from '../../../base/log.js'
 import type { CatalogActor } from '../../../cluster/catalog.js'
+import type { UnattendedGroup } from './dead-letter-guard.js'
 import type { NodeGroupService } from './group-service.js'
 import type { NodeObserveService } from '../../../node/services/observe-service.js'
 
@@ -39,14 +40,6 @@ interface MasteredStream {
   readonly stream: StreamId
   readonly name: string
   readonly end: Height
-}
-
-/** The group of one partition, while it has dead letters and no member that could copy them. */
-export interface UnattendedGroup {
-  readonly name: string
-  /** the group's own stream */
-  readonly stream: StreamId
-  readonly source: StreamId
 }
 
 type MonitoredShard = SelectableShard & Pick<SegmentOwner, 'role' | 'stream' | 'commitEnd'>
@@ -188,7 +181,7 @@ export class GroupMonitor extends Job {
   /** Returns the first height that a group can receive. DeleteRecords only hides records from Kafka's clients. */
   #startFor (group: string, source: StreamId): Height {
     const { catalog } = this.#options
-    const isShared = group.startsWith(SHARE_PREFIX) && catalog.level >= SHARE_LEVEL
+    const isShared = shareGroupOf(group, catalog.level) != null
 
     return isShared ? catalog.byStream(source)?.kafkaStart ?? 0 : 0
   }

@@ -3,7 +3,8 @@ import { ANONYMOUS, isUserId } from '../../../access/users.js'
 import { retry } from '../../../base/retry.js'
 import { withDeadline } from '../../../base/deadline.js'
 import { BusyError, StreamUnavailableError } from '../../../base/errors.js'
-import { LARGE_BLOCK_BYTES_MAX, SHARDS_MAX, whyNotPartitions } from '../../../chain/index.js'
+import { idToHash, LARGE_BLOCK_BYTES_MAX, SHARDS_MAX, whyNotPartitions } from '../../../chain/index.js'
+import { GRACE_MS_DEFAULT } from '../../../client/options.js'
 import { resolveSettings } from '../../../client/stream-settings.js'
 import { shardsWanted } from '../../../placement/holders.js'
 import { checkArchiveConfigs, nonDefaultArchiveConfigs, setArchiveConfigs } from './archive-configs.js'
@@ -336,15 +337,14 @@ export class TopicAdmin {
    * @param id - the id that the topic must have; Kafka's zero id accepts any topic
    */
   async #delete (topic: string, id: string, session: Session): Promise<string> {
-    const { catalogStream, client } = this.#runtime
     const whole = await awaitTopic(this.#runtime, session, 'remove', topic)
     if (isTopicId(id) && id !== topicId([whole])) {
       throw new KafkaError(KAFKA.unknownTopicId, 'No topic has this id')
     }
     demandNodeAdmin(this.#runtime, whole, KAFKA.topicDeletionDisabled)
-    await (await client.openPartition(whole.stream)).remove()
-    // Another node may have recorded the removal in the catalog, so this node may not know of it yet.
-    await catalogStream.catchUp()
+    // This node takes the command itself, because another one may have no gateway that could move dead letters.
+    const streamRemoved = { streamId: idToHash(whole.stream), graceMs: GRACE_MS_DEFAULT }
+    await this.#runtime.catalogStream.submit({ streamRemoved })
 
     return topicId([whole])
   }

@@ -1,6 +1,6 @@
 /** Finds the coordinator for a request about a group, after checking that the client may use the group. */
 import { withDeadline } from '../../../base/deadline.js'
-import { NotMasterError } from '../../../base/errors.js'
+import { DeadLettersError, NotMasterError } from '../../../base/errors.js'
 import { KAFKA, KafkaError } from '../wire/errors.js'
 import { knowsGrants } from '../topics/topic-access.js'
 import { GROUP_STREAMS, openStreamOfGroup, streamNameOfGroup } from '../group-streams.js'
@@ -174,6 +174,9 @@ export class GroupLookup {
   codeOf (err: unknown): number {
     if (err instanceof KafkaError) {
       return err.code
+    }
+    if (err instanceof DeadLettersError) {
+      return KAFKA.policyViolation
     }
     if (!(err instanceof NotMasterError)) {
       this.#runtime.logger('kafka').error('could not process a request for a group: %e', err)

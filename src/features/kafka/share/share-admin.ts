@@ -8,9 +8,8 @@ import { distinct, distinctPartitions } from '../wire/distinct.js'
 import { adminFailure, KAFKA, KafkaError, messageOf } from '../wire/errors.js'
 import { PARTITIONS_AT_ONCE } from './native-groups.js'
 import { checkShareGroup, shareStreamName, storedShareGroups, topicsOfShareGroup } from './share-catalog.js'
-import { flushDeadLetters } from './flush-dead-letters.js'
 import { partitionsInShare } from './share-members.js'
-import { DEAD_LETTER_TOPIC, shareSettingsOf } from './share-settings.js'
+import { shareSettingsOf } from './share-settings.js'
 import type { NamedStream } from '../../../cluster/state/named-stream.js'
 import type { Coordinator } from '../groups/coordinator.js'
 import type { GroupLookup } from '../groups/group-lookup.js'
@@ -27,8 +26,6 @@ import type { NativeGroups } from './native-groups.js'
 const REJOIN_MS = 5_000
 /** what asking or moving the native group of one partition costs a client's `RequestBudget` */
 const PARTITION_COST_BYTES = 64 * 1024
-/** how long a deletion or a reset waits for the dead letters of one partition to reach their topic, in ms */
-const FLUSH_TIMEOUT_MS = 10_000
 const NO_OFFSET = { startOffset: -1, lag: -1 }
 
 type DescribedGroup = ItemOf<ResponseOf<'ShareGroupDescribe'>['groups']>
@@ -225,13 +222,8 @@ export class ShareAdmin implements ShareGroupAdmin {
     await natives.open(group, partition)
     const native = await natives.on(group, partition)
     const start = Math.max(offset, partition.kafkaStart ?? 0)
-    if (shareSettingsOf(this.#runtime.catalog, group).deadLetterTopic !== '') {
-      // A reset drops the dead letters from the new start on.
-      const letters = await native.deadLetters({ signal: session.signal })
-      if (letters.some(({ height }) => height >= start)) {
-        await this.#flushDeadLetters(group, partition, session)
-      }
-    }
+    // The coordinator checks this too, but its node may have no gateway that could move the dead letters.
+    await this.#runtime.deadLetters.secure(this.#streamsOf(group, [partition]), start)
     await native.reset(start, { signal: session.signal })
   }
 
@@ -270,42 +262,21 @@ export class ShareAdmin implements ShareGroupAdmin {
     topics: readonly string[],
     session: Session
   ): Promise<void> {
-    const { catalog } = this.#runtime
+    const { catalog, deadLetters } = this.#runtime
     for (const topic of topics) {
       this.#demandUndenied(group, topic, 'remove', session)
     }
-    if (shareSettingsOf(catalog, group).deadLetterTopic !== '') {
-      const partitions = topics.flatMap(topic => partitionsOf(catalog, topic))
-      await inParallel(partitions, PARTITIONS_AT_ONCE, async one => await this.#flushDeadLetters(group, one, session))
-      await this.#demandEmpty(coordinator, group, session) // A member may have joined meanwhile.
-    }
+    const streams = this.#streamsOf(group, topics.flatMap(topic => partitionsOf(catalog, topic)))
+    this.#options.budget.charge(session, streams.length * PARTITION_COST_BYTES)
+    // Each topic's removal checks this too, but a refusal must leave the group on all topics.
+    await deadLetters.secure(streams)
+    await this.#demandEmpty(coordinator, group, session) // A member may have joined meanwhile.
     await this.#options.natives.delete(group, topics, session)
   }
 
-  /** @throws {KafkaError} unless the group's topic for dead letters has all of those from this partition */
-  async #flushDeadLetters (group: string, partition: NamedStream, session: Session): Promise<void> {
-    const { catalog, client } = this.#runtime
-    if (catalog.byName(shareStreamName(partition.name, group)) == null) {
-      return
-    }
-    this.#options.budget.charge(session, PARTITION_COST_BYTES)
-    try {
-      await flushDeadLetters(this.#runtime, { timeoutMs: FLUSH_TIMEOUT_MS }, async signal => {
-        const stream = await this.#options.natives.open(group, partition)
-        const source = await client.openPartition(partition.stream, { signal })
-        return { group, source, stream }
-      })
-    } catch (err) {
-      // Only the log gets the cause, which can name topics and logins that this client may not know of.
-      this.#runtime.refusals.count(
-        'deletions or resets of share groups with dead letters',
-        JSON.stringify(messageOf(err))
-      )
-      throw new KafkaError(
-        KAFKA.policyViolation,
-        `The dead letters of group ${group} could not be moved to their topic, and would be lost. The node's log has the cause. Repair that and try again, or delete the group's config ${DEAD_LETTER_TOPIC} to drop them`
-      )
-    }
+  /** Returns the streams with a group's state on these partitions. */
+  #streamsOf (group: string, partitions: readonly NamedStream[]): NamedStream[] {
+    return partitions.flatMap(({ name }) => this.#runtime.catalog.byName(shareStreamName(name, group)) ?? [])
   }
 
   /**

@@ -1,4 +1,5 @@
 /** The configs of share groups: their valid values, their defaults, and the settings that follow from them. */
+import { DEAD_LETTER_TOPIC } from '../../../chain/share-prefix.js'
 import { BOOLEAN, CONFIG_TYPE, int, oneOf, TEXT } from '../topics/config-definitions.js'
 import { configsFrom } from '../topics/topic-configs.js'
 import type { RatedClient } from '../../../access/user-quotas.js'
@@ -6,7 +7,7 @@ import type { GatewayRuntime } from '../runtime.js'
 import type { ConfigDefinition } from '../topics/config-definitions.js'
 import type { Caller } from '../../../access/rights.js'
 
-export const DEAD_LETTER_TOPIC = 'errors.deadletterqueue.topic.name'
+export { DEAD_LETTER_TOPIC }
 export const COPIES_RECORDS = 'errors.deadletterqueue.copy.record.enable'
 /** An entry that clients can neither see nor set: the peer id, address and principal of the client that set both. */
 export const DEAD_LETTER_AUTHOR = 'catenary.deadletterqueue.author'

@@ -4,6 +4,7 @@ import {
   BusyError,
   CatalogFullError,
   ClosedError,
+  DeadLettersError,
   DeadlineError,
   InvalidArgumentError,
   InvalidDescriptorError,
@@ -198,6 +199,7 @@ export function adminFailure (
     [StreamLockedError, KAFKA.policyViolation],
     [QuotaError, KAFKA.policyViolation],
     [CatalogFullError, KAFKA.policyViolation],
+    [DeadLettersError, KAFKA.policyViolation],
     [NoRoomError, KAFKA.kafkaStorageError],
     [InvalidArgumentError, invalid],
     [InvalidDescriptorError, invalid]

@@ -62,7 +62,7 @@ const RETRY_MS = 50
 
 export interface CompactionRunOptions {
   readonly self: string
-  readonly features: Pick<FeatureList, 'beforeRemoval'>
+  readonly features: Pick<FeatureList, 'beforeLoss'>
   readonly voter: Pick<CompactionVoter, 'accept'>
   readonly storage: Pick<Storage, 'roomBytes'>
   readonly shards: Pick<ShardManager, 'tail' | 'untilSealIsKnown'>
@@ -146,7 +146,7 @@ export class CompactionRun {
       return undefined
     }
 
-    await this.#options.features.beforeRemoval(stream, signal)
+    await this.#options.features.beforeLoss('records', { cause: 'compaction', stream, signal })
     const companion = await this.#companion()
     const first = begun ?? await this.#writePlan(companion, plan, marks)
     this.planHeight = first.height

@@ -113,6 +113,7 @@ describe('an old catalog', () => {
 
   it('makes room by dropping the merged heights of a purged stream, which do not count as used', () => {
     eraseMany(2 * SETTLED_KEPT + 1, index => 2 * index)
+    expect(part().merged.size).to.equal(1)
     expect(catalogUsage(state).get('erased_heights')).to.equal(part().runsBytes / RUNS_BYTES_MAX)
     purge(orders)
     expect(catalogUsage(state).get('erased_heights')).to.equal(0)

@@ -103,7 +103,8 @@ describe('an old catalog', () => {
     const runsFrom = (index: number): unknown =>
       Array.from({ length: count - index }, (_, at) => ({ from: 10 + 2 * (index + at), to: 11 + 2 * (index + at) }))
 
-    expect(partOf(decodeState(encodeState(state)), erasures)).to.deep.equal(part())
+    const loaded = partOf(decodeState(encodeState(state)), erasures)
+    expect({ ...loaded, due: new Map(loaded.due) }).to.deep.equal({ ...part(), due: new Map(part().due) })
     expect([part().all.size, part().all.has(pending)]).to.deep.equal([SETTLED_KEPT + 1, true])
     expect(requestAt(part().merged.get(orders.id)!, 0)).to.deep.equal({ height: canceled, canceled: canceled + 1 })
     expect(erasuresOf(part(), orders.id).at(-1)).to.include({ blocks: SETTLED_KEPT, due: first + SETTLED_KEPT - 1 })

@@ -54,18 +54,25 @@ export async function dueErasures (
   signal: AbortSignal
 ): Promise<DueErasures> {
   const state = copyOf(saved)
-  // The erasures are collected during the replay, because the catalog's state forgets those of a stream once it is
-  // purged.
-  const due = new Map(partOf(state, erasures).due)
+  const part = partOf(state, erasures)
+  // The erasures of purged streams are collected during the replay, because the catalog's state may forget them.
+  const ofPurged = new Map<StreamId, readonly HeightRange[]>()
+  const collect = (): void => {
+    const { byId } = partOf(state, streams)
+    for (const stream of [...part.lastDue.keys()].filter(stream => !byId.has(stream))) {
+      ofPurged.set(stream, part.due.get(stream)!)
+    }
+  }
+  collect()
   await replayCatalog(folder, catalog, state, signal, {
     applied ({ change }) {
-      if (change.erasureRequested != null || change.erasuresDue != null) {
-        partOf(state, erasures).due.forEach((runs, stream) => due.set(stream, runs))
+      if (change.streamPurged != null || change.erasuresDue != null) {
+        collect()
       }
     }
   })
 
-  return { state, due }
+  return { state, due: new Map([...ofPurged, ...part.due]) }
 }
 
 /**
